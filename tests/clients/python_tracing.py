@@ -40,7 +40,7 @@ class Tracing(Scenario):
             self.assertEqual(
                 (span["name"], span["kind"], span["attributes"]["messaging.operation.name"],
                  span["attributes"]["queen.task.name"]),
-                (f"{operation} {self.queue}", span_kind, operation, "step"))
+                (f"{operation} {self.queue} step", span_kind, operation, "step"))
 
     def test_an_unknown_propagator_does_not_break_the_library(self) -> None:
         program = "import sys, queen_broker; queen_broker.App(sys.argv[1]).push(sys.argv[2], 7)"

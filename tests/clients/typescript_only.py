@@ -43,4 +43,4 @@ class Tracing(Scenario):
         for operation, kind in [("send", PRODUCER), ("process", CONSUMER)]:
             span = spans[f"{operation} good"]
             self.assertEqual((span["name"], span["kind"], span["attributes"]["queen.task.name"]),
-                             (f"{operation} {self.queue}", kind, "step"))
+                             (f"{operation} {self.queue} step", kind, "step"))

@@ -1,4 +1,5 @@
 import type { Json, Saved, Schema } from './arguments.js';
+import type { Duration } from './durations.js';
 import { checkRange, QueenError, report } from './errors.js';
 import type { FailureHook } from './failures.js';
 import { JobHandle } from './handle.js';
@@ -7,15 +8,17 @@ import { Tokens } from './http/tokens.js';
 import { Transport } from './http/transport.js';
 import { INTERNALS, type Internals } from './internals.js';
 import { toPolicy, type HandlerOptions, type Job } from './job.js';
-import { defaultLogger, type Logger } from './logger.js';
+import { defaultLogger, reject, warnOnce, type Logger } from './logger.js';
 import type { PushOptions, Receipt } from './message.js';
 import type { EnqueueMiddleware, RunMiddleware } from './middleware.js';
+import { APP, CONSUMER, PUSH, QUEUE, TASK, TASK_DEFAULTS, WORK, WORKFLOW } from './option-tables.js';
+import { checkOptions, type Checked } from './options.js';
 import { Producer, type ProducerOptions } from './producer.js';
 import { Queue } from './queue.js';
 import type { QueueOptions } from './queues.js';
 import { Registry, type Hook } from './registry.js';
 import type { ErrorClass } from './steps/saved-error.js';
-import { Task, type TaskOptions, type TaskOptionsWithSchema, type WorkflowOptions } from './task.js';
+import { Task, type TaskDefaults, type TaskOptions, type TaskOptionsWithSchema, type WorkflowOptions } from './task.js';
 import { isChild, serveSupervisor } from './worker/child.js';
 import { Worker, type WorkOptions } from './worker/worker.js';
 
@@ -28,9 +31,13 @@ export interface AppOptions<Track extends boolean = false> extends TransportOpti
   /** The owner of this application's schedules. With a name, workers remove the schedules that have left the code. */
   name?: string;
   /** How long such a schedule stays. The default is `QUEEN_SCHEDULE_RETENTION` in seconds, or else five minutes. */
-  scheduleRetentionMs?: number;
+  scheduleRetentionMs?: Duration;
   /** The default writes warnings and errors to standard error. */
   logger?: Logger;
+  /** Throws a `TypeError` instead of logging a warning about an option or an argument. */
+  strict?: boolean;
+  /** Options for every task and workflow that does not give its own. */
+  taskDefaults?: TaskDefaults;
 }
 
 /** A worker inside a program that has other work, such as a web server. */
@@ -46,31 +53,38 @@ export interface EmbeddedWorker {
 }
 
 type Handle<Args, Result = unknown> = (args: Args, job: Job) => Result | PromiseLike<Result>;
-type Checked<Args> = Json<Args> & object;
+type AsJson<Args> = Json<Args> & object;
 /** Keeps an overload without a schema from fixing the parameter types of a task that has one. */
 type WithoutSchema<Options> = Options & { schema?: undefined };
 /** The broker stores no result for `null`. */
 type Tracked<Result> = JobHandle<Saved<Result, undefined>>;
+type WithDurations<Options> = {
+  [Name in keyof Options]: Name extends 'leaseTime' | 'retryDelay' | 'retryDelayMax' ? Duration : Options[Name];
+};
 type ByDefault<Track, Result> = Track extends true ? Tracked<Result> : Receipt;
 
 /** An application's tasks and consumers, and its connection to the brokers. */
 export class App<Track extends boolean = false> {
   readonly #parts: Internals;
   readonly #track: boolean;
+  readonly #taskDefaults: Checked<TaskDefaults>;
 
   /** @param url One or more brokers. The default is `QUEEN_URL` (comma-separated), or else the local broker. */
   constructor(url?: string | readonly string[], options?: AppOptions<Track>);
   constructor(options: AppOptions<Track>);
   constructor(first?: string | readonly string[] | AppOptions<Track>, second: AppOptions<Track> = {}) {
     const hasUrl = first == null || typeof first === 'string' || Array.isArray(first);
-    const [url, options] = hasUrl ? [first as string[] | undefined, second] : [undefined, first as AppOptions<Track>];
-    const { name, logger: log = defaultLogger } = options;
+    const [url, given] = hasUrl ? [first as string[] | undefined, second] : [undefined, first as AppOptions<Track>];
+    const { name, logger: log = defaultLogger } = given;
+    const warn = given.strict ? reject : warnOnce(log);
+    const options = checkOptions('App', given, APP, warn);
+    this.#taskDefaults = checkOptions('taskDefaults', given.taskDefaults ?? {}, TASK_DEFAULTS, reject);
     const retentionMs = options.scheduleRetentionMs ?? Number(process.env.QUEEN_SCHEDULE_RETENTION || 300) * 1000;
     checkRange('scheduleRetentionMs', retentionMs, 1, Number.MAX_SAFE_INTEGER);
     this.#track = options.track ?? false;
     const registry: Registry = new Registry(() => producer);
     const transport = new Transport(toSettings(url, options), Tokens.from(options.token), log);
-    const producer = new Producer(transport, registry, options, log);
+    const producer = new Producer(transport, registry, options, log, warn);
     this.#parts = { registry, producer, log, ownership: { owner: name, retentionMs: Math.ceil(retentionMs) } };
     Object.defineProperty(this, INTERNALS, { value: this.#parts });
   }
@@ -95,24 +109,26 @@ export class App<Track extends boolean = false> {
     name: string,
     options: WithoutSchema<TaskOptions<Args>> & { track: true },
     handler?: Handle<Args, Result>,
-  ): Task<Checked<Args>, Tracked<Result>, Args>;
+  ): Task<AsJson<Args>, Tracked<Result>, Args>;
   task<Args extends object, Result = unknown>(
     name: string,
     options: WithoutSchema<TaskOptions<Args>> & { track?: undefined },
     handler?: Handle<Args, Result>,
-  ): Task<Checked<Args>, ByDefault<Track, Result>, Args>;
+  ): Task<AsJson<Args>, ByDefault<Track, Result>, Args>;
   task<Args extends object>(
     name: string,
     options: WithoutSchema<TaskOptions<Args>> & { track?: false },
     handler?: Handle<Args>,
-  ): Task<Checked<Args>, Receipt, Args>;
+  ): Task<AsJson<Args>, Receipt, Args>;
   task<Args extends object>(
     name: string,
     options: WithoutSchema<TaskOptions<Args>>,
     handler?: Handle<Args>,
-  ): Task<Checked<Args>, Receipt | JobHandle, Args>;
+  ): Task<AsJson<Args>, Receipt | JobHandle, Args>;
   task(name: string, options: TaskOptionsWithSchema, handler?: Handle<never>): Task<object, unknown> {
-    return this.#declare(name, { ...options, track: options.track ?? this.#track }, handler);
+    const checked = checkOptions(`task ${name}`, options, TASK, this.#parts.producer.warn);
+    const { retries = checked.atMostOnce ? 0 : undefined } = checked;
+    return this.#declare(name, { ...checked, track: checked.track ?? this.#track, retries }, handler);
   }
 
   /**
@@ -128,13 +144,10 @@ export class App<Track extends boolean = false> {
     name: string,
     options: WithoutSchema<WorkflowOptions<Args>>,
     handler?: Handle<Args, Result>,
-  ): Task<Checked<Args>, Tracked<Result>, Args>;
-  workflow(
-    name: string,
-    { errors = [], ...options }: WorkflowOptions<never>,
-    handler?: Handle<never>,
-  ): Task<object, unknown> {
-    return this.#declare(name, { ...options, track: true }, handler, errors);
+  ): Task<AsJson<Args>, Tracked<Result>, Args>;
+  workflow(name: string, options: WorkflowOptions<never>, handler?: Handle<never>): Task<object, unknown> {
+    const { errors = [], ...checked } = checkOptions(`workflow ${name}`, options, WORKFLOW, this.#parts.producer.warn);
+    return this.#declare(name, { ...checked, track: true }, handler, errors);
   }
 
   /** Declares a handler for every message of a queue. Each `group` receives all messages. */
@@ -143,14 +156,17 @@ export class App<Track extends boolean = false> {
     options: HandlerOptions & { group?: string },
     handler: (job: Job<Payload>) => unknown,
   ): void {
-    const only = { run: (job: Job) => handler(job as Job<Payload>), policy: toPolicy(options) };
+    const { warn } = this.#parts.producer;
+    const policy = toPolicy(checkOptions(`the consumer of queue ${queue}`, options, CONSUMER, warn));
+    const only = { run: (job: Job) => handler(job as Job<Payload>), policy, warn };
     this.#parts.registry.addConsumer({ queue, group: options.group, handlerOf: () => only });
   }
 
   /** Declares a queue's options. A starting worker applies those that have changed since the last declaration. */
-  queue(name: string, options: QueueOptions): void {
-    this.#parts.registry.addOptions(name, options);
-    const { leaseTime = 0 } = options;
+  queue(name: string, options: WithDurations<QueueOptions>): void {
+    const checked = checkOptions(`queue ${name}`, options, QUEUE, this.#parts.producer.warn) as QueueOptions;
+    this.#parts.registry.addOptions(name, checked);
+    const { leaseTime = 0 } = checked;
     if (leaseTime <= LONG_LEASE_SECONDS) return;
     const hours = (leaseTime / 3600).toFixed(1);
     this.#parts.log.warn(`leaseTime is in seconds: a crashed worker's jobs of queue ${name} return after ${hours} h`);
@@ -187,8 +203,9 @@ export class App<Track extends boolean = false> {
   }
 
   /** Pushes any JSON value to any queue, and resolves when the broker has stored it. */
-  push(queue: string, payload: unknown, options: PushOptions = {}): Promise<Receipt> {
-    return this.#parts.producer.push(queue, payload, options);
+  async push(queue: string, payload: unknown, options: PushOptions = {}): Promise<Receipt> {
+    const { producer } = this.#parts;
+    return producer.push(queue, payload, checkOptions('push', options, PUSH, producer.warn));
   }
 
   /** Returns a handle for a tracked job that has been enqueued before, by any program. */
@@ -229,12 +246,14 @@ export class App<Track extends boolean = false> {
     await producer.close();
   }
 
-  #declare(name: string, options: TaskOptionsWithSchema, handler?: Handle<never>, errors?: readonly ErrorClass[]) {
+  #declare(name: string, own: Checked<TaskOptionsWithSchema>, handler?: Handle<never>, errors?: readonly ErrorClass[]) {
+    const given = Object.entries(own).filter(([, value]) => value !== undefined);
+    const options = { ...this.#taskDefaults, ...Object.fromEntries(given) };
     return new Task<object, unknown>(name, options, this.#parts.registry, this.#parts.producer, handler, errors);
   }
 
   #worker(options: WorkOptions): Worker {
     if (this.#parts.producer.interceptor) throw new QueenError('a worker cannot start while a test captures the jobs');
-    return new Worker(this.#parts, options);
+    return new Worker(this.#parts, checkOptions('the worker', options, WORK, this.#parts.producer.warn));
   }
 }

@@ -2,6 +2,9 @@
 import { ArgumentError } from './errors.js';
 import type { Warn } from './logger.js';
 
+/** A value that is nested this deeply may contain itself. A guess. */
+const CYCLE_DEPTH = 50;
+
 interface Issue {
   /** The members with which Zod, Valibot and ArkType report unknown fields. */
   readonly code?: unknown;
@@ -83,6 +86,42 @@ export function toJson(value: unknown, queue: string, warn: Warn): string {
   });
   if (problem) warn(`in a job of queue ${queue}, ${problem}, which JSON turns into null`);
   return json;
+}
+
+/** Warns of the first argument that JSON changes. A schema can restore what has kept its content, such as a `Date`. */
+export function checkArguments(task: string, args: Record<string, unknown>, hasSchema: boolean, warn: Warn): void {
+  if (Symbol.iterator in args) return warn(`the arguments of task ${task} must be a plain object`);
+  for (const name of Object.keys(args)) {
+    const change = changeOf(args[name], hasSchema, 0);
+    if (change) return warn(`in the argument ${name} of task ${task}, ${change}`);
+  }
+}
+
+function changeOf(value: unknown, hasSchema: boolean, depth: number): string | undefined {
+  if (typeof value === 'function' || typeof value === 'symbol') return `a ${typeof value} will not arrive`;
+  if (typeof value !== 'object' || value === null) return undefined;
+  if (depth === CYCLE_DEPTH) JSON.stringify(value); // throws for a cycle
+  const isArray = Array.isArray(value);
+  if (isArray && value.includes(undefined)) return 'undefined in an array will arrive as null';
+  const convertsItself = typeof (value as { toJSON?: unknown }).toJSON === 'function';
+  if (convertsItself || (!isArray && hasMethods(value))) {
+    const subject = `a value of type ${value.constructor?.name}`;
+    const hidesContent = Object.prototype.toString.call(value) !== '[object Object]'; // such as a Map or an Error
+    if (hidesContent && !convertsItself) return `${subject} will not survive JSON; convert it`;
+    return hasSchema ? undefined : `${subject} will arrive as plain JSON; convert it, or give the task a schema`;
+  }
+  for (const each of isArray ? value : Object.values(value)) {
+    const change = changeOf(each, hasSchema, depth + 1);
+    if (change) return change;
+  }
+  return undefined;
+}
+
+/** Apart from those of `Object`, of which each realm has its own. */
+function hasMethods(value: object): boolean {
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  if (prototype === null || Object.getPrototypeOf(prototype) === null) return false;
+  return Reflect.ownKeys(prototype).length > 1 || hasMethods(prototype);
 }
 
 /** Returns the schema's output, without a promise if the schema needs none. */

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import type { App } from './app.js';
+import { parseDuration } from './durations.js';
 import { describe, report } from './errors.js';
 import { internalsOf } from './internals.js';
 import { VERSION } from './version.js';
@@ -23,6 +24,7 @@ Runs the App that the file MODULE exports, until SIGTERM or SIGINT.
   --health-file PATH   touches this file every second while the worker is healthy
   --health-port N      responds to HTTP with 200 while the worker is healthy, and otherwise with 503
   --health-host HOST   the address of that port (all addresses)
+  --log-jobs           logs the start and end of each job (on a terminal); --no-log-jobs does not
 
 The exit status is 0 after a signal or a drain, 1 after a failure, and 2 for invalid arguments.`;
 
@@ -43,6 +45,8 @@ function parse(): { target: string; options: WorkOptions } | string {
       'health-file': text,
       'health-port': text,
       'health-host': text,
+      'log-jobs': { type: 'boolean' },
+      'no-log-jobs': { type: 'boolean' },
       help: { type: 'boolean', short: 'h' },
       version: { type: 'boolean' },
     },
@@ -60,13 +64,14 @@ function parse(): { target: string; options: WorkOptions } | string {
   const options = {
     concurrency: number('concurrency'),
     queues: values.queue,
-    graceMs: number('grace', /^\d+(\.\d+)?$/, 1000),
+    graceMs: parseDuration(values.grace) ?? number('grace', /^\d+(\.\d+)?$/, 1000),
     drain: values.drain,
     processes: number('processes'),
     maxMemoryMb: number('max-memory'),
     healthFile: values['health-file'],
     healthPort: number('health-port'),
     healthHost: values['health-host'],
+    logJobs: values['no-log-jobs'] ? false : values['log-jobs'],
   };
   return { target, options };
 }

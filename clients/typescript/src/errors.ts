@@ -1,3 +1,6 @@
+import { parseRetryAfter, type Duration } from './durations.js';
+import { toMs } from './options.js';
+
 /** The base class of the errors that the library throws. */
 export class QueenError extends Error {
   override name = 'QueenError';
@@ -60,6 +63,7 @@ export class WaitTimeoutError extends QueenError {
 const PERMANENT = Symbol.for('queen-broker.permanent');
 const POSTPONE = Symbol.for('queen-broker.postpone');
 const RETRY = Symbol.for('queen-broker.retry');
+const MISTAKE = Symbol.for('queen-broker.mistake');
 const SUSPENDED = Symbol.for('queen-broker.suspended');
 
 /** Throw this in a handler to make the job a dead letter without further retries. */
@@ -94,14 +98,33 @@ export class StepTimeoutError extends StepError {
 
 /** The broker's limit for the delay of an ack. */
 export const MAX_DELAY_MS = 7 * 24 * 3600 * 1000;
+/** A guess. The Python library has the same value. */
+const DEFAULT_DELAY_MS = 10_000;
+
+/** A missing header must not become a delay of 0. An error knows no App, so it carries a mistake to the worker. */
+function toDelay(delay: Duration | '' | null, error?: Error): number {
+  if (delay === null || delay === '') return DEFAULT_DELAY_MS;
+  const ms = toMs(`the delay of ${error?.constructor.name}`, delay, (problem) => {
+    if (error)
+      Object.defineProperty(error, MISTAKE, { value: `${problem}; for a header, use Throttled.fromRetryAfter` });
+  });
+  checkRange('delayMs', ms, 0, MAX_DELAY_MS);
+  return ms;
+}
+
+/** Describes what was wrong with the delay of a `Postpone` or a `Retry`. */
+export function mistakeOf(error: unknown): string | undefined {
+  return (Object(error) as { [MISTAKE]?: string })[MISTAKE];
+}
 
 /** Throw this in a handler to run the job again later. It counts as neither a failure nor a delivery. */
 export class Postpone extends Error {
   override name = 'Postpone';
+  readonly delayMs: number;
 
-  constructor(readonly delayMs: number) {
-    super(`postponed by ${delayMs} ms`);
-    checkRange('delayMs', delayMs, 0, MAX_DELAY_MS);
+  constructor(delayMs: Duration) {
+    super(`postponed by ${toDelay(delayMs)} ms`);
+    this.delayMs = toDelay(delayMs, this);
   }
 
   static {
@@ -114,9 +137,18 @@ export class Throttled extends Postpone {
   override name = 'Throttled';
   readonly hold: Hold;
 
-  constructor(delayMs: number, { queue = false }: { queue?: boolean } = {}) {
-    super(delayMs);
+  /** The default delay is 10 s. */
+  constructor(delayMs?: Duration | null, { queue = false }: { queue?: boolean } = {}) {
+    super(delayMs ?? DEFAULT_DELAY_MS);
     this.hold = queue ? 'queue' : 'partition';
+  }
+
+  /**
+   * Takes the seconds or the date of an HTTP Retry-After header, and waits from a second to a week.
+   * A header that is missing or invalid gives the default delay.
+   */
+  static fromRetryAfter(header?: string | number | Date | null, options?: { queue?: boolean }): Throttled {
+    return new Throttled(Math.min(Math.max(parseRetryAfter(header) ?? DEFAULT_DELAY_MS, 1000), MAX_DELAY_MS), options);
   }
 }
 
@@ -125,13 +157,11 @@ export type Hold = 'partition' | 'queue';
 /** Throw this in a handler to fail with a delay of its choice. It counts as an attempt. */
 export class Retry extends Error {
   override name = 'Retry';
+  readonly delayMs: number;
 
-  constructor(
-    readonly delayMs: number,
-    options?: ErrorOptions,
-  ) {
-    super(`the handler asked for a retry in ${delayMs} ms`, options);
-    checkRange('delayMs', delayMs, 0, MAX_DELAY_MS);
+  constructor(delayMs: Duration, options?: ErrorOptions) {
+    super(`the handler asked for a retry in ${toDelay(delayMs)} ms`, options);
+    this.delayMs = toDelay(delayMs, this);
   }
 
   static {

@@ -18,6 +18,8 @@ export interface FailedJob<Args = Record<string, unknown>> {
   readonly state: 'dead' | 'cancelled';
   readonly cause: 'failed' | 'expired' | 'cancelled';
   readonly error?: string;
+  /** The first line of the error's message, without the class and stack of `error`. */
+  readonly errorMessage?: string;
   /** The error's name, or one such as `Timeout`, `Crash` and `MaxDeliveriesReached`. */
   readonly errorType?: string;
   readonly attempts: number;
@@ -41,6 +43,15 @@ const POLICY = toPolicy({ retries: 15, backoffMs: [1000, 3_600_000] });
 export function failedTaskOf(notice: unknown): string | undefined {
   const { data } = Object(notice) as Notice;
   return isEnvelope(data) ? data.task : undefined;
+}
+
+function messageOf({ error, errorType }: Notice): string | undefined {
+  if (error == null) return undefined;
+  const lines = error.split('\n');
+  const isNamed = (line: string) => line.split(': ')[0]!.split(/[ .]/).at(-1) === errorType;
+  // In a traceback from Python, the error comes last.
+  const line = lines[0]!.includes('Traceback (') ? (lines.filter(isNamed).at(-1) ?? lines.at(-1)) : lines[0];
+  return line!.replace(/^[ |]*[\w.<>]+( \[\w+\])?(: |$)/, '');
 }
 
 function waitForKey(error: unknown): never {
@@ -73,7 +84,7 @@ export class Notices implements Subscription {
       const failed = await this.#read(job.payload as Notice, task?.name ?? name, task?.schema);
       for (const hook of hooks) await hook(failed, job);
     };
-    return { run, policy: POLICY };
+    return { run, policy: POLICY, warn: this.#producer().warn };
   }
 
   async #read(notice: Notice, task?: string, schema?: Schema): Promise<FailedJob> {
@@ -97,6 +108,7 @@ export class Notices implements Subscription {
       state,
       cause: notice.errorType === 'Expired' && state === 'dead' ? 'expired' : cause,
       error: notice.error ?? undefined,
+      errorMessage: messageOf(notice),
       errorType: notice.errorType ?? undefined,
       attempts,
       failedStep: notice.failedStep ?? undefined,

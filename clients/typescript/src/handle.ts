@@ -1,7 +1,10 @@
 // Follows and controls a tracked job.
+import type { Duration } from './durations.js';
 import { checkRange, JobFailedError, JobNotFoundError, WaitTimeoutError } from './errors.js';
 import type { RequestOptions } from './http/transport.js';
 import { checkJobId, checkName, toStored, type Receipt } from './message.js';
+import { RESULT, RETRY } from './option-tables.js';
+import { checkOptions } from './options.js';
 import type { Producer } from './producer.js';
 import type { ChildCounts } from './steps/api.js';
 import { MAX_TIMER_MS, now, pause } from './time.js';
@@ -45,7 +48,7 @@ export interface JobStatus<Result = unknown> {
 
 export interface ResultOptions {
   /** The default is to wait without a limit. */
-  timeoutMs?: number;
+  timeoutMs?: Duration;
   /** Ends the wait, and not the job. */
   signal?: AbortSignal;
 }
@@ -99,7 +102,8 @@ export class JobHandle<Result = unknown> {
    * Waits for the task's return value.
    * @throws JobFailedError, WaitTimeoutError, or the reason of the signal
    */
-  async result({ timeoutMs = Infinity, signal }: ResultOptions = {}): Promise<Result> {
+  async result(options: ResultOptions = {}): Promise<Result> {
+    const { timeoutMs = Infinity, signal } = checkOptions('result', options, RESULT, this.#producer.warn);
     const limited = timeoutMs !== Infinity;
     if (limited) checkRange('timeoutMs', timeoutMs, 0, MAX_TIMER_MS - LAST_RESPONSE_MS);
     // AbortSignal.any would leave a reference in the long-lived signals for each call.
@@ -124,7 +128,8 @@ export class JobHandle<Result = unknown> {
   }
 
   /** Runs a scheduled, retrying or dead job now. Throws a `BrokerError` with status 409 if it cannot. */
-  async retry({ forget = [], children = false }: RetryOptions = {}): Promise<JobStatus<Result>> {
+  async retry(options: RetryOptions = {}): Promise<JobStatus<Result>> {
+    const { forget = [], children = false } = checkOptions('retry', options, RETRY, this.#producer.warn);
     if (typeof forget === 'string') throw new TypeError('forget must be a list of names');
     for (const name of forget) checkName('the name of a step', name);
     return this.#change('retry', forget.length > 0 || children ? { forget, children } : undefined);

@@ -1,5 +1,6 @@
 export { App, type AppOptions, type EmbeddedWorker } from './app.js';
 export type { Json, NotJson, Saved, Schema } from './arguments.js';
+export type { Duration, Time } from './durations.js';
 export {
   ArgumentError,
   BrokerError,
@@ -28,5 +29,5 @@ export type { Limit, QueueOptions } from './queues.js';
 export type { ScheduleOptions } from './schedules.js';
 export type { SqlConnection, SqlFunction } from './sql.js';
 export type { Call, ChildOutcome, Children, JobSteps, Signal, StepOptions, WaitOptions } from './steps/api.js';
-export type { CallOptions, EnqueueOptions, Task, TaskOptions, WorkflowOptions } from './task.js';
+export type { CallOptions, EnqueueOptions, Task, TaskDefaults, TaskOptions, WorkflowOptions } from './task.js';
 export type { WorkOptions } from './worker/worker.js';

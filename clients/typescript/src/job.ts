@@ -1,4 +1,7 @@
+import type { Duration } from './durations.js';
 import { checkInteger, checkRange, MAX_DELAY_MS } from './errors.js';
+import type { Warn } from './logger.js';
+import type { Checked } from './options.js';
 import type { JobSteps } from './steps/api.js';
 import type { ErrorClass } from './steps/saved-error.js';
 import { MAX_TIMER_MS } from './time.js';
@@ -40,18 +43,18 @@ export interface Job<Payload = unknown> extends JobSteps {
 }
 
 export interface HandlerOptions {
-  /** A job fails if it runs for longer than this. The default is an hour. */
-  timeoutMs?: number;
+  /** A job fails if it runs for longer than this. The default is an hour, and `Infinity` sets no limit. */
+  timeoutMs?: Duration;
   /** How often a failed job is retried. The default is the queue's `retryLimit`. */
   retries?: number;
   /** The delay before the first retry, which then doubles, and the longest delay. The default is the queue's. */
-  backoffMs?: readonly [first: number, longest: number];
+  backoffMs?: readonly [first: Duration, longest: Duration];
   /** A job that has waited in the queue for longer than this becomes a dead letter without running. */
-  expiresMs?: number;
+  expiresMs?: Duration;
 }
 
 /** The checked options of a handler, as plain data. */
-export interface Policy extends Readonly<HandlerOptions> {
+export interface Policy extends Readonly<Checked<HandlerOptions>> {
   readonly timeoutMs: number;
 }
 
@@ -64,14 +67,16 @@ export interface Handler {
   readonly policy: Policy;
   readonly storesResult?: boolean;
   readonly workflow?: Workflow;
+  readonly atMostOnce?: boolean;
+  readonly warn?: Warn;
   /** Whether a step that has failed runs again in every attempt, because its failure is not saved. */
   readonly repeatsFailures?: boolean;
   /** Whether the task's options allow a retry after this error. */
   readonly retries?: (error: unknown) => boolean;
 }
 
-export function toPolicy({ timeoutMs = 3_600_000, retries, backoffMs, expiresMs }: HandlerOptions): Policy {
-  checkRange('timeoutMs', timeoutMs, 1, MAX_TIMER_MS);
+export function toPolicy({ timeoutMs = 3_600_000, retries, backoffMs, expiresMs }: Checked<HandlerOptions>): Policy {
+  if (timeoutMs !== Infinity) checkRange('timeoutMs', timeoutMs, 1, MAX_TIMER_MS);
   if (retries !== undefined) checkInteger('retries', retries, 0, 1_000_000);
   if (expiresMs !== undefined) checkRange('expiresMs', expiresMs, 1, Infinity);
   if (backoffMs !== undefined) {
@@ -86,6 +91,7 @@ export interface Subscription {
   readonly queue: string;
   readonly group?: string;
   readonly hasWorkflows?: boolean;
+  readonly hasAtMostOnce?: boolean;
   /** The names of the tasks that it runs, with their aliases. */
   readonly tasks?: readonly string[];
   /** The current name for each alias. */

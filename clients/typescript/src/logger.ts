@@ -13,9 +13,14 @@ export const defaultLogger: Logger = {
 };
 
 /** How many warnings are remembered. A guess. */
-const MAX_WARNINGS = 100;
+const MAX_WARNINGS = 1000;
 
+/** Reports a call that can proceed, but probably not as it was meant. In strict mode, it throws. */
 export type Warn = (message: string) => void;
+
+export const reject: Warn = (message) => {
+  throw new TypeError(message);
+};
 
 /** Returns a function that logs each warning once. */
 export function warnOnce(log: Logger): Warn {

@@ -1,6 +1,8 @@
 import { toJson } from './arguments.js';
+import { toTime, type Duration, type Time } from './durations.js';
 import { checkInteger, checkRange } from './errors.js';
 import type { Warn } from './logger.js';
+import type { Checked } from './options.js';
 import type { SqlConnection } from './sql.js';
 
 const MAX_STORED_BYTES = 64 * 1024; // the broker's limit
@@ -9,9 +11,9 @@ const MAX_STORED_BYTES = 64 * 1024; // the broker's limit
 export interface Debounce {
   key: string | number;
   /** The job runs this long after the last call. */
-  delayMs: number;
+  delayMs: Duration;
   /** The job runs at most this long after the first call. */
-  maxWaitMs?: number;
+  maxWaitMs?: Duration;
 }
 
 export interface PushOptions {
@@ -26,9 +28,9 @@ export interface PushOptions {
   priority?: number;
   /** On an ordered queue, the messages of one partition run in sequence. */
   partition?: string | number;
-  delayMs?: number;
+  delayMs?: Duration;
   /** When the job is due, instead of `delayMs`. A past time means now. */
-  at?: Date;
+  at?: Time;
   /** It excludes `id`, `delayMs` and `at`. */
   debounce?: Debounce;
   headers?: Record<string, unknown>;
@@ -51,7 +53,12 @@ export interface OutgoingJob {
   /** The task's name, unless the message is a plain push. */
   readonly task?: string;
   readonly payload: unknown;
-  readonly options: PushOptions & { id: string; partition?: string; headers: Record<string, unknown> };
+  readonly options: Omit<Checked<PushOptions>, 'at'> & {
+    id: string;
+    partition?: string;
+    at?: Date;
+    headers: Record<string, unknown>;
+  };
 }
 
 /** A message that is ready to be sent. */
@@ -89,12 +96,6 @@ export function toName(subject: string, value: string | number, warn?: Warn): st
   return json;
 }
 
-/** Returns milliseconds since the epoch. */
-export function toTime(name: string, time: Date): number {
-  if (Number.isFinite(time.getTime?.())) return time.getTime();
-  throw new TypeError(`${name} must be a valid Date`);
-}
-
 export function checkJobId(jobId: string): void {
   checkName('a job id', jobId);
 }
@@ -113,7 +114,7 @@ export function toStored(value: unknown, maxBytes = MAX_STORED_BYTES): string {
 }
 
 /** The broker's keys are per queue, so they include the task's name. */
-function debounceFields({ key, delayMs, maxWaitMs }: Debounce, task?: string) {
+function debounceFields({ key, delayMs, maxWaitMs }: Checked<Debounce>, task?: string) {
   if (typeof key !== 'string' && typeof key !== 'number')
     throw new TypeError('a debounce key must be a string or a number');
   const debounceKey = task === undefined ? `${key}` : `${task}:${key}`;

@@ -1,12 +1,14 @@
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { featuresOf, isUnknownRoute, lacksRoute, requireFeature } from './compat.js';
+import { toTime, type Duration } from './durations.js';
 import { BufferFullError, describe, hasStatus, QueenError } from './errors.js';
 import type { JobAction, JobReport, JobRequest } from './handle.js';
 import { objectWith } from './http/response.js';
 import { MAX_CONNECTIONS, type Request, type RequestOptions, type Transport } from './http/transport.js';
-import { warnOnce, type Logger, type Warn } from './logger.js';
+import type { Logger, Warn } from './logger.js';
 import { encode, jobPath, toName, type Message, type OutgoingJob, type PushOptions, type Receipt } from './message.js';
+import type { Checked } from './options.js';
 import { Outbox } from './outbox.js';
 import { Queues } from './queues.js';
 import type { Registry } from './registry.js';
@@ -20,7 +22,7 @@ const CROWDED_WAIT_MS = 250;
 
 export interface ProducerOptions {
   /** How long a push, or a request about a job, is retried before it fails with an `UnavailableError`. The default is 30 s. */
-  pushTimeoutMs?: number;
+  pushTimeoutMs?: Duration;
   /** The size of the unconfirmed messages above which a push fails with a `BufferFullError`. The default is 64 MiB. */
   maxBufferBytes?: number;
 }
@@ -37,7 +39,6 @@ export interface Interceptor {
 export class Producer {
   interceptor?: Interceptor;
   readonly queues: Queues;
-  readonly warn: Warn;
   readonly #registry: Registry;
   readonly #log: Logger;
   readonly #timeoutMs: number;
@@ -53,13 +54,13 @@ export class Producer {
   constructor(
     readonly transport: Transport,
     registry: Registry,
-    options: ProducerOptions,
+    options: Checked<ProducerOptions>,
     log: Logger,
+    readonly warn: Warn,
   ) {
     this.queues = new Queues(transport, log);
     this.#registry = registry;
     this.#log = log;
-    this.warn = warnOnce(log);
     this.#timeoutMs = options.pushTimeoutMs ?? 30_000;
     this.#maxBytes = options.maxBufferBytes ?? 64 * 2 ** 20;
     this.#tenant = new Tenant(transport);
@@ -82,7 +83,13 @@ export class Producer {
     return this.transport.request(path, request);
   }
 
-  async push(queue: string, payload: unknown, options: PushOptions, task?: string, track = false): Promise<Receipt> {
+  async push(
+    queue: string,
+    payload: unknown,
+    options: Checked<PushOptions>,
+    task?: string,
+    track = false,
+  ): Promise<Receipt> {
     const job = toOutgoing(queue, payload, options, this.warn, task);
     return this.#registry.aroundEnqueue.call(job, () => {
       const message = encode(job, track, this.warn);
@@ -96,7 +103,7 @@ export class Producer {
   async encodeChild(
     queue: string,
     payload: unknown,
-    options: PushOptions,
+    options: Checked<PushOptions>,
     task: string,
     isEncrypted?: () => Promise<boolean>,
   ): Promise<Message> {
@@ -224,15 +231,22 @@ export class Producer {
   }
 }
 
-function toOutgoing(queue: string, payload: unknown, options: PushOptions, warn: Warn, task?: string): OutgoingJob {
+function toOutgoing(
+  queue: string,
+  payload: unknown,
+  options: Checked<PushOptions>,
+  warn: Warn,
+  task?: string,
+): OutgoingJob {
   if (options.debounce && (options.id !== undefined || options.delayMs || options.at)) {
     throw new TypeError('a debounced job cannot have an id or another delay');
   }
   if (options.at && options.delayMs !== undefined) throw new TypeError('a job cannot have both a time and a delay');
   const id = toName('id', options.id ?? randomUUID(), warn);
   const partition = options.partition == null ? undefined : toName('partition', options.partition, warn);
+  const at = typeof options.at === 'string' ? new Date(toTime('at', options.at)) : options.at;
   // A spread that is followed by new properties would triple the cost of encoding a job.
-  const copy = Object.assign({}, options, { id, partition, headers: { ...options.headers } });
+  const copy = Object.assign({}, options, { id, partition, at, headers: { ...options.headers } });
   return { queue, task, payload, options: copy };
 }
 

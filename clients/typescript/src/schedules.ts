@@ -1,9 +1,11 @@
 // Keeps the broker's recurring timers in step with the schedules of the code.
 import { featuresOf, lacksRoute } from './compat.js';
+import type { Duration } from './durations.js';
 import { describe } from './errors.js';
 import { objectWith } from './http/response.js';
 import type { RequestOptions } from './http/transport.js';
 import type { Logger } from './logger.js';
+import type { Checked } from './options.js';
 import type { Producer } from './producer.js';
 import { now, pause } from './time.js';
 
@@ -24,9 +26,9 @@ export type ScheduleOptions = {
    * Without it, each occurrence of a tracked task has its own id.
    */
   jobId?: string;
-} & ({ cron: string; timezone?: string; everyMs?: never } | { everyMs: number; cron?: never; timezone?: never });
+} & ({ cron: string; timezone?: string; everyMs?: never } | { everyMs: Duration; cron?: never; timezone?: never });
 
-export type Schedule = ScheduleOptions & {
+export type Schedule = Checked<ScheduleOptions> & {
   queue: string;
   name: string;
   payload: { task: string };

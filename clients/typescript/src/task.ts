@@ -1,9 +1,12 @@
-import { convert, toJson, type Schema } from './arguments.js';
+import { checkArguments, convert, toJson, type Schema } from './arguments.js';
+import { toTime, type Duration, type Time } from './durations.js';
 import { checkRange } from './errors.js';
 import type { FailureHook } from './failures.js';
 import { JobHandle } from './handle.js';
 import { toPolicy, type Handler, type HandlerOptions, type Job, type Workflow } from './job.js';
-import { checkJobId, checkPriority, toName, toTime, type PushOptions, type Receipt } from './message.js';
+import { checkJobId, checkPriority, toName, type PushOptions, type Receipt } from './message.js';
+import { ENQUEUE, SCHEDULE } from './option-tables.js';
+import { checkOptions, type Checked } from './options.js';
 import type { Producer } from './producer.js';
 import type { Registry } from './registry.js';
 import { toCron, type ScheduleOptions } from './schedules.js';
@@ -18,6 +21,8 @@ export interface TaskOptions<Args = object> extends HandlerOptions {
   track?: boolean;
   /** If false, a step whose failure the handler has caught runs again after each retry or wait. The default is true. */
   saveFailures?: boolean;
+  /** A tracked job that has started becomes a dead letter after any failure, crash or interruption. */
+  atMostOnce?: boolean;
   /** Returns the job's partition, to which the queue's `limitPerKey` and `Throttled` apply. */
   key?: (args: Args) => string | number | null | undefined;
   /** Earlier names. Their jobs run as this task. */
@@ -32,10 +37,15 @@ export interface TaskOptions<Args = object> extends HandlerOptions {
   noRetryOn?: readonly ErrorClass[];
 }
 
-export interface WorkflowOptions<Args = object> extends Omit<TaskOptions<Args>, 'track' | 'saveFailures'> {
+export interface WorkflowOptions<Args = object> extends Omit<
+  TaskOptions<Args>,
+  'track' | 'saveFailures' | 'atMostOnce'
+> {
   /** The classes for which `instanceof` works on a step's error, apart from the built-in ones and the library's. */
   errors?: readonly ErrorClass[];
 }
+
+export type TaskDefaults = Pick<TaskOptions, keyof HandlerOptions | 'queue' | 'retryOn' | 'noRetryOn'>;
 
 /** The schema checks the JSON form of the arguments in the producer, and converts it for the handler. */
 export type TaskOptionsWithSchema = TaskOptions<never> & { schema?: Schema };
@@ -44,9 +54,9 @@ export interface EnqueueOptions extends PushOptions {
   /** One of the task's `otherQueues`. */
   queue?: string;
   /** If the job has not started by then, it becomes a dead letter without running. */
-  expiresAt?: Date;
+  expiresAt?: Time;
   /** The same, counted from this call. */
-  expiresInMs?: number;
+  expiresInMs?: Duration;
 }
 
 export type CallOptions = Omit<EnqueueOptions, 'delayMs' | 'at' | 'debounce' | 'connection'>;
@@ -57,7 +67,7 @@ export type CallOptions = Omit<EnqueueOptions, 'delayMs' | 'at' | 'debounce' | '
  */
 export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
   readonly queue: string;
-  readonly #options: TaskOptionsWithSchema;
+  readonly #options: Checked<TaskOptionsWithSchema>;
   readonly #registry: Registry;
   readonly #producer: Producer;
   readonly #queues: readonly string[];
@@ -65,7 +75,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
 
   constructor(
     readonly name: string,
-    options: TaskOptionsWithSchema,
+    options: Checked<TaskOptionsWithSchema>,
     registry: Registry,
     producer: Producer,
     handle?: (args: never, job: Job) => unknown,
@@ -75,19 +85,25 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
     checkLists({ aliases, otherQueues, formerQueues }, 'string');
     checkLists({ errors, retryOn, noRetryOn }, 'function');
     if (key !== undefined && typeof key !== 'function') throw new TypeError('key must be a function of the arguments');
+    if (options.schema && !options.schema['~standard'])
+      producer.warn(`the option schema of task ${name} must be a Standard Schema`);
+    if (options.atMostOnce && !errors && (options.retries || !options.track)) {
+      throw new TypeError('a task with atMostOnce must be tracked, and cannot have retries');
+    }
     this.queue = queue;
     this.#options = options;
     this.#registry = registry;
     this.#producer = producer;
     this.#queues = [...new Set([queue, ...otherQueues, ...formerQueues])];
     const workflow = errors && { errors: [...errors, ...(retryOn ?? []), ...(noRetryOn ?? [])] };
-    const handler = handle && toHandler(name, handle, options, workflow);
+    const handler = handle && { ...toHandler(name, handle, options, workflow), warn: producer.warn };
     const declared = { name, aliases, handler, schema: options.schema, hooks: this.#hooks };
     registry.addTask(declared, this.#queues, key ? [queue, ...otherQueues] : []);
   }
 
   /** Resolves when the broker has stored the job. */
-  async enqueue(args: Args, options: EnqueueOptions = {}): Promise<Enqueued> {
+  async enqueue(args: Args, given: EnqueueOptions = {}): Promise<Enqueued> {
+    const options = checkOptions(`enqueue of task ${this.name}`, given, ENQUEUE, this.#producer.warn);
     const { track } = this.#options;
     const mayWait = track || options.jobId !== undefined || options.delayMs || options.at || options.debounce;
     const { queue, payload, partition, checked } = this.#wrap(args, options, mayWait ? Date.now() : undefined);
@@ -97,7 +113,8 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
   }
 
   /** Describes a child for `job.children`, and enqueues nothing. */
-  call(args: Args, options: CallOptions = {}): Call {
+  call(args: Args, given: CallOptions = {}): Call {
+    const options = checkOptions(`call of task ${this.name}`, given, ENQUEUE, this.#producer.warn);
     const { delayMs, at, debounce, connection } = options as PushOptions;
     if (delayMs || at || debounce || connection) {
       throw new TypeError('a child cannot have a delay, debounce or a connection');
@@ -112,7 +129,8 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
   }
 
   /** Declares a recurring job. It takes effect when a worker of this application starts. */
-  schedule(args: Args, options: ScheduleOptions): void {
+  schedule(args: Args, given: ScheduleOptions): void {
+    const options = checkOptions(`the schedule of task ${this.name}`, given, SCHEDULE, this.#producer.warn);
     checkPriority(options.priority);
     if (options.jobId !== undefined) checkJobId(options.jobId);
     const wrapped = this.#wrap(args, { queue: options.queue, partition: options.partition });
@@ -127,7 +145,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
   }
 
   /** `checked` is the outcome of an asynchronous schema. Any other has thrown already. */
-  #wrap(args: Args, options: EnqueueOptions, enqueuedAt?: number) {
+  #wrap(args: Args, options: Checked<EnqueueOptions>, enqueuedAt?: number) {
     const { name } = this;
     const { schema, key, otherQueues } = this.#options;
     const { queue = this.queue } = options;
@@ -135,6 +153,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
     if (queue !== this.queue && !otherQueues?.includes(queue)) {
       throw new RangeError(`queue ${queue} is not among the otherQueues of task ${name}`);
     }
+    checkArguments(name, args, schema !== undefined, this.#producer.warn);
     const json = schema && toJson(args, queue, this.#producer.warn);
     const output = json && convert(name, schema, JSON.parse(json));
     const checked = output instanceof Promise ? output : undefined;
@@ -148,7 +167,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
 }
 
 /** A spread that is followed by a new property is slow. */
-function withPartition(options: PushOptions, partition: PushOptions['partition']): PushOptions {
+function withPartition(options: Checked<PushOptions>, partition: PushOptions['partition']): Checked<PushOptions> {
   return Object.assign({}, options, { partition });
 }
 
@@ -157,8 +176,8 @@ function toKey(task: string, key?: string | number | null): string | undefined {
   return key == null ? undefined : toName(`the key of task ${task}`, key);
 }
 
-function expiryOf({ expiresAt, expiresInMs }: EnqueueOptions): number | undefined {
-  if (expiresInMs === undefined) return expiresAt && toTime('expiresAt', expiresAt);
+function expiryOf({ expiresAt, expiresInMs }: Checked<EnqueueOptions>): number | undefined {
+  if (expiresInMs === undefined) return expiresAt ? toTime('expiresAt', expiresAt) : undefined;
   if (expiresAt) throw new TypeError('a job cannot have both expiresAt and expiresInMs');
   checkRange('expiresInMs', expiresInMs, 1, Number.MAX_SAFE_INTEGER);
   return Math.ceil(Date.now() + expiresInMs);
@@ -174,7 +193,7 @@ function checkLists(lists: Record<string, unknown>, type: 'string' | 'function')
 function toHandler(
   name: string,
   handle: (args: never, job: Job) => unknown,
-  options: TaskOptionsWithSchema,
+  options: Checked<TaskOptionsWithSchema>,
   workflow?: Workflow,
 ): Handler {
   const { schema, track, retryOn, noRetryOn } = options;
@@ -187,5 +206,6 @@ function toHandler(
     return !noRetryOn?.some(matches) && (retryOn?.some(matches) ?? true);
   };
   const repeatsFailures = !workflow && options.saveFailures === false;
-  return { run, policy: toPolicy(options), storesResult: track, workflow, repeatsFailures, retries };
+  const atMostOnce = !workflow && options.atMostOnce;
+  return { run, policy: toPolicy(options), storesResult: track, workflow, repeatsFailures, atMostOnce, retries };
 }

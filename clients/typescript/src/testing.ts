@@ -12,7 +12,7 @@ import { MAX_WAIT_MS, members, type StepLink } from './steps/protocol.js';
 import { CapturedSteps, countChildren, isFinished, type Item } from './testing-steps.js';
 import { within } from './time.js';
 import type { Attempt } from './worker/attempt.js';
-import { admit, execute, UNKNOWN_TASK } from './worker/execution.js';
+import { admit, callHandler, UNKNOWN_TASK } from './worker/execution.js';
 import { afterSuspension, RELEASED, timedOut, type Outcome } from './worker/outcome.js';
 
 /** A job that the application has enqueued, as a broker would have received it. */
@@ -364,7 +364,7 @@ class Capture {
       if (outcome.errorType === UNKNOWN_TASK) return 'waiting';
       if (handler) {
         const ended = new Promise<[Outcome, unknown?]>((done) =>
-          execute(this.#app, job, handler, (...all) => done(all)),
+          callHandler(this.#app, job, handler, (...all) => done(all)),
         );
         if (await within(handler.policy.timeoutMs, ended)) {
           outcome = (await ended)[0];

@@ -18,7 +18,7 @@ export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
 /** Waits for `promise`, but for no longer than `ms`. Returns whether it has resolved. */
 export function within(ms: number, promise: Promise<unknown>): Promise<boolean> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(resolve, ms, false);
+    const timer = ms === Infinity ? undefined : setTimeout(resolve, ms, false);
     promise.finally(() => clearTimeout(timer)).then(() => resolve(true), reject);
   });
 }

@@ -76,7 +76,8 @@ async function inSpan<Result>(
     ...(task !== undefined && { 'queen.task.name': task }),
   };
   const tracer = api.trace?.getTracer('queen-broker');
-  const span = tracer?.startSpan(`${operation} ${queue}`, { kind: KINDS[operation], attributes }, parent);
+  const name = [operation, queue, task].filter(Boolean).join(' ');
+  const span = tracer?.startSpan(name, { kind: KINDS[operation], attributes }, parent);
   const context = span ? parent.setValue(SPAN, span) : parent;
   // A handler that has timed out may never return.
   signal?.addEventListener('abort', () => {

@@ -3,7 +3,8 @@ import asyncio
 import inspect
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
-from typing import Any, Literal, ParamSpec, TypeVar, cast, overload
+from os import PathLike
+from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypedDict, TypeVar, cast, overload
 
 from .admin import Queues
 from .arguments import Signature
@@ -16,8 +17,8 @@ from .limits import Limit, check_weights, to_options
 from .message import Debounce, Id, NewJob, Receipt
 from .middleware import to_hook
 from .notices import FailureHook
+from .options import Mistakes, Options, checked, checked_constructor, to_queue_options
 from .producer import Producer
-from .queues import to_broker_options
 from .registry import Registry, Subscription
 from .sql import SqlConnection
 from .task import Key, Task
@@ -25,6 +26,7 @@ from .worker import DEFAULT_CONCURRENCY, DEFAULT_GRACE, Worker, WorkerOptions
 
 P = ParamSpec("P")
 R = TypeVar("R")
+AnyApp = TypeVar("AnyApp", bound="App")
 OnJob = TypeVar("OnJob", bound=Callable[[Job], object])
 OnNewJob = TypeVar("OnNewJob", bound=Callable[[NewJob], object])
 OnFailure = TypeVar("OnFailure", bound=FailureHook)
@@ -32,7 +34,49 @@ OnEvent = TypeVar("OnEvent", bound=Callable[[], object])
 Names = Collection[str]
 
 
-class App:
+class TaskDefaults(TypedDict, total=False):
+    """The options of `App.task` and `App.workflow` for which an App can have its own defaults."""
+
+    queue: str
+    timeout: Duration | None
+    retries: int | None
+    backoff: Backoff | None
+    expires: Duration | None
+    retry_on: Errors
+    no_retry_on: Errors
+
+
+_TASK_DEFAULTS = TaskDefaults(queue="default", timeout=DEFAULT_TIMEOUT, retries=None, backoff=None,
+                              expires=None, retry_on=BaseException, no_retry_on=())
+_DEFAULT: Any = object()
+
+
+class _Parts:
+    """The constructor of App. Within one class, mypy would read it instead of `App.__new__`."""
+
+    def __init__(
+        self, url: str | Sequence[str] | None = None, *, name: str | None = None,
+        token: Token | None = None, tenant: str | None = None, tls: Tls | None = None,
+        headers: Mapping[str, str] | None = None, push_timeout: Duration = 30,
+        max_buffer_bytes: int = 64 * 2**20, track: bool = False,
+        task_defaults: TaskDefaults | None = None, strict: bool = False,
+    ) -> None:
+        self._mistakes = Mistakes(strict)
+        self._task_defaults: dict[str, Any] = {**_TASK_DEFAULTS, **(task_defaults or {})}
+        options = Options("task_defaults", TaskDefaults.__annotations__)
+        if problems := options.wrong_types(self._task_defaults):
+            raise TypeError(problems[0])
+        self._track = track
+        self._brokers = Brokers(url, token, tenant, tls, headers)
+        self._registry = Registry(name, self._mistakes)
+        self._producer = Producer(self._brokers, self._registry,
+                                  limit("push_timeout", push_timeout), max_buffer_bytes)
+        self.queues = Queues(self._producer)
+
+
+@checked
+@checked_constructor
+class App(_Parts):
     """An application's tasks and consumers, and its connection to the brokers.
 
     url: One or more brokers. The default is QUEEN_URL (comma-separated), or else the local broker.
@@ -47,27 +91,37 @@ class App:
     max_buffer_bytes: The size of the unconfirmed messages above which a push raises
         BufferFullError.
     track: Tracks every task that does not say `track=False`.
+    task_defaults: Options for every task and workflow that does not give its own.
+    strict: Raises TypeError instead of logging a warning about an option or an argument.
     """
 
-    def __init__(
-        self, url: str | Sequence[str] | None = None, *, name: str | None = None,
-        token: Token | None = None, tenant: str | None = None, tls: Tls | None = None,
-        headers: Mapping[str, str] | None = None, push_timeout: Duration = 30,
-        max_buffer_bytes: int = 64 * 2**20, track: bool = False,
-    ) -> None:
-        self._track = track
-        self._brokers = Brokers(url, token, tenant, tls, headers)
-        self._registry = Registry(name)
-        self._producer = Producer(self._brokers, self._registry,
-                                  limit("push_timeout", push_timeout), max_buffer_bytes)
-        self.queues = Queues(self._producer)
+    if TYPE_CHECKING:
+        @overload
+        def __new__(  # type: ignore[misc]
+            cls, url: str | Sequence[str] | None = ..., *, name: str | None = ...,
+            token: Token | None = ..., tenant: str | None = ..., tls: Tls | None = ...,
+            headers: Mapping[str, str] | None = ..., push_timeout: Duration = ...,
+            max_buffer_bytes: int = ..., task_defaults: TaskDefaults | None = ...,
+            strict: bool = ..., track: Literal[True],
+        ) -> "_TrackingApp": ...
+
+        @overload
+        def __new__(
+            cls: type[AnyApp], url: str | Sequence[str] | None = ..., *, name: str | None = ...,
+            token: Token | None = ..., tenant: str | None = ..., tls: Tls | None = ...,
+            headers: Mapping[str, str] | None = ..., push_timeout: Duration = ...,
+            max_buffer_bytes: int = ..., task_defaults: TaskDefaults | None = ...,
+            strict: bool = ..., track: bool = ...,
+        ) -> AnyApp: ...
+
+        def __new__(cls, *args: Any, **options: Any) -> Any: ...
 
     @overload
     def task(self, function: Callable[P, R]) -> Task[P, R, Receipt]: ...
 
     @overload
     def task(
-        self, *, queue: str = ..., name: str | None = ..., timeout: Duration = ...,
+        self, *, queue: str = ..., name: str | None = ..., timeout: Duration | None = ...,
         retries: int | None = ..., backoff: Backoff | None = ..., expires: Duration | None = ...,
         key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
         other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
@@ -76,25 +130,30 @@ class App:
 
     @overload
     def task(
-        self, *, queue: str = ..., name: str | None = ..., timeout: Duration = ...,
+        self, *, queue: str = ..., name: str | None = ..., timeout: Duration | None = ...,
         retries: int | None = ..., backoff: Backoff | None = ..., expires: Duration | None = ...,
         key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
         other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
         remote: bool = ..., track: Literal[True], save_failures: bool = ...,
+        at_most_once: bool = ...,
     ) -> Callable[[Callable[P, R]], Task[P, R, JobHandle[R]]]: ...
 
     def task(
-        self, function: Callable[P, R] | None = None, *, queue: str = "default",
-        name: str | None = None, timeout: Duration = DEFAULT_TIMEOUT, retries: int | None = None,
-        backoff: Backoff | None = None, expires: Duration | None = None, remote: bool = False,
+        self, function: Callable[P, R] | None = None, *, queue: str = _DEFAULT,
+        name: str | None = None, timeout: Duration | None = _DEFAULT,
+        retries: int | None = _DEFAULT, backoff: Backoff | None = _DEFAULT,
+        expires: Duration | None = _DEFAULT, remote: bool = False,
         key: Key | None = None, aliases: Names = (), former_queues: Names = (),
-        other_queues: Names = (), retry_on: Errors = BaseException, no_retry_on: Errors = (),
-        track: bool | None = None, save_failures: bool = True,
+        other_queues: Names = (), retry_on: Errors = _DEFAULT, no_retry_on: Errors = _DEFAULT,
+        track: bool | None = None, save_failures: bool = True, at_most_once: bool = False,
     ) -> Any:
         """Declares a plain or async function as a task.
 
+        The App's `task_defaults` replace the defaults that are named here.
+
+        queue: The default is "default".
         name: The default is the function's name.
-        timeout: A job fails if it runs for longer than this.
+        timeout: A job fails if it runs for longer than this. The default is an hour; None is never.
         retries: How often a failed job is retried. The default is the queue's limit.
         backoff: The first and the longest delay before a retry. The delay doubles each time.
         expires: A job that has not started within this time becomes a dead letter.
@@ -107,10 +166,15 @@ class App:
         track: Enqueueing returns a JobHandle, and the broker stores the function's return value.
         save_failures: If False, a step whose failure the handler has caught runs again after each
             retry or wait, instead of raising the same error.
+        at_most_once: A tracked job that has started becomes a dead letter after any failure, crash
+            or interruption, instead of starting again.
         """
-        declare = self._declarer(queue, name, timeout, retries, backoff, expires, remote, key,
-                                 aliases, former_queues, other_queues, retry_on, no_retry_on,
-                                 self._track if track is None else track, save_failures)
+        retries = 0 if at_most_once and retries in (_DEFAULT, None) else retries
+        declare = self._declarer(
+            name, remote, key, aliases, former_queues, other_queues,
+            self._track if track is None else track, save_failures, at_most_once,
+            **self._with_defaults(queue=queue, timeout=timeout, retries=retries, backoff=backoff,
+                                  expires=expires, retry_on=retry_on, no_retry_on=no_retry_on))
         return declare if function is None else declare(function)
 
     @overload
@@ -118,7 +182,7 @@ class App:
 
     @overload
     def workflow(
-        self, *, queue: str = ..., name: str | None = ..., timeout: Duration = ...,
+        self, *, queue: str = ..., name: str | None = ..., timeout: Duration | None = ...,
         retries: int | None = ..., backoff: Backoff | None = ..., expires: Duration | None = ...,
         key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
         other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
@@ -126,27 +190,34 @@ class App:
     ) -> Callable[[Callable[P, R]], Task[P, R, JobHandle[R]]]: ...
 
     def workflow(
-        self, function: Callable[P, R] | None = None, *, queue: str = "default",
-        name: str | None = None, timeout: Duration = DEFAULT_TIMEOUT, retries: int | None = None,
-        backoff: Backoff | None = None, expires: Duration | None = None, remote: bool = False,
+        self, function: Callable[P, R] | None = None, *, queue: str = _DEFAULT,
+        name: str | None = None, timeout: Duration | None = _DEFAULT,
+        retries: int | None = _DEFAULT, backoff: Backoff | None = _DEFAULT,
+        expires: Duration | None = _DEFAULT, remote: bool = False,
         key: Key | None = None, aliases: Names = (), former_queues: Names = (),
-        other_queues: Names = (), retry_on: Errors = BaseException, no_retry_on: Errors = (),
+        other_queues: Names = (), retry_on: Errors = _DEFAULT, no_retry_on: Errors = _DEFAULT,
     ) -> Any:
         """Declares a tracked task with steps. `task` describes the options.
 
         However often it waits, crashes or is retried, it has the effects that its code would have
         if it ran straight through, provided that its side effects and I/O are in steps.
         """
-        declare = self._declarer(queue, name, timeout, retries, backoff, expires, remote, key,
-                                 aliases, former_queues, other_queues, retry_on, no_retry_on,
-                                 track=True, is_workflow=True)
+        declare = self._declarer(
+            name, remote, key, aliases, former_queues, other_queues,
+            track=True, is_workflow=True,
+            **self._with_defaults(queue=queue, timeout=timeout, retries=retries, backoff=backoff,
+                                  expires=expires, retry_on=retry_on, no_retry_on=no_retry_on))
         return declare if function is None else declare(function)
 
+    def _with_defaults(self, **options: object) -> dict[str, Any]:
+        return self._task_defaults | {
+            name: value for name, value in options.items() if value is not _DEFAULT}
+
     def _declarer(
-        self, queue: str, name: str | None, timeout: Duration, retries: int | None,
-        backoff: Backoff | None, expires: Duration | None, remote: bool, key: Key | None,
-        aliases: Names, former_queues: Names, other_queues: Names, retry_on: Errors,
-        no_retry_on: Errors, track: bool, save_failures: bool = True, is_workflow: bool = False,
+        self, name: str | None, remote: bool, key: Key | None, aliases: Names, former_queues: Names,
+        other_queues: Names, track: bool, save_failures: bool = True, at_most_once: bool = False,
+        is_workflow: bool = False, *, queue: str, timeout: Duration | None, retries: int | None,
+        backoff: Backoff | None, expires: Duration | None, retry_on: Errors, no_retry_on: Errors,
     ) -> Callable[[Callable[P, R]], Task[P, R, Any]]:
         check_retries(None, backoff)
         if any(isinstance(each, str) for each in (aliases, former_queues, other_queues)):
@@ -167,7 +238,7 @@ class App:
                 inspect.iscoroutinefunction(function), limit("timeout", timeout), task_name, track,
                 retries, backoff, None if expires is None else limit("expires", expires),
                 is_workflow=is_workflow, decode=signature.arguments, retry_on=retried,
-                no_retry_on=fatal, saves_failures=save_failures)
+                no_retry_on=fatal, saves_failures=save_failures, at_most_once=at_most_once)
             queues = [queue, *other_queues]
             task = Task(task_name, queues, function, signature, handler, key, self._registry,
                         self._producer, enqueued)
@@ -189,7 +260,7 @@ class App:
         limit, limit_per_key: For the whole queue, and for each `key` of its tasks.
         weights: The share of the workers' time for a key, or for each key with a prefix such as
             "gold-*". They range from 1, the default, to 1000.
-        options: The broker's queue options in snake case, with every duration in seconds. With
+        options: The broker's queue options in snake case. A number for a duration is seconds. With
             ordering="partition", the jobs of each key run one at a time and in order.
         """
         self._registry.require_no_worker(f"queue {name}")
@@ -198,7 +269,8 @@ class App:
             raise ValueError(f"queue {name} is already declared")
         if concurrency is not None and concurrency < 1:
             raise ValueError(f"concurrency must be positive, not {concurrency}")
-        given, limits = to_broker_options(options), to_options(limit, limit_per_key)
+        given = to_queue_options(name, options, self._mistakes)
+        limits = to_options(limit, limit_per_key)
         if both := given.keys() & limits.keys():
             raise ValueError(f"queue {name} has {min(both)} both as an option and in a Limit")
         if weights is not None and (checked := check_weights(weights)):
@@ -208,7 +280,7 @@ class App:
         declaration.keyed |= limit_per_key is not None or bool(weights)
 
     def consumer(
-        self, queue: str, *, group: str | None = None, timeout: Duration = DEFAULT_TIMEOUT
+        self, queue: str, *, group: str | None = None, timeout: Duration | None = DEFAULT_TIMEOUT
     ) -> Callable[[OnJob], OnJob]:
         """Declares a handler for every message of a queue. Each `group` receives all messages."""
 
@@ -228,7 +300,10 @@ class App:
         return hook
 
     def around_run(self, hook: OnJob) -> OnJob:
-        """Declares a generator that receives each Job, and yields while its handler runs."""
+        """Declares a generator that receives each Job, and yields while its handler runs.
+
+        The value of the `yield` is the handler's return value.
+        """
         self._registry.require_no_worker("a hook")
         self._registry.around_run.append(to_hook(hook))
         return hook
@@ -279,8 +354,9 @@ class App:
 
     def work(
         self, *, concurrency: int = DEFAULT_CONCURRENCY, queues: Collection[str] | None = None,
-        grace: Duration = DEFAULT_GRACE, drain: bool = False, health_file: str | None = None,
-        health_port: int | None = None, health_host: str | None = None,
+        grace: Duration = DEFAULT_GRACE, drain: bool = False,
+        health_file: str | PathLike[str] | None = None, health_port: int | None = None,
+        health_host: str | None = None, log_jobs: bool | None = None,
     ) -> None:
         """Runs the declared tasks and consumers until SIGTERM or SIGINT. Raises if it fails.
 
@@ -291,23 +367,27 @@ class App:
         health_file: Is touched every second while the worker is healthy.
         health_port: Responds to HTTP requests with 200 while the worker is healthy.
         health_host: The address of that port. The default is every address.
+        log_jobs: Logs the start and end of each job. The default is to do so on a terminal.
         """
         self._worker(WorkerOptions(
-            concurrency, queues, grace, drain, health_file, health_port, health_host)).run()
+            concurrency, queues, grace, drain, health_file, health_port, health_host,
+            log_jobs=log_jobs)).run()
 
     async def work_async(
         self, *, concurrency: int = DEFAULT_CONCURRENCY, queues: Collection[str] | None = None,
         grace: Duration = DEFAULT_GRACE, drain: bool = False, stop: asyncio.Event | None = None,
+        log_jobs: bool | None = None,
     ) -> None:
         """Like `work`, in the caller's event loop. If `stop` is given, it replaces the signals."""
-        await self._worker(WorkerOptions(concurrency, queues, grace, drain)).run_async(stop)
+        options = WorkerOptions(concurrency, queues, grace, drain, log_jobs=log_jobs)
+        await self._worker(options).run_async(stop)
 
     def running(
         self, *, concurrency: int = DEFAULT_CONCURRENCY, queues: Collection[str] | None = None,
-        grace: Duration = DEFAULT_GRACE,
+        grace: Duration = DEFAULT_GRACE, log_jobs: bool | None = None,
     ) -> AbstractAsyncContextManager[Worker]:
         """Runs a worker for the duration of an `async with`, and leaves signals to its host."""
-        return self._worker(WorkerOptions(concurrency, queues, grace))
+        return self._worker(WorkerOptions(concurrency, queues, grace, log_jobs=log_jobs))
 
     def close(self) -> None:
         """Waits for the pushes in progress and closes the connections. It also runs at exit."""
@@ -320,3 +400,32 @@ class App:
         if recorder := self._producer.recorder:
             return cast(JobHandle[Any], recorder.handle(*arguments))
         return JobHandle(self._producer, *arguments)
+
+
+class _TrackingApp(App):
+    """The type that a type checker gives to `App(track=True)`."""
+
+    @overload  # type: ignore[override]
+    def task(self, function: Callable[P, R]) -> Task[P, R, JobHandle[R]]: ...
+
+    @overload
+    def task(
+        self, *, queue: str = ..., name: str | None = ..., timeout: Duration | None = ...,
+        retries: int | None = ..., backoff: Backoff | None = ..., expires: Duration | None = ...,
+        key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
+        other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
+        remote: bool = ..., track: Literal[False], save_failures: bool = ...,
+    ) -> Callable[[Callable[P, R]], Task[P, R, Receipt]]: ...
+
+    @overload
+    def task(
+        self, *, queue: str = ..., name: str | None = ..., timeout: Duration | None = ...,
+        retries: int | None = ..., backoff: Backoff | None = ..., expires: Duration | None = ...,
+        key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
+        other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
+        remote: bool = ..., track: Literal[True] = ..., save_failures: bool = ...,
+        at_most_once: bool = ...,
+    ) -> Callable[[Callable[P, R]], Task[P, R, JobHandle[R]]]: ...
+
+    def task(self, *args: Any, **options: Any) -> Any:
+        return super().task(*args, **options)

@@ -26,7 +26,7 @@ MAX_STORED = 64 * 1024  # bytes; the broker's limit
 _MASK = '"**********"'
 _MISMATCHES = ("missing", "extra_forbidden", "value_error.missing", "value_error.extra")  # Pydantic
 _JSON_TYPES = (str, int, float, bool, type(None), list, dict)
-_COLLECTIONS: dict[type, type] = {
+COLLECTIONS: dict[type, type] = {
     list: list, set: set, frozenset: frozenset, tuple: tuple, abc.Set: set, abc.Sequence: list,
     abc.Collection: list, abc.Iterable: list}
 _PARSERS: dict[type, Callable[[Any], object]] = {
@@ -50,7 +50,7 @@ def to_json(value: object) -> str:
         return _encode(value)
     except TypeError:
         pass
-    return _encode(_plain(value))
+    return _encode(to_plain(value))
 
 
 def to_stored(value: object, limit: int = MAX_STORED) -> str:
@@ -61,13 +61,13 @@ def to_stored(value: object, limit: int = MAX_STORED) -> str:
     return text
 
 
-def _plain(value: Any) -> Any:
+def to_plain(value: Any) -> Any:
     if isinstance(value, Enum):
-        return _plain(value.value)
+        return to_plain(value.value)
     if isinstance(value, dict):
-        return {_plain(key): _plain(each) for key, each in value.items()}
+        return {to_plain(key): to_plain(each) for key, each in value.items()}
     if isinstance(value, (list, tuple, set, frozenset)):
-        return [_plain(each) for each in value]
+        return [to_plain(each) for each in value]
     if isinstance(value, (UUID, Decimal, PurePath)):
         return str(value)
     if isinstance(value, bytes):
@@ -77,7 +77,7 @@ def _plain(value: Any) -> Any:
     if isinstance(value, timedelta):
         return value.total_seconds()
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        return {each.name: _plain(getattr(value, each.name))
+        return {each.name: to_plain(getattr(value, each.name))
                 for each in dataclasses.fields(value) if each.init}
     if _is_model(type(value)):
         dump = getattr(value, "model_dump_json", None)
@@ -144,6 +144,14 @@ class Signature:
         decode = _decoder(_resolve(self.inspected.return_annotation, self._names))
         return decode(value, "the result") if decode and value is not None else value
 
+    def parameter_of(self, argument: str) -> str:
+        """The last parameter, as in **kwargs, takes the arguments that have no other."""
+        parameters = self.inspected.parameters
+        return argument if argument in parameters else list(parameters)[-1]
+
+    def hint(self, parameter: str) -> Any:
+        return _resolve(self.inspected.parameters[parameter].annotation, self._names)
+
     @cached_property
     def _fields(self) -> "_Fields":
         # A decorator may supply or take arguments. Python's own error then names the wrong one.
@@ -162,6 +170,33 @@ def as_annotated(function: Callable[[], Any], hint: object, value: object) -> An
     except ValueError:  # a built-in function
         return value
     return signature.result(value)
+
+
+def converts(hint: Any) -> bool:
+    """Whether a worker converts the JSON value of an argument with this annotation."""
+    return _decoder(hint) is not None
+
+
+def field_hints(kind: Any) -> dict[str, Any]:
+    """Of a dataclass, a TypedDict or a NamedTuple. Any other type has none."""
+    if not isinstance(kind, type) or not _is_record(kind):
+        return {}
+    names = _names_of(kind)
+    hints = kind.__annotations__ if issubclass(kind, dict) else {
+        name: each.annotation for name, each in _inspect(kind).parameters.items()}
+    return {name: _resolve(hint, names) for name, hint in hints.items()}
+
+
+def _is_record(kind: type) -> bool:
+    return dataclasses.is_dataclass(kind) or (
+        issubclass(kind, (dict, tuple)) and bool(getattr(kind, "__annotations__", None)))
+
+
+def _names_of(kind: type) -> dict[str, Any]:
+    names: dict[str, Any] = {}
+    for base in reversed(kind.__mro__):  # a field may be inherited from another module
+        names |= {**vars(sys.modules.get(base.__module__, types)), base.__name__: base}
+    return names
 
 
 def _inspect(function: Callable[..., object]) -> inspect.Signature:
@@ -212,12 +247,11 @@ def _decoder(hint: Any, aliases: tuple[object, ...] = ()) -> Decoder | None:
         return _checked(kind, lambda value, _: _PARSERS.get(kind, kind)(value))
     if _is_model(kind):
         return _checked(kind, partial(_model, kind))
-    if dataclasses.is_dataclass(kind) or (
-            issubclass(kind, (dict, tuple)) and getattr(kind, "__annotations__", None)):
+    if _is_record(kind):
         return _checked(kind, _Record(kind))
-    if kind in _COLLECTIONS and (any(parts) or _COLLECTIONS[kind] is not list):
+    if kind in COLLECTIONS and (any(parts) or COLLECTIONS[kind] is not list):
         fixed = kind is tuple and members and members[-1] is not ...
-        return _checked(kind, partial(_collection, _COLLECTIONS[kind], parts or [None], fixed))
+        return _checked(kind, partial(_collection, COLLECTIONS[kind], parts or [None], fixed))
     if kind in (dict, abc.Mapping, abc.MutableMapping) and len(members) == 2:
         key = _number_key(members[0]) or parts[0]
         return _checked(kind, partial(_mapping, key, parts[1])) if key or parts[1] else None
@@ -353,12 +387,8 @@ class _Record:
     @cached_property
     def _fields(self) -> _Fields:
         kind = self._kind
-        names: dict[str, Any] = {}
-        for base in reversed(kind.__mro__):  # a field may be inherited from another module
-            names |= {**vars(sys.modules.get(base.__module__, types)), base.__name__: base}
         if not issubclass(kind, dict):
-            return _Fields(_inspect(kind), names, strict=True)
-        fields = _Fields(inspect.Signature(), names, strict=False)  # a key need not be a valid name
-        fields.named = {name: _decoder(_resolve(hint, names))
-                        for name, hint in kind.__annotations__.items()}
+            return _Fields(_inspect(kind), _names_of(kind), strict=True)
+        fields = _Fields(inspect.Signature(), {}, strict=False)  # a key need not be a valid name
+        fields.named = {name: _decoder(hint) for name, hint in field_hints(kind).items()}
         return fields

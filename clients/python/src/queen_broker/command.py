@@ -12,6 +12,7 @@ from importlib.util import find_spec
 from typing import Any
 
 from .app import App
+from .durations import seconds
 from .errors import QueenError
 from .handle import BEFORE_BLOCKING
 from .worker import DEFAULT_CONCURRENCY, DEFAULT_GRACE, WorkerOptions
@@ -28,13 +29,21 @@ class AppNotFound(Exception):
     pass
 
 
+def duration(text: str) -> float:
+    """argparse shows this function's name in its error."""
+    try:
+        return float(text)
+    except ValueError:
+        return seconds("the duration", text)
+
+
 def add_worker_arguments(parser: argparse.ArgumentParser) -> None:
     add = parser.add_argument
     add("--concurrency", type=int, metavar="N", help="jobs of each queue that run at a time "
         f"(default: the number of processes, or else {DEFAULT_CONCURRENCY})")
     add("--queue", action="append", dest="queues", metavar="NAME",
         help="consume only this queue; may be repeated")
-    add("--grace", type=float, default=DEFAULT_GRACE, metavar="SECONDS",
+    add("--grace", type=duration, default=DEFAULT_GRACE, metavar="SECONDS",
         help="time for running jobs after SIGTERM (default: %(default)s)")
     add("--drain", action="store_true", help="exit when all queues have been empty for a second")
     add("--processes", type=int, metavar="N",
@@ -44,11 +53,13 @@ def add_worker_arguments(parser: argparse.ArgumentParser) -> None:
     add("--recycle-memory", type=int, metavar="MB",
         help="replace a child process that uses more memory after a job")
     add("--max-jobs", type=int, metavar="N", help="replace a child process after N jobs")
-    add("--kill-after", type=float, metavar="SECONDS",
+    add("--kill-after", type=duration, metavar="SECONDS",
         help=f"kill a child this long after its job is interrupted (default: {CLEANUP_TIME})")
     add("--health-file", metavar="PATH", help="touch this file every second while healthy")
     add("--health-port", type=int, metavar="N", help="respond to HTTP with 200 while healthy")
     add("--health-host", metavar="ADDRESS", help="the address of that port (default: all)")
+    add("--log-jobs", action=argparse.BooleanOptionalAction,
+        help="log the start and end of each job (default: on a terminal)")
     add("--log-level", default="info", help="default: %(default)s",
         choices=["debug", "info", "warning", "error"])
 
@@ -88,7 +99,7 @@ def _to_options(target: str, arguments: argparse.Namespace) -> WorkerOptions:
     return WorkerOptions(
         default if arguments.concurrency is None else arguments.concurrency, arguments.queues,
         arguments.grace, arguments.drain, arguments.health_file, arguments.health_port,
-        arguments.health_host, processes)
+        arguments.health_host, processes, arguments.log_jobs)
 
 
 def configure_logging(level: str) -> None:

@@ -1,7 +1,10 @@
 """The errors that the library raises, and those that a handler can raise."""
 from collections.abc import Sequence
+from datetime import datetime
 
-from .durations import MAX_DELAY, Duration, seconds
+from .durations import MAX_DELAY, Duration, retry_after, seconds
+
+_THROTTLED_DELAY = 10  # seconds; a guess. The TypeScript library has the same value.
 
 
 class QueenError(Exception):
@@ -99,11 +102,23 @@ class Postpone(Exception):
 
 
 class Throttled(Postpone):
-    """Like Postpone, and no other job of this key starts meanwhile; with `queue`, of any key."""
+    """Like Postpone, and no other job of this key starts meanwhile; with `queue`, of any key.
 
-    def __init__(self, delay: Duration, *, queue: bool = False) -> None:
-        super().__init__(delay)
+    The default delay is 10 seconds.
+    """
+
+    def __init__(self, delay: Duration | None = None, *, queue: bool = False) -> None:
+        super().__init__(_THROTTLED_DELAY if delay is None else delay)
         self.queue = queue
+
+    @classmethod
+    def from_retry_after(
+        cls, header: Duration | datetime | None, *, queue: bool = False
+    ) -> "Throttled":
+        """Takes the seconds or the date of an HTTP Retry-After header, and waits from a second to
+        a week. A header that is missing or invalid gives the default delay."""
+        delay = retry_after(header)
+        return cls(None if delay is None else min(max(delay, 1), MAX_DELAY), queue=queue)
 
 
 class Retry(Exception):

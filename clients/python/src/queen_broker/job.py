@@ -60,8 +60,12 @@ class Job:
     """Whether the job had stored steps when this attempt began."""
     _settings: QueueSettings = field(default=QueueSettings(), repr=False)
     _created_at: str = field(default="", repr=False)
+    _message_id: str | None = field(default=None, repr=False)
+    """The broker's `transactionId`. The test mode has none."""
     interruption: Interruption | None = field(default=None, init=False)
     """Why the handler should stop."""
+    result: Any = field(default=None, init=False, repr=False)
+    """What the handler has returned, for middleware."""
     _attempt: Attempt | None = field(default=None, init=False, repr=False)
 
     @property
@@ -239,6 +243,7 @@ class Handler:
     is_workflow: bool = False
     saves_failures: bool = True
     is_hook: bool = False
+    at_most_once: bool = False
     decode: Callable[[Any], Any] = dict
     """Converts a task's arguments."""
     retry_on: tuple[type, ...] = (BaseException,)
@@ -249,6 +254,8 @@ class Handler:
         if not self.timeout > 0:
             raise ValueError(f"timeout must be positive, not {self.timeout}")
         check_retries(self.retries, self.backoff)
+        if self.at_most_once and (self.retries or not self.stores_result):
+            raise ValueError("a task with at_most_once must be tracked, and cannot have retries")
         for kind in (*self.retry_on, *self.no_retry_on):
             if not (isinstance(kind, type) and issubclass(kind, BaseException)):
                 raise TypeError(f"retry_on and no_retry_on take exception classes, not {kind!r}")

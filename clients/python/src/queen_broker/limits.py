@@ -4,12 +4,15 @@ from collections.abc import Mapping
 from dataclasses import astuple, dataclass
 from typing import Literal
 
+from .options import checked_constructor
+
 _RATE = re.compile(r"[1-9]\d*/([1-9]\d*)?[smhd]")
 _OF_QUEUE = ("maxRunning", "rate", "rateBurst", "rateWindow")
 _OF_KEY = ("maxInFlight", "partitionRate", "partitionRateBurst", "partitionRateWindow")
 _MAX_WEIGHT = 1000  # the broker's limit
 
 
+@checked_constructor
 @dataclass(frozen=True)
 class Limit:
     """A limit that holds across all workers.

@@ -8,12 +8,16 @@ from urllib.parse import quote
 
 from .arguments import to_json
 from .durations import Duration, milliseconds, seconds
+from .options import checked_constructor
 
 _NAME = re.compile(r"(?!\.\.?\Z)[^\x00-\x1f\x7f-\x9f]+")
+START_RECORD = "$start"
+"""The name under which a job that runs at most once records its start."""
 
 Id = str | int | uuid.UUID
 
 
+@checked_constructor
 @dataclass(frozen=True)
 class Debounce:
     """Of the calls of a task with one `key`, only the last runs, after `delay` without another.

@@ -11,6 +11,7 @@ from contextlib import (
     nullcontext,
 )
 from dataclasses import dataclass
+from functools import wraps
 from importlib import import_module
 from typing import Any
 
@@ -25,10 +26,33 @@ _NOTHING = nullcontext()
 
 def to_hook(function: Hook) -> Hook:
     if inspect.isasyncgenfunction(function):
-        return asynccontextmanager(function)
+        return asynccontextmanager(_with_result(function))
     if inspect.iscoroutinefunction(function):
         raise TypeError(f"hook {function.__name__} must yield")
-    return contextmanager(function) if inspect.isgeneratorfunction(function) else function
+    if inspect.isgeneratorfunction(function):
+        return contextmanager(_with_result(function))
+    return function
+
+
+def _with_result(function: Hook) -> Hook:
+    return wraps(function)(lambda job: _Resumed(function(job), job))
+
+
+class _Resumed:
+    """A generator whose `yield` returns the job's result. contextlib would send None."""
+
+    def __init__(self, generator: Any, job: object) -> None:
+        self._generator = generator
+        self._job = job
+
+    def __next__(self) -> Any:
+        return self._generator.send(getattr(self._job, "result", None))
+
+    def __anext__(self) -> Any:
+        return self._generator.asend(getattr(self._job, "result", None))
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._generator, name)
 
 
 def around(hooks: Sequence[Hook], job: object, is_async: bool) -> AbstractAsyncContextManager[None]:

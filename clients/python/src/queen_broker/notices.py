@@ -1,5 +1,6 @@
 """Failure hooks. The broker enqueues a notice for each job that dies or is cancelled."""
 import inspect
+import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -38,6 +39,17 @@ class FailedJob:
     failed_step: str | None
     steps: Mapping[str, Any] = field(repr=False)
     """The values of the finished steps and waits by their names, as JSON."""
+
+    @property
+    def error_message(self) -> str | None:
+        """The first line of the error's message, without the class and traceback of `error`."""
+        if self.error is None:
+            return None
+        lines = self.error.split("\n")
+        if "Traceback (" in lines[0]:  # the error comes last, after its causes
+            named = re.compile(rf"[ |]*(\S+\.)?{re.escape(self.error_type or '')}(: |$)")
+            lines = list(filter(named.match, reversed(lines))) or lines[-1:]
+        return re.sub(r"^[ |]*[\w.<>]+( \[\w+\])?(: |$)", "", lines[0])
 
 
 FailureHook = Callable[[FailedJob], object]

@@ -49,14 +49,14 @@ class Producer:
         self, brokers: Brokers, registry: Registry, timeout: float, max_bytes: int
     ) -> None:
         self.timeout = timeout
+        self.mistakes = registry.mistakes
         self.captured_by: Recorder | None = None
         self.default_recorder: Callable[[], Recorder | None] = lambda: None
         """A framework replaces this, so that its test runner implies the test mode."""
         self._brokers = brokers
         self._registry = registry
         self._max_bytes = max_bytes
-        # By process id. A child keeps its parent's sender unused, because finalizing that one would
-        # remove the parent's sockets from the epoll instance that they share.
+        # By process id, because a forked child does not have the thread of its parent's sender.
         self._senders: dict[int, Sender] = {}
         self._lock = Lock()
         self._overdue: Future[Any] = resolved(None)

@@ -1,16 +1,13 @@
 """Reads the settings of a queue, and applies those that the application declares."""
 import logging
 import math
-import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
-from datetime import timedelta
 from typing import Any
 from urllib.parse import quote
 
 from . import compat
 from .arguments import to_json
-from .durations import seconds
 from .errors import BrokerError, QueenError
 from .transport import Transport
 
@@ -28,7 +25,6 @@ TASK_QUEUE = {
     "retentionEnabled": True,
     "completedRetentionSeconds": 86_400,
 }
-_IN_MILLISECONDS = ("retryDelay", "retryDelayMax", "minPopWaitTime")
 # The broker removes these from a declaration only if the next one names their defaults.
 _NAMED_DEFAULTS = {"rateWindow": "bucket", "partitionRateWindow": "bucket", "weights": {}}
 
@@ -77,18 +73,6 @@ class QueueSettings:
     keyed: bool = False
     has_notices: bool = False
     """Whether the queue is subscribed to failure notices."""
-
-
-def to_broker_options(options: Mapping[str, Any]) -> dict[str, Any]:
-    converted = {}
-    for key, value in options.items():
-        name = re.sub("_(.)", lambda match: match[1].upper(), key)
-        if name in _IN_MILLISECONDS or isinstance(value, timedelta):
-            value = round(seconds(key, value) * (1000 if name in _IN_MILLISECONDS else 1))
-        converted[name] = value
-    if isinstance(lease := converted.get("leaseTime"), int) and lease > 3600:
-        log.warning("leaseTime is %d seconds; a crashed worker's jobs return only then", lease)
-    return converted
 
 
 async def load_settings(

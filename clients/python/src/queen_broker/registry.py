@@ -1,6 +1,5 @@
 """Everything that an application declares."""
 import inspect
-import logging
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Any
@@ -10,9 +9,8 @@ from .errors import PermanentError, UnknownTask
 from .job import Handler, task_name
 from .message import check_name, check_priority
 from .middleware import Hook
+from .options import Mistakes
 from .queues import TASK_QUEUE, Declaration
-
-log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
@@ -69,6 +67,7 @@ class Subscription:
 @dataclass
 class Registry:
     name: str | None
+    mistakes: Mistakes
     queues: dict[str, Declaration] = field(default_factory=dict)
     task_queues: dict[str, Subscription] = field(default_factory=dict)
     consumers: list[Subscription] = field(default_factory=list)
@@ -112,8 +111,8 @@ class Registry:
             self.remote_tasks.setdefault(queue, []).extend((name, handler) for name in names)
             return
         if self.workers and queue not in self.task_queues:
-            log.warning("task %s is declared after the worker has started, so that worker does not "
-                        "consume its queue %s", handler.task, queue)
+            self.mistakes.report(f"task {handler.task} is declared after the worker has started, "
+                                 f"so that worker does not consume its queue {queue}")
         handlers = self.task_queues.setdefault(queue, Subscription(queue)).handlers
         for name in names:
             if name in handlers:

@@ -2,7 +2,7 @@
 import json
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from datetime import datetime
+from datetime import tzinfo
 from functools import update_wrapper
 from time import time
 from typing import Any, Generic, ParamSpec, TypeVar
@@ -10,12 +10,14 @@ from uuid import UUID
 
 from .arguments import Signature, to_json
 from .background import complete
-from .durations import Duration, seconds, timestamp
+from .durations import Duration, Time, is_time, seconds, timestamp, zone_name
 from .job import Handler
 from .message import Call, Debounce, Id, NewJob, Receipt, check_priority
 from .notices import FailureHook
+from .options import checked
 from .producer import Producer
 from .registry import Registry, Schedule
+from .round_trip import RoundTrip
 from .sql import SqlConnection
 
 P = ParamSpec("P")
@@ -27,6 +29,7 @@ Key = Callable[..., Id | None]
 _KEEP: Any = object()
 
 
+@checked
 class Task(Generic[P, R, E]):
     """A named function that runs in a worker. Calling the task runs the function directly.
 
@@ -49,6 +52,8 @@ class Task(Generic[P, R, E]):
         self._handler = handler
         self._key = key
         self._registry = registry
+        self._mistakes = registry.mistakes
+        self._round_trip = RoundTrip(name, signature)
         self._producer = producer
         self._to_result = enqueued
         self._declared = self
@@ -109,8 +114,8 @@ class Task(Generic[P, R, E]):
         id: Id | None = _KEEP, job_id: str | None = _KEEP, partition: Id | None = _KEEP,
         priority: int = _KEEP, delay: Duration = _KEEP,
         headers: Mapping[str, object] | None = _KEEP, connection: SqlConnection | None = _KEEP,
-        debounce: Debounce | None = _KEEP, at: datetime | None = _KEEP,
-        expires: Duration | datetime | None = _KEEP, queue: str = _KEEP,
+        debounce: Debounce | None = _KEEP, at: Time | None = _KEEP,
+        expires: Duration | Time | None = _KEEP, queue: str = _KEEP,
     ) -> "Task[P, R, E]":
         """Returns a copy of the task that enqueues with these options, besides those it has.
 
@@ -139,8 +144,9 @@ class Task(Generic[P, R, E]):
 
     def schedule(
         self, args: Mapping[str, object] | None = None, *,
-        cron: str | None = None, timezone: str | None = None, every: Duration | None = None,
-        name: str | None = None, priority: int = 0, job_id: str | None = None,
+        cron: str | None = None, timezone: str | tzinfo | None = None,
+        every: Duration | None = None, name: str | None = None, priority: int = 0,
+        job_id: str | None = None,
     ) -> None:
         """Declares a recurring job. It takes effect when a worker of the App starts.
 
@@ -157,7 +163,7 @@ class Task(Generic[P, R, E]):
         partition = self._partition(arguments)
         self._registry.add_schedule(Schedule(
             self.queue, self.name, name or self.name,
-            to_json({"task": self.name, "args": arguments}), cron, timezone,
+            to_json({"task": self.name, "args": arguments}), cron, zone_name(timezone),
             None if every is None else seconds("every", every),
             priority or given.get("priority", 0), job_id or given.get("job_id"),
             self._handler.stores_result, None if partition is None else str(partition),
@@ -185,13 +191,13 @@ class Task(Generic[P, R, E]):
         payload: dict[str, object] = {"task": self.name, "args": arguments}
         options = {**self._options, "queue": self.queue, "partition": self._partition(arguments)}
         if (at := options.pop("at", None)) is not None:
-            options["delay"] = max(at.timestamp() - now, 0)
+            options["delay"] = max(timestamp("at", at) - now, 0)
         # Otherwise the message's own time is right.
         if track or options.get("delay") or options.get("debounce"):
             payload["enqueuedAt"] = round(now * 1000)
         if (expires := options.pop("expires", None)) is not None:
             payload["expiresAt"] = round(1000 * (
-                timestamp("expires", expires) if isinstance(expires, datetime)
+                timestamp("expires", expires) if is_time(expires)
                 else now + seconds("expires", expires)))
         return NewJob(payload=payload, task=self.name, track=track, **options)
 
@@ -215,4 +221,7 @@ class Task(Generic[P, R, E]):
 
     def _arguments(self, args: Any, kwargs: Any) -> dict[str, Any]:
         self._signature.bind(*args, **kwargs)  # a wrong call fails here, not in the worker
-        return dict(zip(self._signature.parameters, args), **kwargs)
+        arguments = dict(zip(self._signature.parameters, args), **kwargs)
+        if problem := self._round_trip.problem(arguments):
+            self._mistakes.report(problem)
+        return arguments

@@ -77,7 +77,7 @@ def _span(operation: str, kind: object, job: Job | NewJob) -> Iterator[None]:
         **({"queen.task.name": job.task} if job.task else {}),
     }
     with _api().tracer.start_as_current_span(
-        f"{operation} {job.queue}", kind=kind, attributes=attributes,
+        " ".join(filter(None, (operation, job.queue, job.task))), kind=kind, attributes=attributes,
         record_exception=False, set_status_on_exception=False,
     ) as span:
         try:

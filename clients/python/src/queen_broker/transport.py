@@ -5,21 +5,23 @@ broker if there are several. A network error, a temporary status and any respons
 broker's own count as an outage.
 """
 import asyncio
+import atexit
 import itertools
 import json
 import logging
 import math
+import os
 import random
 from collections.abc import Awaitable, Callable
 from contextlib import nullcontext
 from decimal import Decimal
-from email.utils import mktime_tz, parsedate_tz
 from functools import partial
-from time import monotonic, time
+from time import monotonic
 from typing import Any
 
 import aiohttp
 
+from . import durations
 from .brokers import Address, Brokers, check_token
 from .errors import BrokerError, UnavailableError, describe, is_undecryptable
 
@@ -35,6 +37,21 @@ _MAX_PAUSE = 2
 _MAX_RETRY_AFTER = 60
 _SLOWEST_UPLOAD = 50_000  # bytes per second; a guess
 _MAX_REQUESTS = 64  # at a time, besides those that wait in the broker; a guess
+
+_open: dict["Transport", int] = {}
+"""With the id of the process that has created each."""
+
+
+@atexit.register
+def _keep_inherited() -> None:
+    """Keeps a forked child from finalizing its parent's connections when it exits.
+
+    That would remove their sockets from the epoll instance that both processes share, and end their
+    TLS sessions. Python's shutdown spares an object only if a reference to it has been leaked.
+    """
+    if inherited := [each for each, pid in list(_open.items()) if pid != os.getpid()]:
+        import ctypes
+        ctypes.pythonapi.Py_IncRef(ctypes.py_object(inherited))
 
 
 class _ForeignResponse(BrokerError):
@@ -62,6 +79,7 @@ class Transport:
         self._session = aiohttp.ClientSession(
             connector=aiohttp.TCPConnector(limit=0, **tls), headers=brokers.headers
         )
+        _open[self] = os.getpid()
 
     async def request(
         self, path: str, body: str | None = None, *, expect: str | None, method: str | None = None,
@@ -137,6 +155,7 @@ class Transport:
 
     async def close(self) -> None:
         await self._session.close()
+        _open.pop(self, None)
 
     async def _with_token(self, send: Callable[[str | None], Awaitable[Any]]) -> Any:
         token = await self.token()
@@ -193,11 +212,7 @@ def _has(value: object, field: str | None) -> bool:
 
 
 def _to_error(status: int, body: Any, text: str, retry_after: str) -> BrokerError:
-    if retry_after.isdecimal():
-        seconds = float(retry_after)
-    else:
-        date = parsedate_tz(retry_after)
-        seconds = max(mktime_tz(date) - time(), 0) if date else 0
+    seconds = durations.retry_after(retry_after) or 0
     if status >= 400 and _has(body, "error") and isinstance(body.get("code"), str):
         reason = ": ".join(str(body[key]) for key in ("error", "detail") if body.get(key))
         return BrokerError(f"{reason} (status {status})", status, body["code"], seconds)

@@ -1,4 +1,5 @@
 // Tells the broker's responses from those of a proxy, whose status says nothing about the request.
+import { parseRetryAfter } from '../durations.js';
 import { BrokerError } from '../errors.js';
 import type { Response } from './link.js';
 
@@ -35,8 +36,7 @@ export function parse(response: Response, expect: Shape): unknown {
   }
   if (status < 300 && expect(body)) return body;
 
-  const retryAfter = headers['retry-after'] ?? '';
-  const retryAfterMs = Math.max(Number(retryAfter) * 1000 || Date.parse(retryAfter) - Date.now() || 0, 0);
+  const retryAfterMs = parseRetryAfter(headers['retry-after']) ?? 0;
   if (status >= 400) {
     const { error, code, detail, invalid } = Object(body) as Record<string, unknown>;
     if (typeof error === 'string' && typeof code === 'string') {

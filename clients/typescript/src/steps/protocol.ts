@@ -7,6 +7,9 @@ export const MAX_STEP_BYTES = 2 ** 20;
 export const MAX_NAMES = 1000;
 export const MAX_SIGNALS_OF_WAIT = 100;
 
+/** The name under which a job that runs at most once records its start. */
+export const START_RECORD = '$start';
+
 /** The last member of a write that gives the job its retries back. */
 export const RENEW = ',"renew":true';
 
@@ -40,6 +43,7 @@ export interface Pending extends Named {
   readonly kind?: 'wait' | 'join' | 'attempt';
   readonly remainingMs?: number;
   readonly attempts?: number;
+  readonly value?: unknown;
 }
 
 /** The fields of the responses of all routes. */

@@ -34,12 +34,14 @@ export function isFirstStart({ deliveryAttempt, hasSteps }: PoppedMessage): bool
 
 /** A job as plain data, which another process can receive. */
 export type JobData = Omit<Job, 'signal' | 'enqueuedAt' | keyof JobSteps> &
-  Pick<Attempt, 'enqueued' | 'hasSteps' | 'hasRetries' | 'oldBroker'>;
+  Pick<Attempt, 'messageId' | 'enqueued' | 'hasSteps' | 'hasRetries' | 'oldBroker'>;
 
 /** One attempt to run a job. Handlers see it as a `Job`. */
 export class Attempt implements Job {
   readonly id: string;
   readonly jobId?: string;
+  /** The broker's `transactionId`. */
+  readonly messageId: string;
   readonly queue: string;
   readonly task?: string;
   readonly partition: string;
@@ -68,6 +70,7 @@ export class Attempt implements Job {
   constructor(data: JobData, link: StepLink) {
     this.id = data.id;
     this.jobId = data.jobId;
+    this.messageId = data.messageId;
     this.queue = data.queue;
     this.task = data.task;
     this.partition = data.partition;

@@ -7,6 +7,7 @@ import type { QueueSettings } from '../queues.js';
 import type { StepLink } from '../steps/protocol.js';
 import type { Envelope } from '../task-queue.js';
 import { within } from '../time.js';
+import { runAtMostOnce } from './at-most-once.js';
 import { Attempt, INTERRUPT_MS, isFirstStart, type PoppedMessage } from './attempt.js';
 import { COMPLETED, completedWith, outcomeOf, RELEASED, UNDECRYPTABLE, type Outcome } from './outcome.js';
 
@@ -47,6 +48,7 @@ export function admit(
   const data = {
     id: message.transactionId,
     jobId: message.jobId,
+    messageId: message.transactionId,
     queue: subscription.queue,
     task,
     partition: message.partition,
@@ -88,8 +90,19 @@ function unknownTask({ noticesOf }: Subscription, { createdAt }: PoppedMessage):
 /** Receives a job's outcome, and the error that the handler threw in this process, if any. */
 export type Done = (outcome: Outcome, error?: unknown) => void;
 
+/** Runs a job that a broker has delivered. */
+export function execute(app: Internals, job: Attempt, handler: Handler, done: Done): void {
+  if (!handler.atMostOnce) return callHandler(app, job, handler, done);
+  void runAtMostOnce(job, app.log, () => new Promise((resolve) => callHandler(app, job, handler, resolve))).then(done);
+}
+
 /** Calls a handler through the middleware. A callback reports the end one microtask sooner than a promise would. */
-export function execute({ registry: { aroundRun }, log }: Internals, job: Attempt, handler: Handler, done: Done): void {
+export function callHandler(
+  { registry: { aroundRun }, log }: Internals,
+  job: Attempt,
+  handler: Handler,
+  done: Done,
+): void {
   const { workflow } = handler;
   job.prepare(log, handler);
   const end: Done = (ending, error) => {

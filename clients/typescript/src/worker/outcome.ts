@@ -4,6 +4,7 @@ import {
   isPostpone,
   isRetry,
   lacksKey,
+  mistakeOf,
   report,
   typeOf,
   WaitsForKey,
@@ -81,8 +82,20 @@ export function timedOut(policy: Policy, failures: number): Outcome {
   return failure(`the job timed out after ${policy.timeoutMs / 1000} s`, 'Timeout', policy, failures);
 }
 
-export function outcomeOf(error: unknown, { policy, retries }: Handler, failures: number): Outcome {
+/** In strict mode, a mistake in an error's delay takes the place of that error. */
+function checkDelay(error: unknown, warn: Handler['warn']): unknown {
+  const mistake = mistakeOf(error);
   try {
+    if (mistake) warn?.(mistake);
+    return error;
+  } catch (rejection) {
+    return rejection;
+  }
+}
+
+export function outcomeOf(thrown: unknown, { policy, retries, warn }: Handler, failures: number): Outcome {
+  try {
+    const error = checkDelay(thrown, warn);
     if (error instanceof WaitsForKey) return UNDECRYPTABLE;
     // Promise.any wraps the errors of its branches.
     const errors: unknown[] = error instanceof AggregateError && error.errors.length > 0 ? error.errors : [error];

@@ -12,6 +12,7 @@ import { IMPLICIT_QUEUE } from '../queues.js';
 import { now } from '../time.js';
 import { INTERRUPT_MS, type Attempt } from './attempt.js';
 import { admit, UNKNOWN_TASK, type Runner } from './execution.js';
+import type { JobLog } from './job-log.js';
 import type { Delivery, KeeperClient, Refill } from './keeper/client.js';
 import { COMPLETED, RELEASED, timedOut, type Outcome } from './outcome.js';
 import { Prefetch } from './prefetch.js';
@@ -29,6 +30,7 @@ export interface Shared {
   readonly keeper: KeeperClient;
   readonly runner: Runner;
   readonly graceMs: number;
+  readonly jobLog?: JobLog;
 }
 
 interface Execution {
@@ -156,7 +158,11 @@ export class Pool {
   }
 
   interruptRunning(): void {
-    for (const { job } of this.#running) this.#shared.runner.interrupt(job, 'shutdown');
+    const { state, runner } = this.#shared;
+    for (const { job } of this.#running) {
+      if (!job.interruption) state.log.warn(`${job.toString()} is interrupted, because the grace period has ended`);
+      runner.interrupt(job, 'shutdown');
+    }
   }
 
   /** Releases the running jobs without waiting for their handlers. */
@@ -214,6 +220,7 @@ export class Pool {
     if (handler) {
       const execution = { delivery, rest: sequence, job, policy: handler.policy, startedAt, stuck: false };
       this.#running.add(execution);
+      this.#shared.jobLog?.started(job);
       runner.run(this.subscription, job, handler, (ending) => this.#end(execution, ending));
     } else {
       keeper.finish(delivery, outcome, sequence);
@@ -232,6 +239,7 @@ export class Pool {
     const isLate = job.interruption === 'timeout' && ending.status !== 'completed';
     const outcome = isLate ? timedOut(policy, job.failures) : ending;
     const durationMs = now() - startedAt;
+    this.#shared.jobLog?.ended(job, outcome, durationMs);
     const freesSlot = rest.length === 0 && this.#freeSlots > this.#waitingJobs;
     const isHeld = this.#queueHolds > 0 || outcome.hold === 'queue';
     const refills = this.limited && freesSlot && !isHeld && !this.isolating && !state.stopped;

@@ -1,9 +1,11 @@
 // Starts and stops a worker: the keeper's thread, a runner, and one fetcher and one pool for each subscription.
 import { hostname } from 'node:os';
 import { featuresOf, requireFeature, watchUpgrade, type Features } from '../compat.js';
+import type { Duration } from '../durations.js';
 import { checkInteger, checkRange } from '../errors.js';
 import type { Internals } from '../internals.js';
 import type { Subscription } from '../job.js';
+import type { Checked } from '../options.js';
 import { IMPLICIT_QUEUE } from '../queues.js';
 import { Scheduler } from '../schedules.js';
 import { MAX_TIMER_MS, within } from '../time.js';
@@ -12,6 +14,7 @@ import { Drain } from './drain.js';
 import { localRunner } from './execution.js';
 import { Fetcher } from './fetcher.js';
 import { Isolation } from './isolation.js';
+import { JobLog } from './job-log.js';
 import { KeeperClient } from './keeper/client.js';
 import type { HealthOptions, HostApi } from './keeper/protocol.js';
 import { Pool, type Shared } from './pool.js';
@@ -30,7 +33,7 @@ export interface WorkOptions extends HealthOptions {
   /** Restricts the worker to these queues. */
   queues?: readonly string[];
   /** How long running jobs may continue after the worker is stopped. The default is 20 s. */
-  graceMs?: number;
+  graceMs?: Duration;
   /** Stops the worker when all its queues have been empty for a second. */
   drain?: boolean;
   /** Stops the worker. Without it, SIGTERM and SIGINT do. */
@@ -39,6 +42,8 @@ export interface WorkOptions extends HealthOptions {
   processes?: number;
   /** Ends the job of a child process whose resident memory exceeds this. */
   maxMemoryMb?: number;
+  /** Logs the start and end of each job. The default is to do so on a terminal. */
+  logJobs?: boolean;
 }
 
 export class Worker {
@@ -49,7 +54,7 @@ export class Worker {
   readonly #fetching: Promise<void>[] = [];
   #features: Features = [];
 
-  constructor(app: Internals, options: WorkOptions) {
+  constructor(app: Internals, options: Checked<WorkOptions>) {
     const { processes, maxMemoryMb, concurrency = processes ?? 10, graceMs = 20_000 } = options;
     const { healthFile, healthPort, healthHost } = options;
     if (processes !== undefined) checkInteger('processes', processes, 1);
@@ -72,7 +77,8 @@ export class Worker {
     const consumerId = `${hostname()}:${process.pid}${++created > 1 ? `:${created}` : ''}`;
     const health = { healthFile, healthPort, healthHost };
     const keeper = new KeeperClient({ transport, holdMs, consumerId, ...health }, this.#host(), state);
-    this.#shared = { state, keeper, runner, graceMs };
+    const jobLog = (options.logJobs ?? process.stderr.isTTY) ? new JobLog(log) : undefined;
+    this.#shared = { state, keeper, runner, graceMs, jobLog };
     this.#pools = subscriptions.map((each) => {
       const slots = Math.min(registry.concurrencyOf(sourceOf(each)) ?? concurrency, processes ?? Infinity);
       return new Pool(this.#shared, each, slots);
@@ -157,8 +163,9 @@ export class Worker {
     };
     use(await featuresOf(transport, { signal }));
     for (const { subscription } of this.#pools) {
-      const { queue, noticesOf, hasWorkflows } = subscription;
+      const { queue, noticesOf, hasWorkflows, hasAtMostOnce } = subscription;
       if (noticesOf) requireFeature(this.#features, 'notices', `failure hooks, which queue ${noticesOf} has`);
+      if (hasAtMostOnce) requireFeature(this.#features, 'workflows', `atMostOnce, which queue ${queue} has`);
       if (hasWorkflows) requireFeature(this.#features, 'workflows', `workflows, which queue ${queue} has`);
     }
     void watchUpgrade(transport, this.#features, signal, (features) => {

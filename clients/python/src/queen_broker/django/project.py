@@ -12,6 +12,7 @@ from django.db.models.signals import post_migrate
 
 from ..app import App
 from ..message import NewJob
+from ..options import unknown
 from ..testing import Recorder
 from .commits import on_commit
 
@@ -26,10 +27,12 @@ _alias: str = _options.pop("database", DEFAULT_DB_ALIAS)
 _is_shared: bool | None = _options.pop("shared_database", None)
 _test_mode: bool | None = _options.pop("test_mode", None)
 _raises_outages: bool = _options.pop("raise_on_outage", False)
-if _unknown := _options.keys() - inspect.signature(App).parameters.keys():
-    raise ImproperlyConfigured(f"the setting QUEEN has an unknown key: {min(_unknown).upper()}")
+_known = inspect.signature(App).parameters.keys()
+if _unknown := _options.keys() - _known:
+    raise ImproperlyConfigured(f"the setting QUEEN has an unknown key: {min(_unknown).upper()} "
+                               f"({unknown('App', min(_unknown), _known)})")
 
-app = App(**_options)
+app: App = App(**_options)
 app._registry.local_zone = None if settings.TIME_ZONE in ("UTC", "Etc/UTC") else settings.TIME_ZONE
 
 

@@ -21,7 +21,7 @@ class Delivery(Job):
             message.get("headers", {}), attempt, message.get("jobId"), None,
             message.get("failures", 0) if settings.counts_failures else attempt - 1,
             has_steps=message.get("hasSteps", False), _settings=settings,
-            _created_at=message["createdAt"],
+            _created_at=message["createdAt"], _message_id=message["transactionId"],
         )
         self.partition_id: str = message["partitionId"]
         self.offset: int = message["offset"]

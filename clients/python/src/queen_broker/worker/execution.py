@@ -1,7 +1,7 @@
 """One call of a handler, and the interface of what runs it."""
 import asyncio
 import inspect
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine
 from time import monotonic
 from typing import Any, Protocol
 
@@ -11,6 +11,7 @@ from ..job import CURRENT_JOB, Handler, Interruption, Job
 from ..journal import Link
 from ..middleware import RunHooks, around
 from ..replay import ATTEMPT, Attempt
+from .at_most_once import run_at_most_once
 from .outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, completed_with, raised
 
 CLEANUP_TIME = 3
@@ -27,6 +28,7 @@ class Execution:
             job._attempt = Attempt(link, handler)
         self.job = job
         self.handler = handler
+        self._link = link
         self.started_at: float | None = None
         self.error: BaseException | None = None
         self.task: asyncio.Future[Any] | None = None
@@ -40,7 +42,12 @@ class Execution:
         """`wait` serves a plain decorator around an async function, which returns an awaitable."""
         return complete(self.run_async(hooks, wait))
 
-    async def run_async(self, hooks: RunHooks, wait: Wait | None = None) -> Outcome:
+    def run_async(self, hooks: RunHooks, wait: Wait | None = None) -> Coroutine[Any, Any, Outcome]:
+        if self.handler.at_most_once and self.job._message_id:
+            return run_at_most_once(self.job, self._link, not wait, lambda: self._run(hooks, wait))
+        return self._run(hooks, wait)
+
+    async def _run(self, hooks: RunHooks, wait: Wait | None) -> Outcome:
         job, attempt, result = self.job, self.job._attempt, None
         CURRENT_JOB.set(job)
         self.started_at = monotonic()
@@ -54,8 +61,8 @@ class Execution:
                     if job.has_steps:  # later, a timer of the handler could expire meanwhile
                         await job._tracked().journal.load()
                 async with around(hooks.hooks, job, is_async=not wait):
-                    result = await (self._call_tracked(attempt, wait) if attempt
-                                    else self._call(wait))
+                    job.result = result = await (
+                        self._call_tracked(attempt, wait) if attempt else self._call(wait))
             except BaseException as error:
                 self.error = error
                 if self._lacks_key():
@@ -71,6 +78,7 @@ class Execution:
         triggered by the number of objects and not by their size.
         """
         drop_tracebacks(self.error)
+        self.job.result = None
         if self.job._steps:
             self.job._steps.free_frames()
 

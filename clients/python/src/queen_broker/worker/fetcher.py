@@ -58,6 +58,8 @@ class Fetcher:
         for name, handler in pool.subscription.handlers.items():
             if handler.is_workflow:
                 compat.require(self._settings.features, "workflows", f"workflows, such as {name}")
+            if handler.at_most_once:
+                compat.require(self._settings.features, "workflows", "at_most_once")
         if self._settings.ordered and self._declared.merged.get("ordering") == "none":
             log.warning("queue %s is ordered, so each of its partitions runs one job at a time",
                         self._queue)

@@ -42,10 +42,11 @@ class WorkerOptions:
     queues: Collection[str] | None = None
     grace: Duration = DEFAULT_GRACE
     drain: bool = False
-    health_file: str | None = None
+    health_file: str | os.PathLike[str] | None = None
     health_port: int | None = None
     health_host: str | None = None
     processes: Processes | None = None
+    log_jobs: bool | None = None
 
     def __post_init__(self) -> None:
         if self.concurrency < 1:

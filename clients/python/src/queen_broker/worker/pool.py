@@ -19,6 +19,7 @@ from ..errors import PermanentError, QueenError, UnknownTask
 from ..job import Handler
 from ..notices import NO_HOOK
 from ..registry import Subscription
+from . import job_log
 from .acks import Acks
 from .delivery import Delivery
 from .execution import Execution, Runner
@@ -61,6 +62,8 @@ class _Slot(Execution):
     def follow(self, outcome: Outcome) -> Execution | None:
         self.ended_at = monotonic()
         if self.job.interruption or self.held or not self.pool.accepts_jobs or "hold" in outcome:
+            return None
+        if self.pool.logs_jobs:  # a job must not start before the control loop has logged that
             return None
         if not self.rest:
             if len(self.pool.running) > self.pool.concurrency:  # it has been lowered
@@ -112,6 +115,7 @@ class Pool:
         self._state = state
         self._concurrency = concurrency
         self._prefetch = Prefetch()
+        self.logs_jobs = job_log.is_wanted(state.options.log_jobs)
         self.limited = False
         """Whether the queue has a limit, against which a prefetched job would count."""
         self.requested = 0
@@ -223,6 +227,7 @@ class Pool:
     def interrupt_running(self) -> None:
         for slot in self.running:
             if not slot.job.interruption:
+                log.warning("%s is interrupted, because the grace period has ended", slot.job)
                 self.turns.runner.interrupt(slot, "shutdown")
 
     def abandon_running(self) -> None:
@@ -293,6 +298,8 @@ class Pool:
             self._release(admitted.rest)
             return None
         self.running.add(admitted)
+        if self.logs_jobs:
+            job_log.started(admitted.job)
         if admitted.deadline < self._due_at:
             self._check_at(admitted.deadline)
         return admitted
@@ -340,6 +347,8 @@ class Pool:
             job.measure(slot.started_at, slot.ended_at or monotonic())
         if outcome["status"] == "failed":
             outcome = with_retry_policy(outcome, job, slot.handler)
+        if self.logs_jobs:
+            job_log.ended(job, outcome, (slot.ended_at or monotonic()) - slot.created_at)
         self.acks.add(job, outcome)
         if hold := outcome.get("hold"):
             self._release_held(None if hold == "queue" else job.partition_id)

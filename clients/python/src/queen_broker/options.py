@@ -1,0 +1,227 @@
+"""Checks the names and types of options, and reports mistakes.
+
+A method's signature is its list of options. The code that uses a value checks its range.
+"""
+import inspect
+import logging
+import numbers
+import re
+import types
+import typing
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import contextmanager
+from datetime import timedelta
+from difflib import get_close_matches
+from functools import wraps
+from typing import Any, TypeVar
+
+from .durations import Duration, seconds
+
+log = logging.getLogger(__name__)
+
+Class = TypeVar("Class", bound=type)
+
+_MAX_WARNINGS = 1000  # that are remembered; a guess
+# What Celery, BullMQ and the TypeScript library call each option.
+_SPELLINGS = {
+    "at": "eta run_at deliver_at",
+    "backoff": "retry_backoff retry_backoff_max default_retry_delay",
+    "completed_retention_seconds": "remove_on_complete",
+    "cron": "pattern crontab schedule",
+    "dead_letter_retention_seconds": "remove_on_fail",
+    "delay": "countdown",
+    "eager": "task_always_eager",
+    "expires": "expires_at expires_in ttl",
+    "job_id": "task_id deduplication",
+    "job_retention_seconds": "result_expires",
+    "lease_time": "lock_duration visibility_timeout",
+    "limit": "limiter rate_limit",
+    "no_retry_on": "dont_autoretry_for",
+    "queue": "routing_key",
+    "rate": "max duration",
+    "retries": "max_retries attempts",
+    "retry_limit": "retries max_retries attempts",
+    "retry_on": "autoretry_for",
+    "running": "concurrency",
+    "task_defaults": "defaults default_job_options task_annotations",
+    "timeout": "time_limit soft_time_limit",
+    "timezone": "tz",
+    "track": "ignore_result backend result_backend",
+    "url": "broker broker_url connection",
+}
+# For names that belong elsewhere.
+_ADVICE = {
+    "acks_late": "a job is always acknowledged after it has run; see at_most_once",
+    "bind": "call current_job() in the task",
+    **dict.fromkeys(("limit", "limiter", "rate_limit"), "set limit with app.queue"),
+    "limit_per_key": "set it with app.queue",
+    "concurrency": "set it with app.queue or app.work",
+    **dict.fromkeys(("retries", "max_retries", "attempts"), "set retries with app.task"),
+    **dict.fromkeys(("time_limit", "soft_time_limit"), "set timeout with app.task"),
+    **dict.fromkeys(("delay", "priority"), "set it with task.options"),
+}
+_WIDER: dict[type, tuple[type, ...]] = {
+    int: (int, numbers.Integral), float: (float, int, numbers.Number), tuple: (tuple, list)}
+
+_IN_MILLISECONDS = ("min_pop_wait_time", "retry_delay", "retry_delay_max")
+QUEUE_OPTIONS: dict[str, Any] = {
+    **dict.fromkeys((
+        *_IN_MILLISECONDS, "completed_retention_seconds", "dead_letter_retention_seconds",
+        "dedup_window_seconds", "delayed_processing", "job_retention_seconds", "lease_time",
+        "max_wait_time_seconds", "retention_seconds", "retention_sink_hold_max_seconds",
+        "tolerated_wait_seconds", "ttl", "window_buffer"), Duration),
+    **dict.fromkeys((
+        "max_deliveries", "max_in_flight", "max_pending", "max_queue_size", "max_running",
+        "max_size", "partition_rate_burst", "priority", "rate_burst", "retry_backoff",
+        "retry_limit"), float),
+    **dict.fromkeys((
+        "dead_letter_queue", "dlq_after_max_retries", "encryption_enabled", "keyed",
+        "retention_enabled"), bool),
+    **dict.fromkeys((
+        "ack_mode", "namespace", "ordering", "partition_rate", "partition_rate_window", "rate",
+        "rate_window", "redrive_queue", "retention_sink_hold", "task"), str),
+}
+"""The broker's, apart from those that `App.queue` has as parameters."""
+
+
+class Mistakes:
+    """Reports an App's calls that can proceed, but probably not as they were meant."""
+
+    def __init__(self, strict: bool = False) -> None:
+        self.strict = strict
+        self._logged: set[str] = set()
+
+    def report(self, problem: str) -> None:
+        """Logs each problem once or, in strict mode, raises TypeError."""
+        if self.strict:
+            raise TypeError(problem)
+        if problem not in self._logged:
+            if len(self._logged) >= _MAX_WARNINGS:
+                self._logged.clear()
+            self._logged.add(problem)
+            log.warning("%s", problem)
+
+
+class Options:
+    """The options of one call, with the classes that their annotations allow."""
+
+    def __init__(self, subject: str, hints: Mapping[str, Any], is_open: bool = False) -> None:
+        self._subject = subject
+        self._is_open = is_open
+        self._classes = {name: tuple(_classes(hint)) for name, hint in hints.items()}
+        self._accepted = {
+            name: tuple(wider for each in classes for wider in _WIDER.get(each, [each]))
+            for name, classes in self._classes.items()}
+
+    def wrong_types(self, given: Mapping[str, object]) -> list[str]:
+        """Describes them. An unknown name raises TypeError, as it does in any Python call."""
+        problems = []
+        for name, value in given.items():
+            if (accepted := self._accepted.get(name)) is None:
+                if not self._is_open:
+                    raise TypeError(unknown(self._subject, name, self._classes))
+            elif type(value) not in accepted and not _matches(value, accepted):
+                names = " or ".join(each.__name__ for each in self._classes[name])
+                problems.append(f"the option {name} of {self._subject} must be {names}, "
+                                f"not {type(value).__name__}".replace("NoneType", "None"))
+        return problems
+
+
+def unknown(subject: str, name: str, known: Collection[str]) -> str:
+    """Describes an unknown name, with the likely right one."""
+    problem, plain = f"{subject} has no option {name}", _snake_case(name).removesuffix("_ms")
+    likely = [each for each in known if plain in (each, *_SPELLINGS.get(each, "").split())]
+    if not likely and plain in _ADVICE:
+        return f"{problem}; {_ADVICE[plain]}"
+    likely = likely or get_close_matches(plain, known, cutoff=0.75)
+    return f"{problem}; did you mean {likely[0]}?" if likely else problem
+
+
+def checked(cls: Class) -> Class:
+    """Checks the keyword arguments of a class's public methods, and reports to its `_mistakes`."""
+    for name, method in list(vars(cls).items()):
+        if inspect.isfunction(method) and not name.startswith("_"):
+            setattr(cls, name, _checked(f"{cls.__name__}.{name}", method))
+    return cls
+
+
+def checked_constructor(cls: Class) -> Class:
+    """Like `checked`. Only the constructor's own option `strict` makes a wrong type an error."""
+    setattr(cls, "__init__", _checked(cls.__name__, getattr(cls, "__init__")))
+    return cls
+
+
+def to_queue_options(queue: str, given: Mapping[str, Any], mistakes: Mistakes) -> dict[str, Any]:
+    """Converts to the broker's names and units. An unknown name stays, for a newer broker."""
+    subject, converted = f"queue {queue}", {}
+    options = Options(subject, QUEUE_OPTIONS)
+    for key, value in given.items():
+        if (name := _snake_case(key)) not in QUEUE_OPTIONS:
+            known = [*QUEUE_OPTIONS, "concurrency", "limit", "limit_per_key", "weights"]
+            mistakes.report(unknown(subject, key, known))
+        elif value is not None:
+            for problem in options.wrong_types({name: value}):
+                mistakes.report(problem)
+        is_text = isinstance(value, str) and QUEUE_OPTIONS.get(name) is Duration
+        if name in _IN_MILLISECONDS or is_text or isinstance(value, timedelta):
+            value = round(seconds(key, value) * (1000 if name in _IN_MILLISECONDS else 1))
+        converted[re.sub("_(.)", lambda match: match[1].upper(), key)] = value
+    if isinstance(lease := converted.get("leaseTime"), int) and lease > 3600:
+        log.warning("leaseTime is %d seconds; a crashed worker's jobs return only then", lease)
+    return converted
+
+
+def _checked(subject: str, method: Callable[..., Any]) -> Callable[..., Any]:
+    _, *parameters = inspect.signature(method).parameters.values()
+    hints = {each.name: each.annotation for each in parameters
+             if each.kind in (each.POSITIONAL_OR_KEYWORD, each.KEYWORD_ONLY)}
+    if not hints:
+        return method
+    options = Options(subject, hints, parameters[-1].kind is inspect.Parameter.VAR_KEYWORD)
+
+    def call(self: object, /, *args: Any, **given: Any) -> Any:
+        if given and (problems := options.wrong_types(given)):
+            with _despite(problems, self, given):
+                return method(self, *args, **given)
+        return method(self, *args, **given)
+
+    async def call_async(self: object, /, *args: Any, **given: Any) -> Any:
+        return await call(self, *args, **given)
+
+    return wraps(method)(call_async if inspect.iscoroutinefunction(method) else call)
+
+
+@contextmanager
+def _despite(problems: list[str], owner: object, given: Mapping[str, Any]) -> Iterator[None]:
+    """A value of another type may work. If it does not, the error names its option."""
+    mistakes = getattr(owner, "_mistakes", None) or Mistakes(bool(given.get("strict")))
+    for problem in problems:
+        mistakes.report(problem)
+    try:
+        yield
+    except (TypeError, AttributeError) as error:
+        raise TypeError(f"{problems[0]} ({error})") from error
+
+
+def _matches(value: object, accepted: tuple[type, ...]) -> bool:
+    if isinstance(value, str):  # it is a collection too, but not the one that was meant
+        return str in accepted or object in accepted
+    return isinstance(value, accepted)
+
+
+def _classes(hint: Any) -> Iterator[type]:
+    kind, members = typing.get_origin(hint) or hint, typing.get_args(hint)
+    if kind in (typing.Union, types.UnionType):
+        yield from dict.fromkeys(each for member in members for each in _classes(member))
+    elif kind is typing.Literal:
+        yield from dict.fromkeys(map(type, members))
+    elif typing.is_typeddict(kind):
+        yield Mapping
+    elif not isinstance(kind, type) or kind is Any or getattr(kind, "_is_protocol", False):
+        yield object
+    else:
+        yield kind
+
+
+def _snake_case(name: str) -> str:
+    return re.sub("(?<=[a-z])(?=[A-Z])", "_", name).lower()

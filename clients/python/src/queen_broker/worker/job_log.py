@@ -1,0 +1,32 @@
+"""Logs the start and end of each job. Arguments and results stay out, as they may be secret."""
+import logging
+import sys
+
+from ..job import Job
+from .outcome import RELEASED, Outcome
+
+log = logging.getLogger("queen_broker.jobs")
+
+_ENDINGS = {"completed": "completed", "failed": "failed", "dlq": "failed",
+            "postponed": "was postponed", "suspended": "began to wait"}
+
+
+def is_wanted(log_jobs: bool | None) -> bool:
+    # An application may replace the stream with any object that has `write`.
+    return getattr(sys.stderr, "isatty", bool)() if log_jobs is None else log_jobs
+
+
+def started(job: Job) -> None:
+    _write(f"{job} started attempt {job.attempt}")
+
+
+def ended(job: Job, outcome: Outcome, seconds: float) -> None:
+    ending = "was released" if outcome == RELEASED else _ENDINGS[outcome["status"]]
+    _write(f"{job} {ending} after {seconds:.3f} s")
+
+
+def _write(line: str) -> None:
+    if log.hasHandlers():
+        log.info("%s", line)
+    else:  # logging would drop it
+        print(line, file=sys.stderr)

@@ -1,0 +1,147 @@
+// The options of each call, for `checkOptions`.
+import type { AppOptions } from './app.js';
+import type { ResultOptions, RetryOptions } from './handle.js';
+import type { HandlerOptions } from './job.js';
+import type { Debounce, PushOptions } from './message.js';
+import type { Table } from './options.js';
+import type { Limit } from './queues.js';
+import type { ScheduleOptions } from './schedules.js';
+import type { EnqueueOptions, TaskDefaults, TaskOptionsWithSchema, WorkflowOptions } from './task.js';
+import type { WorkOptions } from './worker/worker.js';
+
+const HANDLER: Table<HandlerOptions> = { timeoutMs: 'ms', retries: 'number', backoffMs: 'msPair', expiresMs: 'ms' };
+
+export const CONSUMER = { ...HANDLER, group: 'string' } as const;
+
+export const TASK_DEFAULTS: Table<TaskDefaults> = { ...HANDLER, queue: 'string', retryOn: 'list', noRetryOn: 'list' };
+
+const ANY_TASK = {
+  ...TASK_DEFAULTS,
+  key: 'function',
+  aliases: 'list',
+  formerQueues: 'list',
+  otherQueues: 'list',
+  schema: 'other',
+} as const;
+
+export const TASK: Table<TaskOptionsWithSchema> = {
+  ...ANY_TASK,
+  track: 'boolean',
+  saveFailures: 'boolean',
+  atMostOnce: 'boolean',
+};
+
+export const WORKFLOW: Table<WorkflowOptions> = { ...ANY_TASK, errors: 'list' };
+
+export const APP: Table<AppOptions> = {
+  token: 'token',
+  tenant: 'string',
+  tls: 'object',
+  headers: 'object',
+  pushTimeoutMs: 'ms',
+  maxBufferBytes: 'number',
+  track: 'boolean',
+  name: 'string',
+  scheduleRetentionMs: 'ms',
+  logger: 'other',
+  strict: 'boolean',
+  taskDefaults: 'object',
+};
+
+const DEBOUNCE: Table<Debounce> = { key: 'other', delayMs: 'ms', maxWaitMs: 'ms' };
+
+export const PUSH: Table<PushOptions> = {
+  id: 'other',
+  jobId: 'string',
+  priority: 'number',
+  partition: 'other',
+  delayMs: 'ms',
+  at: 'other',
+  debounce: DEBOUNCE,
+  headers: 'object',
+  connection: 'other',
+};
+
+export const ENQUEUE: Table<EnqueueOptions> = { ...PUSH, queue: 'string', expiresAt: 'other', expiresInMs: 'ms' };
+
+export const SCHEDULE: Table<ScheduleOptions> = {
+  name: 'string',
+  priority: 'number',
+  headers: 'object',
+  partition: 'other',
+  queue: 'string',
+  jobId: 'string',
+  cron: 'string',
+  timezone: 'string',
+  everyMs: 'ms',
+};
+
+export const WORK: Table<WorkOptions> = {
+  concurrency: 'number',
+  queues: 'list',
+  graceMs: 'ms',
+  drain: 'boolean',
+  signal: 'object',
+  processes: 'number',
+  maxMemoryMb: 'number',
+  healthFile: 'string',
+  healthPort: 'number',
+  healthHost: 'string',
+  logJobs: 'boolean',
+};
+
+export const RESULT: Table<ResultOptions> = { timeoutMs: 'ms', signal: 'object' };
+
+export const RETRY: Table<RetryOptions> = { forget: 'list', children: 'boolean' };
+
+const LIMIT: Table<Limit> = { running: 'number', rate: 'string', burst: 'number', window: 'string' };
+
+/** The library's own, and then the broker's. A test compares those with the broker's list. */
+export const QUEUE = {
+  concurrency: 'number',
+  limit: LIMIT,
+  limitPerKey: LIMIT,
+
+  ackMode: 'string',
+  completedRetentionSeconds: 'seconds',
+  deadLetterQueue: 'boolean',
+  deadLetterRetentionSeconds: 'seconds',
+  dedupWindowSeconds: 'seconds',
+  delayedProcessing: 'seconds',
+  dlqAfterMaxRetries: 'boolean',
+  encryptionEnabled: 'boolean',
+  jobRetentionSeconds: 'seconds',
+  keyed: 'boolean',
+  leaseTime: 'seconds',
+  maxDeliveries: 'number',
+  maxInFlight: 'number',
+  maxPending: 'number',
+  maxQueueSize: 'number',
+  maxRunning: 'number',
+  maxSize: 'number',
+  maxWaitTimeSeconds: 'seconds',
+  minPopWaitTime: 'ms',
+  namespace: 'string',
+  ordering: 'string',
+  partitionRate: 'string',
+  partitionRateBurst: 'number',
+  partitionRateWindow: 'string',
+  priority: 'number',
+  rate: 'string',
+  rateBurst: 'number',
+  rateWindow: 'string',
+  redriveQueue: 'string',
+  retentionEnabled: 'boolean',
+  retentionSeconds: 'seconds',
+  retentionSinkHold: 'string',
+  retentionSinkHoldMaxSeconds: 'seconds',
+  retryBackoff: 'number',
+  retryDelay: 'ms',
+  retryDelayMax: 'ms',
+  retryLimit: 'number',
+  task: 'string',
+  toleratedWaitSeconds: 'seconds',
+  ttl: 'seconds',
+  weights: 'object',
+  windowBuffer: 'seconds',
+} as const;
