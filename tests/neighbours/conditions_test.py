@@ -185,7 +185,7 @@ class Conditions(unittest.TestCase):
         rotated = self.second_broker(f"encryption: {{key: {NEW_KEY}}}")
         self.assertTrue(rotated.take(queue)["undecryptable"])
         self.expect([(queue, "undecryptable", "decryption_keys")], at=rotated)
-        eventually(lambda: re.search(f"ciphertext.*{queue}", rotated.log()))
+        eventually(lambda: re.search(f"no configured key decrypts.*{queue}", rotated.log()))
 
         config = rotated.folder / "doctor.yaml"
         for keys, status, words in [("none", "error", "no configured key"), (OLD_KEY, "ok", "still needed")]:
