@@ -18,6 +18,10 @@ std::string JobFields::members(bool all) const {
     if (!task.empty()) {
         add("taskName", json::quoted(task));
     }
+    if (!original_transaction_id.empty()) {
+        add("originalId", json::quoted(original_id));
+        add("originalTransactionId", json::quoted(original_transaction_id));
+    }
     return text;
 }
 
@@ -29,7 +33,9 @@ JobFields JobFields::of_members(std::string_view members) {
     const json::Value root = document ? document->root() : json::Value();
     return {.priority = clamp_priority(root["priority"].integer()),
             .id = std::string(root["jobId"].string()),
-            .task = std::string(root["taskName"].string())};
+            .task = std::string(root["taskName"].string()),
+            .original_id = std::string(root["originalId"].string()),
+            .original_transaction_id = std::string(root["originalTransactionId"].string())};
 }
 
 } // namespace queen

@@ -22,6 +22,8 @@ struct JobFields {
     std::int32_t priority = 0; ///< higher first; needs a queue without ordering
     std::string id{};          ///< the job is tracked under it; needs per-message acks
     std::string task{};
+    /// Those of the job's first message. A replay sets them, because its message gets new ones.
+    std::string original_id{}, original_transaction_id{};
 
     /// Whether the database has something to keep.
     bool any() const noexcept { return priority > 0 || !id.empty(); }

@@ -6,6 +6,22 @@ LANGUAGE sql STABLE AS $$
     SELECT w.n, w.since, w.names, w.ids, w.last_offsets FROM queen.recent_writes_v2(p_process, p_queues, p_limit) w
 $$;
 
+-- Such a broker would pass new kinds of record to any library. The error makes it respond with status 503.
+CREATE OR REPLACE FUNCTION queen.job_steps_v2(p_tenant uuid, p_queue text, p_id text, p_uid uuid)
+RETURNS TABLE (waits_for text, failed_step text, records queen.step_record[], fan_outs queen.fan_out[])
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_job record;
+BEGIN
+    FOR v_job IN SELECT * FROM queen.job_steps_v3(p_tenant, p_queue, p_id, p_uid) LOOP
+        IF v_job.needs_sagas THEN
+            RAISE serialization_failure USING MESSAGE = 'the steps of this job need a newer broker';
+        END IF;
+        RETURN QUERY SELECT v_job.waits_for, v_job.failed_step,
+                            ARRAY(SELECT r FROM unnest(v_job.records) r WHERE r.kind <> 'unread'), v_job.fan_outs;
+    END LOOP;
+END $$;
+
 -- One event for each queue and group.
 CREATE OR REPLACE FUNCTION queen.log_hotlist_repairs_v1()
 RETURNS TABLE (tenant_id uuid, queue_name text, consumer_group text, partition_name text,

@@ -58,6 +58,7 @@ class Freeze(Case):
                 ("POST", "/timers", {"operations": [timer(queue)]}),
                 ("PUT", "/kv/ns/key", {"value": 1, "forever": True}), ("POST", "/dlq/replay", {"queue": queue.name}),
                 ("POST", queue.job_path() + "/signals/s", {}),
+                ("POST", queue.job_path() + "/messages/m", {}),
                 ("POST", "/steps/children", {**fence(running), "name": "c", "items": [queue.item("x")]})]:
             with self.subTest(path, body=body):
                 status, response = moving.call(method, path, body)

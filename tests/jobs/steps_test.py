@@ -64,7 +64,7 @@ class Saving(Case):
             results = broker.post("/steps", items=[{**fence(message), "op": op, "name": op}
                                                    for message, _ in [*cases, (neighbour, success)]])["results"]
             self.assertEqual(column(results, "status"), [status for _, status in cases] + [success])
-        self.assertEqual([queue.job(job)["hasSteps"] for job in ("j", "cancelled", "done")], [False] * 3)
+        self.assertEqual([queue.job(job)["hasSteps"] for job in ("j", "cancelled", "done")], [False, True, False])
         self.assertEqual(broker.wait(neighbour, "wait"), "lost")
         self.assertEqual(broker.save(current, "a")["status"], "saved")
 

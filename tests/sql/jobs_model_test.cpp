@@ -46,7 +46,11 @@ protected:
         return !message.lease.empty() && message.visible_at > now_;
     }
     bool visible(const Message& message) const {
-        return message.outcome.empty() && message.visible_at <= now_;
+        return message.outcome.empty() && message.visible_at <= now_ &&
+               std::ranges::none_of(messages_, [&](const Message& predecessor) {
+                   return predecessor.outcome == "cancelled" && predecessor.job == message.job &&
+                          running(predecessor);
+               });
     }
 
     std::string state_of(const std::string& job) const {
@@ -104,7 +108,17 @@ protected:
         return std::min({std::ptrdiff_t{size}, room, std::ranges::count_if(messages_, can_run)});
     }
 
+    /// A claim hides a job for a moment while it waits for its predecessor. The model has no such
+    /// pause.
+    void end_pauses() {
+        sql.query("select queen.retry_job_v1($1, 'q', job_id) from queen.jobs j where follows is "
+                  "not null "
+                  "and outcome is null and ((queen._job_status(j)).run).first_at is null",
+                  {kTenant});
+    }
+
     void consume() {
+        end_pauses();
         const std::string lease = "w" + std::to_string(++leases_);
         const int size = pick(1, 6);
         const auto expected = expected_batch(size);

@@ -51,6 +51,7 @@ Result<Exit> show_job(Session& session);
 Result<Exit> cancel_job(Session& session);
 Result<Exit> retry_job(Session& session);
 Result<Exit> signal_job(Session& session);
+Result<Exit> send_to_job(Session& session);
 Result<Exit> job_children(Session& session);
 Result<Exit> jobs(Session& session);
 Result<Exit> retrying(Session& session);

@@ -17,7 +17,9 @@ constexpr std::array kJobOptions{
 
 constexpr std::array kJobRetryOptions{
     Flag{"forget", "STEPS", "Forget these steps of a dead job first, separated by commas."},
-    Flag{"children", "", "Retry the dead children of a dead job too."}, kYes};
+    Flag{"children", "", "Retry the dead children of a dead job too."},
+    Flag{"restart", "", "Forget all steps, signals and messages of a dead job first."},
+    Flag{"force", "", "Keep the steps of a dead job, although its hook has undone them."}, kYes};
 
 Result<std::string> job_path(const Session& session) {
     return session.arguments.expect(2, 2, "QUEUE or ID").map([&] {
@@ -27,8 +29,8 @@ Result<std::string> job_path(const Session& session) {
 }
 
 void add_steps(Session& session, TextTable& table) {
-    const auto reply =
-        ask_quietly(session, "GET", job_path(session).value_or("") + "/steps", {{"version", "2"}});
+    const auto reply = ask_quietly(session, "GET", job_path(session).value_or("") + "/steps",
+                                   {{"version", "2"}, {"sagas", "true"}});
     if (!reply) {
         table.add({"steps", reply.error().message});
         return;
@@ -43,6 +45,15 @@ void add_steps(Session& session, TextTable& table) {
             table.add(
                 {kind + " " + to_plain(step["name"]), session.full() ? value : cut_to(value, 80)});
         }
+    }
+    for (std::size_t i = 0; i < root["messages"].size(); ++i) {
+        const json::Value message = root["messages"].at(i);
+        const std::string value = printable(to_json(message["value"]));
+        table.add(
+            {"unread " + to_plain(message["topic"]), session.full() ? value : cut_to(value, 80)});
+    }
+    for (std::size_t i = 0; i < root["uncertain"].size(); ++i) {
+        table.add({"uncertain " + to_plain(root["uncertain"].at(i)), "may have had its effect"});
     }
     for (std::size_t i = 0; i < root["pending"].size(); ++i) {
         const json::Value step = root["pending"].at(i);
@@ -65,7 +76,7 @@ void print_job(Session& session, const Reply& reply) {
     TextTable table({{"FIELD"}, {"VALUE"}});
     for (const char* name :
          {"jobId", "taskName", "state", "priority", "partition", "offset", "attempts", "waitsFor",
-          "failedStep", "createdAt", "runAt", "startedAt", "finishedAt"}) {
+          "failedStep", "compensation", "createdAt", "runAt", "startedAt", "finishedAt"}) {
         if (!job[name].is(json::Kind::null) && !job[name].is(json::Kind::missing)) {
             table.add({name, to_plain(job[name])});
         }
@@ -77,6 +88,9 @@ void print_job(Session& session, const Reply& reply) {
     }
     if (job["state"].string() == "cancelled" && job["held"].boolean() == true) {
         table.add({"held", "a worker has it, and may still complete it"});
+    }
+    if (job["waitsForPredecessor"].boolean() == true) {
+        table.add({"waits for", "the worker or the hook of an earlier job with this id"});
     }
     for (std::size_t i = 0; i < job["errors"].size(); ++i) {
         const json::Value error = job["errors"].at(i);
@@ -105,6 +119,29 @@ Result<Exit> change_job(Session& session, const std::string& method, const std::
             print_job(session, reply);
             return Exit::ok;
         });
+}
+
+/// Sends a signal or a message. A message has no id here, so it is never a duplicate.
+Result<Exit> post_to_job(Session& session, const char* route) {
+    if (auto given = session.arguments.expect(3, 4, "QUEUE, ID or NAME"); !given) {
+        return fail(given.error());
+    }
+    const auto& words = session.arguments.words();
+    const std::string value = words.size() > 3 ? words[3] : "null";
+    const auto reply =
+        ask(session, "POST",
+            "/api/v1/jobs" + segment(words[0]) + segment(words[1]) + route + segment(words[2]), {},
+            R"({"value":)" + (json::check(value) ? value : json::quoted(value)) + "}");
+    return reply.map([&](const Reply& sent) {
+        const bool stored = sent.document.root()["stored"].boolean() == true;
+        if (!session.json()) {
+            session.terminal.out
+                << (stored
+                        ? "sent\n"
+                        : "not sent: the job has this signal already, or its wait has timed out\n");
+        }
+        return stored ? Exit::ok : Exit::failed;
+    });
 }
 
 } // namespace
@@ -141,7 +178,9 @@ Result<Exit> cancel_job(Session& session) {
 Result<Exit> retry_job(Session& session) {
     const auto job = job_path(session).and_then(
         [&](const std::string& path) { return ask_quietly(session, "GET", path); });
-    if (job && job->document.root()["hookRan"].boolean() == true) {
+    // After a compensation, the broker itself asks for --restart or --force.
+    if (job && job->document.root()["hookRan"].boolean() == true &&
+        job->document.root()["compensation"].string().empty()) {
         if (const auto confirmed =
                 warn_and_confirm(session, "the job's failure hook has already run");
             !confirmed) {
@@ -149,39 +188,31 @@ Result<Exit> retry_job(Session& session) {
         }
     }
     std::string body;
-    if (session.arguments.has("forget") || session.arguments.has("children")) {
-        json::Writer out(body);
-        out.begin_object().key("children").boolean(session.arguments.has("children"));
+    json::Writer out(body);
+    out.begin_object();
+    for (const char* flag : {"children", "restart", "force"}) {
+        if (session.arguments.has(flag)) {
+            out.key(flag).boolean(true);
+        }
+    }
+    if (session.arguments.has("forget")) {
         out.key("forget").begin_array();
         std::istringstream names(session.arguments.text("forget"));
         for (std::string name; std::getline(names, name, ',');) {
             out.string(name);
         }
-        out.end_array().end_object();
+        out.end_array();
     }
+    out.end_object();
     return change_job(session, "POST", "/retry", body);
 }
 
 Result<Exit> signal_job(Session& session) {
-    if (auto given = session.arguments.expect(3, 4, "QUEUE, ID or NAME"); !given) {
-        return fail(given.error());
-    }
-    const auto& words = session.arguments.words();
-    const std::string value = words.size() > 3 ? words[3] : "null";
-    const auto reply =
-        ask(session, "POST",
-            "/api/v1/jobs" + segment(words[0]) + segment(words[1]) + "/signals" + segment(words[2]),
-            {}, R"({"value":)" + (json::check(value) ? value : json::quoted(value)) + "}");
-    return reply.map([&](const Reply& sent) {
-        const bool stored = sent.document.root()["stored"].boolean() == true;
-        if (!session.json()) {
-            session.terminal.out
-                << (stored
-                        ? "sent\n"
-                        : "not sent: the job has this signal already, or its wait has timed out\n");
-        }
-        return stored ? Exit::ok : Exit::failed;
-    });
+    return post_to_job(session, "/signals");
+}
+
+Result<Exit> send_to_job(Session& session) {
+    return post_to_job(session, "/messages");
 }
 
 Result<Exit> job_children(Session& session) {

@@ -1,5 +1,6 @@
 #include "broker/dead_letters/replay.hpp"
 
+#include "base/json/json.hpp"
 #include "base/text/text.hpp"
 #include "broker/cluster/announce.hpp"
 #include "broker/messages/message_view.hpp"
@@ -7,6 +8,8 @@
 #include "broker/push/encryption.hpp"
 #include "model/encryption.hpp"
 #include "model/hash.hpp"
+#include "model/headers.hpp"
+#include "model/job_fields.hpp"
 #include "model/names.hpp"
 #include "model/segment.hpp"
 #include "store/database.hpp"
@@ -95,7 +98,40 @@ Result<void> convert_payload(DeadLetter& letter, bool encrypt, const Cipher* cip
     return {};
 }
 
+/// Stores the ids of the job's first message with the payload, unless an earlier replay has.
+/// @return false if no key decrypts the payload
+bool attach_original_ids(DeadLetter& letter, const Cipher* cipher) {
+    std::string scratch;
+    const auto stored = decrypt(letter.payload, letter.encrypted, cipher, scratch);
+    if (!stored || (letter.encrypted && cipher == nullptr)) {
+        return false;
+    }
+    const Content content = detach_headers(*stored);
+    JobFields job = JobFields::of_members(content.options);
+    if (job.original_transaction_id.empty()) {
+        job.original_id = to_string(letter.message_id.known() ? letter.message_id : letter.id);
+        job.original_transaction_id = letter.transaction_id;
+        std::string payload = attach_headers(content.payload, content.headers, job.members());
+        letter.payload = letter.encrypted ? cipher->seal(payload) : std::move(payload);
+    }
+    return true;
+}
+
 } // namespace
+
+Result<void> check_not_compensated(std::string_view state, std::string_view job_id) {
+    const std::string job = "job " + json::quoted(job_id);
+    if (state == "compensating") {
+        return fail(Errc::conflict, "a failure hook is undoing the steps of " + job +
+                                        "; retry it with restart once the hook has finished");
+    }
+    if (state == "compensated") {
+        return fail(Errc::conflict,
+                    "a failure hook has undone steps of " + job +
+                        "; retry it with restart to begin again, or with force to keep them");
+    }
+    return {};
+}
 
 /// Replays some dead letters of a tenant. It usually takes one statement, and more if one of them
 /// keeps its segment from being stored.
@@ -112,6 +148,10 @@ public:
                           .original_transaction_id = letter.transaction_id,
                           .transaction_id = "dlq:" + to_string(letter.id),
                           .message_id = owner.ids_.next()};
+            if (!attach_original_ids(letter, owner.encryption_.cipher()) &&
+                letter.message_id.known()) {
+                replay.message_id = letter.message_id; // idempotency keys depend on it
+            }
             const SegmentForm form{.encrypted = letter.encrypted};
             Item& item = items_.emplace_back(Item{std::move(letter), std::move(replay), form});
             if (const auto allowed = check_replayable(tenant, item.letter, item.replay); !allowed) {
@@ -244,6 +284,10 @@ private:
         } else if (row.result == "job_exists") {
             item.finish(Replay::Status::rejected,
                         {Errc::conflict, "an unfinished job has the id of this dead letter", {}});
+        } else if (const auto allowed =
+                       check_not_compensated(row.result, item.letter.job_id.value_or(""));
+                   !allowed) {
+            item.finish(Replay::Status::rejected, allowed.error());
         } else if (row.result != "again") {
             item.replay.message_id = {};
             item.finish(row.result == "duplicate" ? Replay::Status::duplicate

@@ -45,10 +45,14 @@ struct BulkResult {
     std::optional<Error> error{};                        ///< the failure that ended the page early
 };
 
+/// @param state of a job or a replay; see sql/functions/jobs/hooks.sql
+/// @errors conflict
+Result<void> check_not_compensated(std::string_view state, std::string_view job_id);
+
 /// Puts dead letters back into queues. One transaction stores the message and deletes the dead
 /// letter. The message keeps its payload, trace id and producer, and gets a new id and the
 /// transaction id "dlq:<id of the dead letter>", so a repeated replay stores nothing. The payload
-/// is encrypted or decrypted if the destination requires it.
+/// is encrypted or decrypted if the destination requires it. JobFields carries the first ids.
 /// @thread worker
 class Replayer {
 public:

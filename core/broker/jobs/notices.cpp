@@ -46,7 +46,7 @@ const Query<void(Tenant, std::vector<std::int64_t> ids, std::vector<TimerArgumen
 struct FailedPayload {
     std::string stored{};
     bool encrypted = false;
-    std::optional<std::string> transaction_id{};
+    std::optional<std::string> transaction_id{}, id{};
 };
 
 FailedPayload payload_of(const Notice& notice, const std::optional<Decoded>& segment) {
@@ -61,7 +61,8 @@ FailedPayload payload_of(const Notice& notice, const std::optional<Decoded>& seg
     if (frame == nullptr) {
         return {};
     }
-    return {std::string(frame->payload), frame->encrypted, std::string(frame->transaction_id)};
+    return {std::string(frame->payload), frame->encrypted, std::string(frame->transaction_id),
+            to_string(frame->message_id)};
 }
 
 /// @return nullopt if the broker lacks a key; the notice then waits for a broker that has it
@@ -75,7 +76,7 @@ std::optional<TimerOp> notice_timer(Engine& engine, const Notice& notice, Failed
         return std::nullopt;
     }
     const Content content = detach_headers(failed.stored);
-    const std::string task = JobFields::of_members(content.options).task;
+    const JobFields options = JobFields::of_members(content.options);
 
     TimerOp op;
     json::Writer out(op.payload);
@@ -90,11 +91,17 @@ std::optional<TimerOp> notice_timer(Engine& engine, const Notice& notice, Failed
             out.raw(value.raw_number());
         } else if (name == "transactionId" && failed.transaction_id) {
             out.string(*failed.transaction_id);
-        } else if (name == "taskName" && !task.empty()) {
-            out.string(task);
+        } else if (name == "id" && failed.id) {
+            out.string(*failed.id);
+        } else if (name == "taskName" && !options.task.empty()) {
+            out.string(options.task);
         } else {
             out.null();
         }
+    }
+    if (!options.original_transaction_id.empty()) {
+        out.key("originalId").string(options.original_id);
+        out.key("originalTransactionId").string(options.original_transaction_id);
     }
     out.key("headers").raw(content.headers.empty() ? "null" : content.headers);
     out.key("data").raw(json::check(content.payload) ? content.payload : "null").end_object();

@@ -16,10 +16,10 @@ struct ForgottenSteps {
 
 const Query<std::vector<DeadChildren>(Tenant, Text queue, Text id)> kDeadChildren{
     "dead_children", "select * from queen.dead_children_v1($1, $2, $3)", kRead};
-const Query<std::optional<ForgottenSteps>(Tenant, Text queue, Text id,
-                                          std::span<const std::string> names)>
+const Query<std::optional<ForgottenSteps>(
+    Tenant, Text queue, Text id, std::span<const std::string> names, bool restart, bool force)>
     kForgetSteps{"forget_steps",
-                 "select * from queen.forget_steps_v1($1, $2, $3, $4)" QUEEN_REPLICATED};
+                 "select * from queen.forget_steps_v1($1, $2, $3, $4, $5, $6)" QUEEN_REPLICATED};
 
 } // namespace
 
@@ -27,17 +27,18 @@ Task<Result<std::vector<DeadChildren>>> find_dead_children(Engine& engine, JobNa
     return engine.database.run(kDeadChildren(job.tenant, job.queue, job.id).owned_by(job.tenant));
 }
 
-Task<Result<std::string>> repair_job(Engine& engine, JobName job,
-                                     std::span<const std::string> forget,
+Task<Result<std::string>> repair_job(Engine& engine, JobName job, const JobRepair& repair,
                                      std::span<const DeadChildren> children) {
     QUEEN_TRY(const auto found,
-              engine.database.run(
-                  kForgetSteps(job.tenant, job.queue, job.id, forget).owned_by(job.tenant)));
+              engine.database.run(kForgetSteps(job.tenant, job.queue, job.id, repair.forget,
+                                               repair.restart, repair.force)
+                                      .owned_by(job.tenant)));
     if (!found) {
         co_return no_such_job();
     }
+    QUEEN_CHECK(check_not_compensated(found->state, job.id));
     if (found->state != "dead") {
-        co_return fail(Errc::conflict, "only a dead job can forget steps or retry its children, "
+        co_return fail(Errc::conflict, "only a dead job can be retried with these options, "
                                        "and this one is " +
                                            found->state);
     }

@@ -4,6 +4,15 @@
 
 namespace queen::broker {
 
+struct JobRepair {
+    std::vector<std::string> forget;
+    bool children = false;
+    bool restart = false; ///< forgets everything
+    bool force = false;   ///< keeps the steps, although a hook has undone them
+
+    bool any() const { return !forget.empty() || children || restart || force; }
+};
+
 struct DeadChildren {
     std::string queue;
     std::vector<Uuid> dead_letters;
@@ -13,9 +22,9 @@ struct DeadChildren {
 Task<Result<std::vector<DeadChildren>>> find_dead_children(Engine& engine, JobName job);
 
 /// Forgets the steps, replays the children, and then retries the job like retry_job().
-/// @errors not_found; conflict: it is not dead; invalid_argument: it lacks one of the steps
-Task<Result<std::string>> repair_job(Engine& engine, JobName job,
-                                     std::span<const std::string> forget,
+/// @errors not_found; conflict: it is not dead, or is compensated;
+/// invalid_argument: it lacks one of the steps
+Task<Result<std::string>> repair_job(Engine& engine, JobName job, const JobRepair& repair,
                                      std::span<const DeadChildren> children);
 
 } // namespace queen::broker

@@ -25,7 +25,8 @@ struct StepRow {
 struct RecordRow {
     std::int64_t bytes;
     std::optional<std::string> waits_for, failed_step;
-    std::vector<FanOut> fan_outs; ///< in the first row
+    std::vector<FanOut> fan_outs; ///< in the first row, like the next member
+    SagaFacts saga;
     std::optional<StepRecord> record;
 };
 struct Signalled {
@@ -41,14 +42,22 @@ const Query<std::optional<Signalled>(Tenant, Text queue, Text id, Text name, Byt
     kSignalJob{"job_signal",
                "select * from queen.signal_job_v1($1, $2, $3, $4, $5, $6)" QUEEN_REPLICATED,
                {.lane = Lane::ack, .growth = Growth::data}};
+const Query<std::optional<Signalled>(Tenant, Text queue, Text id, Text topic,
+                                     std::optional<std::string> message_id, Bytea, bool encrypted)>
+    kSendToJob{"job_send",
+               "select * from queen.send_to_job_v1($1, $2, $3, $4, $5, $6, $7)" QUEEN_REPLICATED,
+               {.lane = Lane::ack, .growth = Growth::data}};
 const Query<std::vector<RecordRow>(Tenant, Text queue, Text id, std::optional<Uuid> uid,
                                    std::int64_t max_bytes)>
     kReadSteps{"job_steps",
                R"sql(
-select bytes, j.waits_for, j.failed_step, case when coalesce(r.n, 1) = 1 then j.fan_outs end, r.record
+select bytes, j.waits_for, j.failed_step, f.fan_outs, j.needs_sagas is true, j.holder_cancelled is true,
+       coalesce(j.restarts, 0), coalesce(f.forgotten::text, ''), f.uncertain, f.timed_out, r.record
 from queen.job_step_bytes_v1($1, $2, $3, $4) bytes
-left join lateral (select * from queen.job_steps_v2($1, $2, $3, $4) where bytes <= $5 offset 0) j on true
-left join lateral (select generate_subscripts(j.records, 1), unnest(j.records)) r (n, record) on true)sql",
+left join lateral (select * from queen.job_steps_v3($1, $2, $3, $4) where bytes <= $5 offset 0) j on true
+left join lateral (select generate_subscripts(j.records, 1), unnest(j.records)) r (n, record) on true
+left join lateral (select j.fan_outs, j.forgotten, j.uncertain, j.timed_out
+                   where coalesce(r.n, 1) = 1 offset 0) f on true)sql",
                {.lane = Lane::pop, .repeat = Repeat::once}};
 
 Result<void> decrypt_records(Engine& engine, JobName job, std::vector<StepRecord>& records) {
@@ -58,6 +67,15 @@ Result<void> decrypt_records(Engine& engine, JobName job, std::vector<StepRecord
         }
     }
     return {};
+}
+
+/// @return whether the signal or message was stored
+Result<bool> wake_receiver(Engine& engine, const std::optional<Signalled>& signalled) {
+    if (!signalled || signalled->error) {
+        return signalled ? fail(Errc::conflict, *signalled->error) : no_such_job();
+    }
+    engine.timers.notify_driver_in({});
+    return signalled->stored;
 }
 
 /// One call of write_steps().
@@ -149,11 +167,18 @@ Task<Result<bool>> signal_job(Engine& engine, JobName job, std::string_view name
     QUEEN_TRY(const auto signalled, engine.database.run(kSignalJob(job.tenant, job.queue, job.id,
                                                                    name, bytes, cipher != nullptr)
                                                             .owned_by(job.tenant)));
-    if (!signalled || signalled->error) {
-        co_return signalled ? fail(Errc::conflict, *signalled->error) : no_such_job();
-    }
-    engine.timers.notify_driver_in({});
-    co_return signalled->stored;
+    co_return wake_receiver(engine, signalled);
+}
+
+Task<Result<bool>> send_to_job(Engine& engine, JobName job, std::string_view topic,
+                               const JobMessage& message) {
+    const Cipher* cipher = engine.encryption.cipher();
+    const std::string bytes =
+        cipher != nullptr ? cipher->seal(message.value) : std::string(message.value);
+    QUEEN_TRY(const auto sent, engine.database.run(kSendToJob(job.tenant, job.queue, job.id, topic,
+                                                              message.id, bytes, cipher != nullptr)
+                                                       .owned_by(job.tenant)));
+    co_return wake_receiver(engine, sent);
 }
 
 Task<Result<Sized<JobSteps>>> read_steps(Engine& engine, JobName job, std::optional<Uuid> uid,
@@ -167,7 +192,11 @@ Task<Result<Sized<JobSteps>>> read_steps(Engine& engine, JobName job, std::optio
     RecordRow& first = rows.front();
     Sized<JobSteps> steps{first.bytes};
     if (steps.bytes <= max_bytes) {
-        steps.value = {first.waits_for, first.failed_step, {}, std::move(first.fan_outs)};
+        steps.value = {first.waits_for,
+                       first.failed_step,
+                       {},
+                       std::move(first.fan_outs),
+                       std::move(first.saga)};
         for (RecordRow& row : rows) {
             if (row.record) {
                 steps.value->records.push_back(std::move(*row.record));

@@ -6,13 +6,13 @@
 
 namespace queen::broker {
 
-inline constexpr std::chrono::days kLongestWait{90};
+inline constexpr std::chrono::days kLongestWait{3'660};
 
 struct StepWait {
     std::string name;
-    std::string kind; ///< wait, sleep or join
+    std::string kind; ///< wait, sleep, join or receive
     std::optional<std::string> parent{};
-    std::vector<std::string> signals{};
+    std::vector<std::string> signals{}; ///< or the topics of a receive
     std::optional<std::chrono::milliseconds> wait_ms{};
     std::optional<WallTime> until{};
     QUEEN_SQL_ROW(step_wait, name, kind, parent, signals, wait_ms, until)
@@ -35,7 +35,7 @@ struct StepRequest {
     bool may_suspend() const { return kind == "suspend" || kind == "wait"; }
 };
 
-/// An entry, a pending record or a signal; see sql/functions/steps/records.sql.
+/// An entry, a pending record, a signal or a message; see sql/functions/steps/records.sql.
 struct StepRecord {
     std::string name, kind;
     std::optional<std::string> parent;
@@ -54,8 +54,16 @@ struct StepRecord {
                   attempts, signal, signals, deadline, remaining_ms)
 
     bool is_signal() const { return kind == "sent"; }
-    bool is_pending() const { return kind == "wait" || kind == "join" || kind == "attempt"; }
-    bool is_entry() const { return !is_signal() && !is_pending(); }
+    bool is_pending() const {
+        return kind == "wait" || kind == "join" || kind == "attempt" || kind == "receive";
+    }
+    bool is_unread() const { return kind == "unread"; }
+    bool is_entry() const { return !is_signal() && !is_pending() && !is_unread(); }
+};
+
+struct JobMessage {
+    std::optional<std::string> id;
+    std::string_view value; ///< JSON
 };
 
 struct StepResult {
@@ -81,10 +89,19 @@ struct FanOut {
     QUEEN_SQL_ROW(fan_out, name, created, finished)
 };
 
+/// What the feature `sagas` adds to a listing; see job_steps_v3.
+struct SagaFacts {
+    bool needs_sagas = false, holder_cancelled = false;
+    std::int32_t restarts = 0;
+    std::string forgotten; ///< a JSON object
+    std::vector<std::string> uncertain, timed_out;
+};
+
 struct JobSteps {
     std::optional<std::string> waits_for, failed_step;
     std::vector<StepRecord> records; ///< the entries are in the order of completion
     std::vector<FanOut> fan_outs;
+    SagaFacts saga;
 };
 
 /// A request that suspends its job is also the ack of its message.
@@ -94,6 +111,10 @@ Task<Result<std::vector<StepResult>>> write_steps(Engine& engine, std::string_vi
 /// @errors not_found; conflict: the job cannot have this signal
 Task<Result<bool>> signal_job(Engine& engine, JobName job, std::string_view name,
                               std::string_view value);
+/// @return false if the job has a message with this id already
+/// @errors not_found; conflict: the job has finished, or has too many
+Task<Result<bool>> send_to_job(Engine& engine, JobName job, std::string_view topic,
+                               const JobMessage& message);
 /// @param uid names the job in place of its id, which a new job may have taken
 /// @errors not_found, undecryptable
 Task<Result<Sized<JobSteps>>> read_steps(Engine& engine, JobName job, std::optional<Uuid> uid,

@@ -1,4 +1,4 @@
-// The steps, signals and children of tracked jobs.
+// The steps, signals, messages and children of tracked jobs.
 #include "broker/jobs/children.hpp"
 #include "http/admin/steps_reader.hpp"
 #include "http/admin/steps_writer.hpp"
@@ -56,9 +56,19 @@ Response post_signal(Call& call) {
     co_return json_reply(stored ? R"({"stored":true})" : R"({"stored":false})");
 }
 
+Response post_job_message(Call& call) {
+    QUEEN_TRY(const auto job, job_in_path(call));
+    QUEEN_CHECK(check_name("the topic", call.parameter("name")));
+    QUEEN_TRY(const auto message, bad_body(read_job_message(call.request().body)));
+    QUEEN_TRY(const bool stored,
+              broker::send_to_job(call.engine(), job, call.parameter("name"), message));
+    co_return json_reply(stored ? R"({"stored":true})" : R"({"stored":false})");
+}
+
 Response get_steps(Call& call) {
     QUEEN_TRY(const auto job, job_in_path(call));
     QUEEN_TRY(const auto version, read_number(call.query(), "version", 1, 1, 2));
+    QUEEN_TRY(const auto sagas, call.query().boolean("sagas"));
     QUEEN_TRY(const auto named, call.query().text("uid"));
     std::optional<Uuid> uid;
     if (named) {
@@ -66,7 +76,7 @@ Response get_steps(Call& call) {
     }
     const auto read = std::bind_front(broker::read_steps, std::ref(call.engine()), job, uid);
     const auto render = [&](broker::JobSteps steps) {
-        return render_steps(std::move(steps), version);
+        return render_steps(std::move(steps), version, version > 1 && sagas == true);
     };
     QUEEN_RETURN(read_within_budget(call, read, render));
 }
@@ -100,6 +110,7 @@ constexpr Route kStepRoutes[] = {
     {"GET", "/api/v1/jobs/:queue/:jobId/steps", Level::follow, get_steps},
     {"GET", "/api/v1/jobs/:queue/:jobId/children", Level::follow, get_children},
     {"POST", "/api/v1/jobs/:queue/:jobId/signals/:name", Level::write_only, post_signal},
+    {"POST", "/api/v1/jobs/:queue/:jobId/messages/:name", Level::write_only, post_job_message},
 };
 
 } // namespace

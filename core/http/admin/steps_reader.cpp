@@ -17,6 +17,7 @@ using std::chrono::milliseconds;
 
 constexpr std::size_t kMaxStepItems = 1'000, kMaxWaitSignals = 100;
 constexpr std::size_t kMaxStepBytes = std::size_t{1} << 20, kMaxSignalBytes = std::size_t{64} << 10;
+constexpr std::size_t kMaxReasonBytes = std::size_t{4} << 10;
 
 std::string_view read_step_value(BodyObject& fields, std::size_t max_bytes) {
     if (fields["value"].bytes().size() > max_bytes) {
@@ -43,7 +44,7 @@ std::optional<milliseconds> read_step_time(BodyObject& fields, std::string_view 
     const milliseconds time(fields[field].integer().value_or(-1));
     if (time.count() < 0 || time > broker::kLongestWait) {
         fields.reject(std::string(field) +
-                      " must be a whole number from 0 to 7776000000, which is 90 days");
+                      " must be a whole number from 0 to 316224000000, which is ten years");
     }
     return time;
 }
@@ -69,7 +70,8 @@ StepRequest read_fence(BodyObject& fields) {
 }
 
 Result<broker::StepWait> read_step_wait(BodyValue value) {
-    BodyObject fields(value, {"name", "parent", "signals", "timeoutMs", "until", "sleep", "join"});
+    BodyObject fields(
+        value, {"name", "parent", "signals", "timeoutMs", "until", "sleep", "join", "topics"});
     broker::StepWait wait{.name = read_step_name(fields),
                           .kind = fields.boolean("join", false)    ? "join"
                                   : fields.boolean("sleep", false) ? "sleep"
@@ -79,6 +81,16 @@ Result<broker::StepWait> read_step_wait(BodyValue value) {
     fields.each("signals", kMaxWaitSignals, [&](BodyValue name) {
         return check_name("a signal", wait.signals.emplace_back(name.text()));
     });
+    if (fields["topics"].given()) {
+        const bool is_plain = wait.kind == "wait" && wait.signals.empty();
+        wait.kind = "receive";
+        fields.each("topics", kMaxWaitSignals, [&](BodyValue name) {
+            return check_name("a topic", wait.signals.emplace_back(name.text()));
+        });
+        if (!is_plain || wait.signals.empty()) {
+            fields.reject("topics must not be empty, or combined with signals, sleep or join");
+        }
+    }
     if (fields["until"].given()) {
         wait.until = parse_time(fields["until"].text());
         if (!wait.until || wait.wait_ms) {
@@ -92,10 +104,12 @@ void read_save(BodyObject& fields, StepRequest& request) {
     request.kind = fields["kind"].given() ? fields.string("kind") : "step";
     if (request.kind == "attempt") {
         request.attempts = read_step_count(fields, "attempts");
-    } else if (request.kind != "step" && request.kind != "failure" && request.kind != "abandoned") {
-        fields.reject("kind must be step, failure, abandoned or attempt");
+    } else if (request.kind != "step" && request.kind != "failure" && request.kind != "abandoned" &&
+               request.kind != "unstorable" && request.kind != "interrupted") {
+        fields.reject("kind must be step, failure, abandoned, attempt, unstorable or interrupted");
     }
-    request.value = read_step_value(fields, kMaxStepBytes);
+    request.value =
+        read_step_value(fields, request.kind == "unstorable" ? kMaxReasonBytes : kMaxStepBytes);
     request.duration = read_step_time(fields, "durationMs");
     request.renews = fields.boolean("renew", false);
 }
@@ -103,7 +117,7 @@ void read_save(BodyObject& fields, StepRequest& request) {
 Result<StepRequest> read_step_request(BodyValue item) {
     BodyObject fields(item, {"partitionId", "offset", "leaseId", "op", "name", "value", "timeoutMs",
                              "kind", "parent", "durationMs", "renew", "attempts", "waits",
-                             "suspend", "forget"});
+                             "suspend", "forget", "compensates"});
     const std::string op = fields.string("op");
     StepRequest request = read_fence(fields);
     request.kind = op;
@@ -120,8 +134,10 @@ Result<StepRequest> read_step_request(BodyValue item) {
         });
     } else if (op == "fail") {
         request.kind = fields.boolean("forget", false) ? "forget" : op;
+    } else if (op == "hook") {
+        request.kind = fields.boolean("compensates", false) ? "compensate" : op;
     } else if (op != "wait") {
-        fields.reject("op must be save, progress, await, wait or fail");
+        fields.reject("op must be save, progress, await, wait, fail or hook");
     }
     if (op != "progress" && op != "await") {
         request.name = read_step_name(fields);
@@ -146,10 +162,11 @@ Result<std::vector<StepRequest>> read_step_requests(std::string_view body) {
 
 Result<broker::ChildrenPart> read_children_part(std::string_view body,
                                                 const broker::PushRequest& children) {
-    BodyObject fields(
-        body, {"partitionId", "offset", "leaseId", "name", "parent", "first", "list", "last"});
+    BodyObject fields(body, {"partitionId", "offset", "leaseId", "name", "parent", "first", "list",
+                             "last", "timeoutMs"});
     broker::ChildrenPart part{read_fence(fields), {}, read_step_count(fields, "first")};
     part.parent.name = read_step_name(fields);
+    part.parent.wait = read_step_time(fields, "timeoutMs");
     if (fields["list"].given()) {
         part.list = fields.uuid("list");
         part.last = fields.boolean("last", false);
@@ -168,6 +185,15 @@ Result<broker::ChildrenPart> read_children_part(std::string_view body,
 Result<std::string_view> read_signal_value(std::string_view body) {
     BodyObject fields(body.empty() ? "{}" : body, {"value"});
     return fields.finish(read_step_value(fields, kMaxSignalBytes));
+}
+
+Result<broker::JobMessage> read_job_message(std::string_view body) {
+    BodyObject fields(body.empty() ? "{}" : body, {"id", "value"});
+    broker::JobMessage message{{}, read_step_value(fields, kMaxSignalBytes)};
+    if (fields["id"].given()) {
+        message.id = read_step_name(fields, "id");
+    }
+    return fields.finish(std::move(message));
 }
 
 } // namespace queen::http

@@ -11,5 +11,6 @@ Result<std::vector<broker::StepRequest>> read_step_requests(std::string_view bod
 Result<broker::ChildrenPart> read_children_part(std::string_view body,
                                                 const broker::PushRequest& children);
 Result<std::string_view> read_signal_value(std::string_view body);
+Result<broker::JobMessage> read_job_message(std::string_view body);
 
 } // namespace queen::http

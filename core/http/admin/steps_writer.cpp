@@ -26,6 +26,14 @@ void write_step_time(json::Writer& out, std::string_view key, std::optional<Wall
          : out.key(key).null();
 }
 
+void write_step_names(json::Writer& out, std::string_view key, std::span<const std::string> names) {
+    out.key(key).begin_array();
+    for (const std::string& name : names) {
+        out.string(name);
+    }
+    out.end_array();
+}
+
 void write_record(json::Writer& out, const StepRecord& record, bool details) {
     out.begin_object().key("name").string(record.name);
     out.key("kind").string(record.is_signal() ? "signal" : record.kind);
@@ -39,14 +47,11 @@ void write_record(json::Writer& out, const StepRecord& record, bool details) {
     }
     if (details && record.is_entry()) {
         write_optional(out, "seq", record.seq);
-        write_optional(out, "signal", record.signal);
+        write_optional(out, record.kind == "message" ? "topic" : "signal", record.signal);
     } else if (details) {
         write_step_time(out, "deadline", record.deadline);
-        out.key("remainingMs").integer(record.remaining_ms).key("signals").begin_array();
-        for (const std::string& signal : record.signals) {
-            out.string(signal);
-        }
-        out.end_array();
+        out.key("remainingMs").integer(record.remaining_ms);
+        write_step_names(out, record.kind == "receive" ? "topics" : "signals", record.signals);
     }
     out.end_object();
 }
@@ -63,17 +68,44 @@ void write_records(json::Writer& out, std::string_view key, std::span<const Step
     out.end_array();
 }
 
+void write_saga_facts(json::Writer& out, const broker::JobSteps& steps) {
+    out.key("holderCancelled").boolean(steps.saga.holder_cancelled);
+    out.key("restarts").integer(steps.saga.restarts).key("forgotten").raw(steps.saga.forgotten);
+    write_step_names(out, "uncertain", steps.saga.uncertain);
+    write_step_names(out, "timedOut", steps.saga.timed_out);
+    out.key("messages").begin_array();
+    for (const StepRecord& record : steps.records) {
+        if (record.is_unread()) {
+            out.begin_object().key("id").string(record.name);
+            write_optional(out, "topic", record.signal);
+            write_step_time(out, "at", record.at);
+            out.key("value").raw(record.value).end_object();
+        }
+    }
+    out.end_array();
+}
+
+/// Stops an older library that would misread the records, or run their steps again. Its hooks
+/// ignore the status, and must not take an unstorable step for a value.
+void adapt_to_older_reader(json::Writer& out, broker::JobSteps& steps, std::int32_t version) {
+    const auto is_failure = [](const StepRecord& record) {
+        return record.kind == "failure" || record.kind == "abandoned";
+    };
+    if (steps.saga.needs_sagas ||
+        (version == 1 && std::ranges::any_of(steps.records, is_failure))) {
+        out.key("status").string("lost");
+    }
+    std::erase_if(steps.records, [](const StepRecord& record) {
+        return record.kind == "unstorable" || record.is_unread();
+    });
+}
+
 void write_first_version(json::Writer& out, std::vector<StepRecord> records) {
     std::set<std::string> names;
-    bool has_failure = false;
     for (const StepRecord& record : records) {
         if (!record.is_signal()) {
             names.insert(record.name);
         }
-        has_failure = has_failure || record.kind == "failure" || record.kind == "abandoned";
-    }
-    if (has_failure) { // this stops a library that would run those steps again
-        out.key("status").string("lost");
     }
     std::ranges::stable_sort(records, {}, &StepRecord::at);
     const auto listed = [&](const StepRecord& record) {
@@ -132,7 +164,7 @@ std::string render_created_children(const broker::CreatedChildren& created) {
     return body;
 }
 
-std::string render_steps(broker::JobSteps steps, std::int32_t version) {
+std::string render_steps(broker::JobSteps steps, std::int32_t version, bool sagas) {
     constexpr std::size_t kRecordOverhead = 1'024;
     std::size_t size = kRecordOverhead;
     for (const StepRecord& record : steps.records) {
@@ -148,6 +180,11 @@ std::string render_steps(broker::JobSteps steps, std::int32_t version) {
         out.key("finished").integer(finished).end_object();
     }
     out.end_array();
+    if (sagas) {
+        write_saga_facts(out, steps);
+    } else {
+        adapt_to_older_reader(out, steps, version);
+    }
     if (version == 1) {
         write_first_version(out, std::move(steps.records));
     } else {

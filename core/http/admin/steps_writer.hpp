@@ -9,7 +9,8 @@ std::string render_step_results(std::span<const broker::StepRequest> requests,
                                 std::span<const broker::StepResult> results);
 std::string render_created_children(const broker::CreatedChildren& created);
 /// @param version 1 has the entries and signals in one list
-std::string render_steps(broker::JobSteps steps, std::int32_t version);
+/// @param sagas the reader knows the records of that feature
+std::string render_steps(broker::JobSteps steps, std::int32_t version, bool sagas);
 /// @param children one more than `limit` if there is a next page
 /// @param allowed the results and errors of other queues are left out
 std::string render_children(std::span<const broker::Child> children, std::size_t limit,

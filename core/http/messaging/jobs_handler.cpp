@@ -29,39 +29,42 @@ Response delete_job(Call& call) {
     co_return json_reply(std::move(body));
 }
 
-struct Repair {
-    std::vector<std::string> forget;
-    bool children = false;
-};
-
-Result<Repair> read_repair(std::string_view body) {
+Result<broker::JobRepair> read_repair(std::string_view body) {
     constexpr std::size_t kMaxNames = 1'000;
     // A retry without these options may have any body.
     BodyObject fields(BodyValue::parse(body.find('{') == std::string_view::npos ? "{}" : body),
-                      {"forget", "children"});
-    Repair repair{{}, fields.boolean("children", false)};
+                      {"forget", "children", "restart", "force"});
+    broker::JobRepair repair{{},
+                             fields.boolean("children", false),
+                             fields.boolean("restart", false),
+                             fields.boolean("force", false)};
     fields.each("forget", kMaxNames, [&](BodyValue name) {
         return check_name("the name of a step", repair.forget.emplace_back(name.text()));
     });
+    if (repair.restart && (repair.children || repair.force || !repair.forget.empty())) {
+        fields.reject("restart cannot be combined with forget, children or force");
+    }
     return fields.finish(std::move(repair));
 }
 
 Response post_retry(Call& call) {
     QUEEN_TRY(const auto job, job_in_path(call));
     QUEEN_TRY(const auto repair, bad_body(read_repair(call.request().body)));
-    if (repair.forget.empty() && !repair.children) {
+    if (!repair.any()) {
         QUEEN_TRY(auto body, broker::retry_job(call.engine(), job));
         co_return json_reply(std::move(body));
     }
+    call.set_audited();
     if (!call.may(Level::read_write)) {
-        co_return fail(Errc::forbidden, "forget and children need the role read-write");
+        co_return fail(Errc::forbidden,
+                       "forget, children, restart and force need the role read-write");
     }
     std::vector<broker::DeadChildren> children;
     if (repair.children) {
         QUEEN_TRY(children, broker::find_dead_children(call.engine(), job));
         QUEEN_CHECK(check_queues(call, children, &broker::DeadChildren::queue));
     }
-    QUEEN_TRY(auto body, broker::repair_job(call.engine(), job, repair.forget, children));
+    QUEEN_TRY(auto body, broker::repair_job(call.engine(), job, repair, children));
     co_return json_reply(std::move(body));
 }
 

@@ -94,6 +94,9 @@ public:
     /// Declares whether the client loses nothing by sending the request again; by default, that
     /// holds for a GET. If so, status 503 replaces a response that exceeds the response budget.
     void set_repeatable(bool repeatable) noexcept { repeatable_ = repeatable; }
+    /// Writes the request to the audit log, although its route is not audited as a whole.
+    void set_audited() noexcept { audited_ = true; }
+    bool audited() const noexcept { return audited_; }
     /// Call it before work that is not repeatable and may have a large response.
     /// @errors overloaded: the response budget is exceeded
     Result<void> admit_large_response() const;
@@ -136,6 +139,7 @@ private:
     LogThrottle& warning_log_;
     std::shared_ptr<void> reservation_;
     std::function<void()> undelivered_;
+    bool audited_ = false;
     bool repeatable_ = request_.method == "GET";
 };
 

@@ -40,6 +40,7 @@ constexpr RoutePolicy kPolicies[] = {
     {"GET", "/api/v1/jobs/:queue/:jobId/steps", path_queue},
     {"GET", "/api/v1/jobs/:queue/:jobId/children", path_queue},
     {"POST", "/api/v1/jobs/:queue/:jobId/signals/:name", path_queue},
+    {"POST", "/api/v1/jobs/:queue/:jobId/messages/:name", path_queue},
     {"POST", "/api/v1/steps", checked},
     {"POST", "/api/v1/steps/children", checked},
     {"GET", "/api/v1/resources/queues/:queue/retrying", path_queue},

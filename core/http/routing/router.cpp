@@ -92,7 +92,7 @@ Task<> Routes::serve(std::unique_ptr<Call> call, const Route& route,
     }
     Reply reply = response ? std::move(*response) : error_reply(response.error(), route.failure);
     // Anyone can cause a 401, so logging it would let a stranger flood the log.
-    if (details_of(route).policy.audit == Audit::yes && reply.status != 401) {
+    if ((details_of(route).policy.audit == Audit::yes || call->audited()) && reply.status != 401) {
         audit_call(*call, route, reply.status);
     }
     call->reply(std::move(reply));

@@ -76,9 +76,10 @@ Response auth_logout(Call& /*call*/) {
 }
 
 Response get_capabilities(Call& call) {
-    co_return json_reply(R"({"version":)" + json::quoted(call.services().version) +
-                         R"(,"features":["workflows","limits","notices","workers",)"
-                         R"("weights","slidingWindows","refunds","declarations","jobCounts"]})");
+    co_return json_reply(
+        R"({"version":)" + json::quoted(call.services().version) +
+        R"(,"features":["workflows","limits","notices","workers",)"
+        R"("weights","slidingWindows","refunds","sagas","declarations","jobCounts"]})");
 }
 
 constexpr Route kIdentityRoutes[] = {

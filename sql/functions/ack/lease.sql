@@ -24,7 +24,7 @@ RETURNS TABLE (partition_id uuid, "offset" bigint)
 LANGUAGE sql STABLE AS $$
     SELECT r.partition_id, j."offset"
     FROM (SELECT * FROM queen.log_runs r WHERE r.lease = p_lease OFFSET 0) r,
-         queen._jobs_among(r.partition_id, r.offsets) j, queen._partition_names(r.partition_id) p
+         queen._jobs_in(r.partition_id, r.offsets) j, queen._partition_names(r.partition_id) p
     WHERE r.consumer_group = '__QUEUE_MODE__' AND j.outcome = 'cancelled' AND p.tenant_id = p_tenant
 $$;
 

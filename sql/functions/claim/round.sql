@@ -62,7 +62,8 @@ BEGIN
 END $$;
 
 -- Adds its tracked jobs to each claim, and completes those that were taken with auto-ack. With o_withdrawn, it has
--- instead removed a message that must not be delivered: its job is cancelled, or has left it before a seek.
+-- instead removed a message that must not be delivered: its job is cancelled, has left it before a seek, or waits
+-- for a predecessor.
 CREATE OR REPLACE FUNCTION queen._with_jobs(
     q queen.queues, INOUT p_claims queen.granted[], p_pops queen.pop[], p_now timestamptz, OUT o_withdrawn boolean)
 LANGUAGE plpgsql AS $$
@@ -76,8 +77,8 @@ BEGIN
         SELECT c.ordinality AS n, j.*
         FROM unnest(p_claims) WITH ORDINALITY c,
              LATERAL (SELECT array_agg(j.claimed) FILTER (WHERE (j.claimed).id IS NOT NULL) AS jobs, count(*),
-                             min(j."offset") FILTER (WHERE j.outcome = 'cancelled') AS cancelled
-                      FROM queen._jobs_among(c.partition_id, c.offsets) j) j
+                             min(j."offset") FILTER (WHERE j.outcome = 'cancelled') AS cancelled, bool_or(j.follows) AS follows
+                      FROM queen._jobs_in(c.partition_id, c.offsets) j) j
     LOOP
         v_claim := p_claims[v_at.n];
         IF v_at.count < v_claim.messages THEN
@@ -88,6 +89,8 @@ BEGIN
             PERFORM queen._drop_cancelled(queen._opened(c, q.ordering = 'none'), q, v_at.cancelled, p_now)
             FROM queen._locked_cursor(v_claim.partition_id, '__QUEUE_MODE__') c;
             o_withdrawn := true;
+        ELSIF v_at.follows THEN
+            o_withdrawn := queen._hide_successors(q, v_claim.partition_id, v_claim.offsets, p_now) OR o_withdrawn;
         END IF;
         v_claim.jobs := v_at.jobs;
         p_claims[v_at.n] := v_claim;

@@ -80,6 +80,26 @@ BEGIN
     RETURN false;
 END $$;
 
+-- Hides the visible ones among some messages of a locked cursor's runs until p_until, without counting a delivery.
+CREATE OR REPLACE FUNCTION queen._hide_messages(
+    p_cursor queen.log_consumers, p_offsets int8multirange, p_until timestamptz, p_now timestamptz)
+RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_rows queen.log_runs[] := '{}';
+    v_run  queen.log_runs;
+    v_part queen.log_runs;
+BEGIN
+    FOR v_run IN SELECT * FROM queen._runs_among(p_cursor, p_offsets) r
+                 WHERE r.state = 'waiting' OR NOT queen._is_live(r.visible_at, p_now)
+    LOOP
+        v_part := queen._released(v_run, p_until, false);
+        v_part.offsets := v_run.offsets * p_offsets;
+        v_rows := v_rows || queen._split_run(v_run, v_run.offsets - p_offsets, ARRAY[v_part]);
+    END LOOP;
+    PERFORM queen._store_runs(p_cursor, v_rows, p_now);
+END $$;
+
 -- Ends the retry delays of some messages of a cursor that the caller has locked, and returns how many had one.
 CREATE OR REPLACE FUNCTION queen._end_delays(p_cursor queen.log_consumers, p_offsets int8multirange) RETURNS bigint
 LANGUAGE plpgsql AS $$

@@ -42,6 +42,8 @@ END $$;
 --   gone       the dead letter does not exist, or a concurrent replay locked it first and moved it
 --   refused    the destination needs the encryption mode `encrypted`
 --   again      another frame has kept the segment from being stored
+--
+-- A dead letter whose job a hook undoes stays, with the result of _compensation.
 CREATE OR REPLACE FUNCTION queen.log_dlq_move_v3(
     p_frames queen.replayed_frame[], p_segments queen.segment_v2[], p_to_group boolean)
 RETURNS TABLE (id uuid, result text, partition_id uuid, "offset" bigint, encrypted boolean, priority integer)
@@ -53,6 +55,7 @@ DECLARE
     v_segments queen.segment_v2[] := '{}';  -- those whose dead letters all exist
     v_places   integer[] := '{}';           -- their positions in p_segments
     v_groups   text[] := '{}';              -- their only groups
+    v_undone   uuid[];
     v_results  queen.append_result[];
     v_at       record;
 BEGIN
@@ -61,7 +64,9 @@ BEGIN
     WHERE q.id = ANY (ARRAY(SELECT (l.letter).queue_id FROM unnest(v_ids) AS u (id),
                                  LATERAL (SELECT l AS letter FROM queen.log_dlq l WHERE l.id = u.id OFFSET 0) l))
     ORDER BY q.name FOR KEY SHARE;
-    v_ids := ARRAY(SELECT l.id FROM queen.log_dlq l WHERE l.id = ANY (v_ids) ORDER BY l.id FOR UPDATE);
+    SELECT array_agg(l.id) FILTER (WHERE l.compensated IS NULL), array_agg(l.id) FILTER (WHERE l.compensated)
+    INTO v_ids, v_undone
+    FROM (SELECT l.id, l.compensated FROM queen.log_dlq l WHERE l.id = ANY (v_ids) ORDER BY l.id FOR UPDATE) l;
     FOR v_at IN SELECT f.segment, array_agg(f.id ORDER BY f.frame) AS ids FROM unnest(p_frames) f
                 GROUP BY 1 HAVING bool_and(f.id IN (SELECT unnest(v_ids))) ORDER BY 1
     LOOP
@@ -91,6 +96,7 @@ BEGIN
         DELETE FROM queen.log_dlq l WHERE l.id = ANY (ARRAY(SELECT o.id FROM outcomes o WHERE o.status = 'queued')))
     SELECT o.id, CASE WHEN o.status = 'queued' THEN 'moved' WHEN o.status = 'form' THEN 'refused'
                       WHEN o.pos >= 0 THEN 'duplicate' WHEN o.pos < 0 THEN 'job_exists'
+                      WHEN o.id = ANY (v_undone) THEN queen._compensation(o.id)
                       WHEN o.id IN (SELECT unnest(v_ids)) THEN 'again' ELSE 'gone' END,
            CASE WHEN o.pos >= 0 THEN o.partition_id END, o.pos, o.encrypted,
            coalesce((SELECT l.priority FROM queen.log_dlq l WHERE l.id = o.id), 0)

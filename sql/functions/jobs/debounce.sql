@@ -10,11 +10,12 @@
 CREATE OR REPLACE FUNCTION queen._has_begun(j queen.jobs) RETURNS boolean
 LANGUAGE sql STABLE AS $$
     SELECT j.parent_run IS NOT NULL
-           OR EXISTS (SELECT FROM queen.job_steps s WHERE s.run_id = j.run_id AND s.kind NOT IN ('sent', 'progress'))
+           OR EXISTS (SELECT FROM queen.job_steps s
+                      WHERE s.run_id = j.run_id AND s.kind NOT IN ('sent', 'unread', 'progress'))
            OR EXISTS (SELECT FROM queen.job_children c WHERE c.run_id = j.run_id)
 $$;
 
--- Makes a locked job the job of the timer t. It keeps its signals.
+-- Makes a locked job the job of the timer t. It keeps its signals and messages.
 CREATE OR REPLACE FUNCTION queen._replace_job(j queen.jobs, t queen.log_timers) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE

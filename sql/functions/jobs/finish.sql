@@ -22,7 +22,7 @@ LANGUAGE plpgsql AS $$
 BEGIN
     IF p_run.first_at IS NOT NULL THEN
         UPDATE queen.jobs j SET started_at = least(j.started_at, p_run.first_at), attempts = p_run.attempts
-        WHERE j.ctid = ANY (ARRAY(SELECT a.tid FROM queen._jobs_among(p_run.partition_id, p_offsets) a));
+        WHERE j.ctid = ANY (ARRAY(SELECT a.tid FROM queen._jobs_in(p_run.partition_id, p_offsets) a));
     END IF;
 END $$;
 

@@ -104,8 +104,8 @@ BEGIN
                           THEN p.last_offset - coalesce(c.delivered_to, c.committed, -1) ELSE 0 END), 0)
                FROM queen._partitions_of(q.id, v_pids) p LEFT JOIN queen._cursor(p.id, '__QUEUE_MODE__') c ON true) THEN
             RETURN ARRAY(SELECT j.tid FROM unnest(queen._live_offsets(q.id, v_pids, 0, NULL)) l,
-                              queen._jobs_among(l.partition_id, CASE s.state WHEN 'waiting' THEN l.waiting
-                                                WHEN 'running' THEN l.running ELSE l.retrying END) j);
+                              queen._jobs_in(l.partition_id, CASE s.state WHEN 'waiting' THEN l.waiting
+                                             WHEN 'running' THEN l.running ELSE l.retrying END) j);
         END IF;
     END IF;
     RETURN CASE WHEN cardinality(v_rows) < c_rare THEN v_rows

@@ -25,7 +25,8 @@ RETURNS jsonb
 LANGUAGE sql STABLE AS $$
     SELECT jsonb_build_object(
         'partition', p_partition, 'state', CASE WHEN p_cause = 'cancelled' THEN 'cancelled' ELSE 'dead' END,
-        'cause', p_cause, 'jobId', queen._shown_job_id(j.job_id), 'uid', j.run_id, 'taskName', coalesce(j.task, p_task),
+        'cause', p_cause, 'jobId', coalesce(queen._shown_job_id(j.job_id), j.former_id), 'uid', j.run_id,
+        'taskName', coalesce(j.task, p_task),
         'attempts', greatest(p_attempts, j.attempts, 0) + coalesce(j.earlier_attempts, 0), 'error', p_error,
         'errorType', p_error_type, 'failedStep', CASE WHEN p_cause = 'failed' THEN queen._failed_step(j) END,
         'endedAt', queen._iso_ms(queen._clock()))
@@ -49,7 +50,7 @@ BEGIN
                queen._ending(p_pid, o.pos, NULL, NULL),
                queen._notice_facts(p_cause, v_name, j, coalesce(p_run.task, r.task),
                                    coalesce(p_run.attempts, r.attempts), p_error, p_error_type)
-               || jsonb_build_object('transactionId', p_message.transaction_id),
+               || jsonb_build_object('transactionId', p_message.transaction_id, 'id', p_message.message_id),
                p_message.payload, p_message.encrypted IS TRUE
         FROM unnest(p_offsets) a,
              LATERAL (SELECT g.base_offset, g.end_offset FROM queen.log_segments g
@@ -102,7 +103,7 @@ BEGIN
     SELECT queen._clock(), q.id, queen._ending(NULL, NULL, t.timer_key, t.txn),
            queen._notice_facts(p_cause, t.partition, j, t.task, 0,
                                CASE WHEN p_cause = 'failed' THEN t.last_error END, NULL)
-           || jsonb_build_object('transactionId', t.txn), t.payload, t.payload_zstd, t.encrypted
+           || jsonb_build_object('transactionId', t.txn, 'id', t.message_id), t.payload, t.payload_zstd, t.encrypted
     FROM queen.log_timers t
     CROSS JOIN LATERAL (SELECT * FROM queen.queues q
                         WHERE q.tenant_id = t.tenant_id AND q.name = t.queue COLLATE "default" OFFSET 0) q
@@ -131,6 +132,20 @@ BEGIN
     RETURN queen._skip(p_cursor, 0, p_last, true);
 END $$;
 
+-- Makes sure that a hook starts after this commit, which has changed the records of a message's cancelled job. A notice
+-- that has not been sent gets a new id, because a broker may have read it already.
+CREATE OR REPLACE FUNCTION queen._notify_again(q queen.queues, p_pid uuid, p_offset bigint) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    UPDATE queen.notices n SET
+        id = DEFAULT, due_at = queen._clock(),
+        facts = n.facts || jsonb_build_object('uid', (SELECT j.run_id FROM queen._job_at(p_pid, p_offset) j))
+    WHERE n.ending = queen._ending(p_pid, p_offset, NULL, NULL) COLLATE "C";
+    IF NOT FOUND AND queen._has_notices(q, queen._clock()) THEN
+        PERFORM queen._notify_messages(q, p_pid, queen._span(p_offset, p_offset), 'cancelled', NULL, NULL, NULL, NULL);
+    END IF;
+END $$;
+
 -- Deletes the notice of an ending, unless it has been sent.
 CREATE OR REPLACE FUNCTION queen._revoke_notice(p_ending text) RETURNS void
 LANGUAGE plpgsql AS $$
@@ -139,8 +154,8 @@ BEGIN
     HAVING count(*) > 0;
 END $$;
 
--- Drops the notices of dead letters that are being replayed, unless their hooks have started. It waits for no timer or
--- cursor, which come earlier in the lock order.
+-- Drops the notices of dead letters that are being replayed, or marks them if their hooks have started. It waits for no
+-- timer or cursor, which come earlier in the lock order.
 CREATE OR REPLACE FUNCTION queen._drop_notices(p_letters uuid[]) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -156,6 +171,8 @@ BEGIN
                 WHERE q.notices_until IS NOT NULL AND l.consumer_group IN ('__QUEUE_MODE__', '__timer__') ORDER BY 3
     LOOP
         PERFORM queen._revoke_notice(v_at.ending);
+        UPDATE queen.jobs j SET retried = true
+        WHERE j.queue_id = (queen._queue(v_at.tenant_id, v_at.queue)).id AND j.job_id = v_at.ending COLLATE "C";
         -- In one statement: with two snapshots, a notice whose timer fires between them would look removed.
         v_job := (SELECT j FROM queen._find_job(v_at.tenant_id, v_at.queue, v_at.ending) j, queen._job_status(j) s
                   WHERE j.started_at IS NULL AND s.state IN ('scheduled', 'waiting'));
@@ -167,16 +184,6 @@ BEGIN
         UPDATE queen.jobs j SET outcome = 'cancelled', finished_at = queen._clock()
         WHERE j.queue_id = v_job.queue_id AND j.job_id = v_job.job_id AND j.outcome IS NULL;
     END LOOP;
-END $$;
-
--- Whether the hook for a job's current ending has started.
-CREATE OR REPLACE FUNCTION queen._hook_ran(q queen.queues, j queen.jobs) RETURNS boolean
-LANGUAGE plpgsql STABLE AS $$
-BEGIN
-    RETURN EXISTS (SELECT FROM queen._find_job(
-                       q.tenant_id, queen._notice_queue(q.name),
-                       queen._ending(j.partition_id, j."offset", j.timer_key, j.transaction_id) COLLATE "default") n
-                   WHERE coalesce(n.started_at, ((queen._job_status(n)).run).first_at) IS NOT NULL);
 END $$;
 
 -- Creates a queue's notice queue if it is missing, and encrypts it if the queue is encrypted.
@@ -259,6 +266,8 @@ BEGIN
         EXIT WHEN NOT queen._lock_cursor_now(p_pid, '__QUEUE_MODE__');
         PERFORM FROM queen.jobs j WHERE j.partition_id = p_pid AND j."offset" = p_offset FOR UPDATE SKIP LOCKED;
         EXIT WHEN NOT FOUND;
+        UPDATE queen.jobs j SET finished_at = greatest(j.finished_at, least((v_at.run).visible_at, queen._clock()))
+        WHERE j.partition_id = p_pid AND j."offset" = p_offset;  -- a successor's wait for the hook starts then
         PERFORM queen._skip_runs(c, queen._span(p_offset, p_offset), true)
         FROM queen._locked_cursor(p_pid, '__QUEUE_MODE__') c;
     END LOOP;

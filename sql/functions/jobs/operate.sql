@@ -55,10 +55,9 @@ LANGUAGE sql STABLE AS $$
     SELECT p_jobs[i], (queen._job_status(p_jobs[i])).state FROM generate_subscripts(p_jobs, 1) i OFFSET 0
 $$;
 
--- Takes the messages of cancelled jobs out of an open cursor, unless they are leased. One that the queue's delay or
--- a change of mode holds back stays until a claim reaches it. Returns the cursor.
-CREATE OR REPLACE FUNCTION queen._withdraw(
-    p_cursor queen.log_consumers, p_queue queen.queues, p_offsets int8multirange, p_now timestamptz)
+-- Stores the undelivered messages of an open cursor up to p_last as runs, as far as they are due. Returns the cursor.
+CREATE OR REPLACE FUNCTION queen._with_runs_to(
+    p_cursor queen.log_consumers, p_queue queen.queues, p_last bigint, p_now timestamptz)
 RETURNS queen.log_consumers
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -66,10 +65,10 @@ DECLARE
     v_last   bigint;
     v_before bigint;
 BEGIN
-    IF upper(p_offsets) - 1 > p_cursor.delivered_to AND queen._takes_new(p_cursor, p_queue) THEN
+    IF p_last > p_cursor.delivered_to AND queen._takes_new(p_cursor, p_queue) THEN
         SELECT p.log_start, queen._last_due(p_cursor, p_queue, p.last_offset, p_now) AS last_due INTO v_part
         FROM queen.log_partitions p WHERE p.id = p_cursor.partition_id LIMIT 1;
-        v_last := least(upper(p_offsets) - 1, v_part.last_due);
+        v_last := least(p_last, v_part.last_due);
         -- The messages before them become runs, and must keep their priorities.
         WHILE p_cursor.shared AND p_cursor.delivered_to < v_last
               AND p_cursor.delivered_to IS DISTINCT FROM v_before LOOP
@@ -82,6 +81,17 @@ BEGIN
                 p_cursor, queen._span(greatest(p_cursor.delivered_to + 1, v_part.log_start), v_last))], p_now);
         END IF;
     END IF;
+    RETURN p_cursor;
+END $$;
+
+-- Takes the messages of cancelled jobs out of an open cursor, unless they are leased. One that the queue's delay or
+-- a change of mode holds back stays until a claim reaches it. Returns the cursor.
+CREATE OR REPLACE FUNCTION queen._withdraw(
+    p_cursor queen.log_consumers, p_queue queen.queues, p_offsets int8multirange, p_now timestamptz)
+RETURNS queen.log_consumers
+LANGUAGE plpgsql AS $$
+BEGIN
+    p_cursor := queen._with_runs_to(p_cursor, p_queue, upper(p_offsets) - 1, p_now);
     RETURN queen._skip_runs(p_cursor, p_offsets * queen._span(0, p_cursor.delivered_to), true);
 END $$;
 
@@ -94,7 +104,7 @@ DECLARE
     c_reach CONSTANT integer := 10000;  -- so that many cancelled jobs do not cost a round each; a guess
 BEGIN
     RETURN queen._withdraw(p_cursor, p_queue, queen._set_of(p_first || ARRAY(
-        SELECT j."offset" FROM queen._jobs_among(p_cursor.partition_id, queen._span(p_first, p_first + c_reach)) j
+        SELECT j."offset" FROM queen._jobs_in(p_cursor.partition_id, queen._span(p_first, p_first + c_reach)) j
         WHERE j.outcome = 'cancelled'
         UNION ALL
         SELECT w.pos FROM queen._moved_among(p_cursor.partition_id, queen._span(p_first, p_first + c_reach)) w)),

@@ -39,6 +39,7 @@ DECLARE
     v_finished   tid[] := '{}';
     v_resumed    queen.jobs[];
     v_revived    queen.jobs[];
+    v_follows    jsonb;
     v_count      integer;
 BEGIN
     FOR v_old IN
@@ -74,7 +75,7 @@ BEGIN
     IF v_duplicates <> '{}' THEN
         RETURN ARRAY(SELECT DISTINCT unnest(v_duplicates) ORDER BY 1);
     ELSIF v_displaced || v_finished <> '{}' THEN
-        UPDATE queen.jobs j SET job_id = queen._replaced_job_id() WHERE j.ctid = ANY (v_displaced);
+        v_follows := CASE WHEN v_displaced <> '{}' THEN queen._displace_jobs(v_displaced) END;
         DELETE FROM queen.jobs j WHERE j.ctid = ANY (v_finished);
     END IF;
     IF v_resumed IS NOT NULL THEN
@@ -102,16 +103,22 @@ BEGIN
     GET DIAGNOSTICS v_count = ROW_COUNT;
     IF v_count < cardinality(p_frames) THEN
         RAISE EXCEPTION 'QJOB: another transaction has just created the same job' USING ERRCODE = '40001';
+    ELSIF v_follows IS NOT NULL THEN
+        UPDATE queen.jobs j SET follows = ARRAY(SELECT jsonb_array_elements_text(v_follows -> j.job_id))
+        WHERE j.ctid = ANY (ARRAY(
+            SELECT r.tid FROM queen._job_rows(p_queue, ARRAY(SELECT jsonb_object_keys(v_follows))) r));
     END IF;
     RETURN '{}';
 END $$;
 
 -- Whether the row of a finished job stays when a new job takes its id. A cancelled job has to keep its message from
--- being delivered, and a dead one has to keep its steps and its parent for a replay.
+-- being delivered, and a dead one has to keep its steps and its parent for a replay. A hook needs the steps too.
 CREATE OR REPLACE FUNCTION queen._outlasts_its_id(j queen.jobs) RETURNS boolean
 LANGUAGE sql STABLE AS $$
     SELECT queen._cancels_children(j)
            OR coalesce(j.run_id, j.parent_run) IS NOT NULL AND queen._dead_letter_of(j) IS NOT NULL
+           OR j.job_id IS NOT NULL AND j.outcome IS DISTINCT FROM 'completed'
+              AND queen._is_hook_pending(j.queue_id, queen._ending_of(j))
 $$;
 
 -- Prepares a dead job for its replay under the id j.job_id. Returns its row.
@@ -120,7 +127,7 @@ LANGUAGE plpgsql AS $$
 DECLARE
     v_row tid;
 BEGIN
-    UPDATE queen.jobs k SET job_id = j.job_id
+    UPDATE queen.jobs k SET job_id = j.job_id, former_id = NULL, follows = NULL
     WHERE k.partition_id = j.partition_id AND k."offset" = j."offset" RETURNING k.ctid INTO v_row;
     PERFORM queen._record_withdrawn(j.partition_id, ARRAY[j."offset"], true);
     PERFORM queen._reopen_waits(j) WHERE j.run_id IS NOT NULL;

@@ -80,11 +80,11 @@ CREATE OR REPLACE FUNCTION queen._job_at(p_pid uuid, p_offset bigint) RETURNS SE
 LANGUAGE sql STABLE AS $$ SELECT * FROM queen.jobs j WHERE j.partition_id = p_pid AND j."offset" = p_offset LIMIT 1 $$;
 
 -- The jobs among some messages of a partition. The planner inlines this.
-CREATE OR REPLACE FUNCTION queen._jobs_among(p_pid uuid, p_offsets int8multirange)
-RETURNS TABLE (tid tid, "offset" bigint, outcome text, claimed queen.claimed_job_v2)
+CREATE OR REPLACE FUNCTION queen._jobs_in(p_pid uuid, p_offsets int8multirange)
+RETURNS TABLE (tid tid, "offset" bigint, outcome text, follows boolean, claimed queen.claimed_job_v2)
 LANGUAGE sql STABLE AS $$
     SELECT j.* FROM unnest(p_offsets) r,
-         LATERAL (SELECT j.ctid, j."offset", j.outcome,
+         LATERAL (SELECT j.ctid, j."offset", j.outcome, j.follows IS NOT NULL,
                          ROW(j."offset", queen._shown_job_id(j.job_id), j.run_id IS NOT NULL,
                              coalesce(j.earlier_attempts, 0), coalesce(j.earlier_failures, 0))::queen.claimed_job_v2
                   FROM queen.jobs j
@@ -131,6 +131,9 @@ BEGIN
         'priority', j.priority, 'transactionId', j.transaction_id, 'partitionId', j.partition_id, 'offset', j."offset",
         'partition', queen._job_partition(q, j), 'hasSteps', j.run_id IS NOT NULL, 'timerKey', j.timer_key,
         'hookRan', CASE WHEN v_open OR q.notices_until IS NULL THEN false ELSE queen._hook_ran(q, j) END,
+        'compensation', CASE WHEN p_state = 'dead' AND q.notices_until IS NOT NULL
+                             THEN queen._compensation(queen._dead_letter_of(j)) END,
+        'waitsForPredecessor', j.follows IS NOT NULL AND v_open AND queen._waits_for_predecessor(j),
         'attempts', greatest(p_run.attempts, j.attempts) + coalesce(j.earlier_attempts, 0),
         'waitsFor', CASE WHEN p_state = 'scheduled' THEN j.waits_for END, 'failedStep', queen._failed_step(j),
         'suspended', queen._listed_state(j, p_state) = 'suspended', 'encrypted', q.encryption_enabled,

@@ -1,20 +1,32 @@
 -- The records of a tracked job. They are rows of job_steps under the job's uid, and last as long as its row of `jobs`.
 --
---   entries   what has finished, numbered in that order: step, failure, abandoned, signal, timeout and children
---   pending   what has begun: wait, join, list (of children, still incomplete) and attempt (a step between its retries)
---   sent      a signal. Its key differs from every name, so it can end a wait but cannot stand in for a step.
---   progress  under the name ''
+--   entries      what has finished, numbered in that order: step, failure, abandoned, unstorable (a step that has run,
+--                but has no value), signal, message, timeout and children
+--   pending      what has begun: wait, join, list (of children, still incomplete) and attempt (a step between retries)
+--   sent         a signal
+--   unread       a message. It becomes `read` when a wait takes it.
+--   interrupted  a worker has cut a step off
+--   progress     under the name ''
+--
+-- The keys of signals, messages and interruptions differ from every name, so they cannot stand in for a step.
 --
 -- Whoever writes one holds the lock of the job's cursor or, while the job is a timer, that of the timer. The exception
 -- is the bookkeeping of a list of children, which functions/jobs/checks.sql does.
 
 CREATE OR REPLACE FUNCTION queen._is_entry(p_kind text) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
-    SELECT (p_kind IN ('step', 'failure', 'abandoned', 'signal', 'timeout', 'children')) IS TRUE
+    SELECT (p_kind IN ('step', 'failure', 'abandoned', 'unstorable', 'signal', 'message', 'timeout', 'children')) IS TRUE
 $$;
 
 CREATE OR REPLACE FUNCTION queen._signal_key(p_name text) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT chr(1) || p_name $$;
+
+CREATE OR REPLACE FUNCTION queen._interruption_key(p_name text) RETURNS text
+LANGUAGE sql IMMUTABLE AS $$ SELECT chr(2) || p_name $$;
+
+-- Whether a key is the name of a step or a wait. Names have no control characters.
+CREATE OR REPLACE FUNCTION queen._is_step_name(p_key text) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT p_key COLLATE "C" >= ' ' $$;
 
 CREATE OR REPLACE FUNCTION queen._with_run(INOUT p_job queen.jobs)
 LANGUAGE plpgsql AS $$
@@ -28,12 +40,13 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._step(p_run uuid, p_name text) RETURNS SETOF queen.job_steps
 LANGUAGE sql STABLE AS $$ SELECT * FROM queen.job_steps s WHERE s.run_id = p_run AND s.name = p_name COLLATE "C" $$;
 
--- What counts against the limits of a job, and the number of its last entry.
+-- What counts against the limits of a job, and the number of its last entry. Messages count as signals.
 CREATE OR REPLACE FUNCTION queen._step_totals(
     p_uid uuid, OUT names bigint, OUT signals bigint, OUT bytes bigint, OUT seq integer)
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
-    SELECT count(*) FILTER (WHERE s.kind <> 'sent'), count(*) FILTER (WHERE s.kind = 'sent'),
+    SELECT count(*) FILTER (WHERE queen._is_step_name(s.name)),
+           count(*) FILTER (WHERE s.kind = 'sent' OR s.place IS NOT NULL),
            coalesce(sum(s.bytes), 0), coalesce(max(s.seq), 0)
     INTO names, signals, bytes, seq FROM queen.job_steps s WHERE s.run_id = p_uid AND s.name > '';
 END $$;
@@ -51,11 +64,13 @@ LANGUAGE sql IMMUTABLE AS $$
                 THEN 'the queue is encrypted and this broker has no encryption key' END
 $$;
 
--- A record as the broker reads it.
+-- A record as the broker reads it. Topics take the place of signals, and a wait for them is a `receive`.
 CREATE OR REPLACE FUNCTION queen._step_record(s queen.job_steps, p_now timestamptz) RETURNS queen.step_record
 LANGUAGE sql IMMUTABLE AS $$
-    SELECT ROW(CASE WHEN s.kind = 'sent' THEN substr(s.name, 2) ELSE s.name END, s.kind, s.parent, s.seq, s.value,
-               s.encrypted, coalesce(s.bytes, 0), s.started_at, s.at, s.attempts, s.signal, s.signals, s.deadline,
+    SELECT ROW(CASE WHEN s.kind IN ('sent', 'unread') THEN substr(s.name, 2) ELSE s.name END,
+               CASE WHEN s.topics IS NOT NULL AND s.kind = 'wait' THEN 'receive' ELSE s.kind END,
+               s.parent, s.seq, s.value, s.encrypted, coalesce(s.bytes, 0), s.started_at, s.at, s.attempts,
+               coalesce(s.signal, s.topic), coalesce(s.signals, s.topics), s.deadline,
                greatest(ceil(extract(epoch FROM s.deadline - p_now) * 1000), 0))::queen.step_record
 $$;
 
@@ -79,20 +94,37 @@ BEGIN
 END $$;
 
 -- The records of a job in the order of completion, and its steps that have children. There is no row for an unknown
--- job.
-CREATE OR REPLACE FUNCTION queen.job_steps_v2(p_tenant uuid, p_queue text, p_id text, p_uid uuid)
-RETURNS TABLE (waits_for text, failed_step text, records queen.step_record[], fan_outs queen.fan_out[])
+-- job. With needs_sagas, a library without that feature would misread them. docs/api/steps.md describes the rest.
+CREATE OR REPLACE FUNCTION queen.job_steps_v3(p_tenant uuid, p_queue text, p_id text, p_uid uuid)
+RETURNS TABLE (waits_for text, failed_step text, records queen.step_record[], fan_outs queen.fan_out[],
+               needs_sagas boolean, holder_cancelled boolean, restarts integer, forgotten jsonb, uncertain text[],
+               timed_out text[])
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     v_now timestamptz := queen._clock();
 BEGIN
     RETURN QUERY
-    SELECT j.waits_for, queen._failed_step(j),
-           ARRAY(SELECT queen._step_record(s, v_now) FROM queen.job_steps s
-                 WHERE s.run_id = j.run_id AND s.name > '' AND s.kind <> 'list'
-                 ORDER BY coalesce(s.seq, 0), s.at, s.name),
-           queen._fan_outs(j.run_id)
-    FROM queen._named_job(p_tenant, p_queue, p_id, p_uid) j;
+    SELECT j.waits_for, queen._failed_step(j), coalesce(r.listed, '{}'), queen._fan_outs(j.run_id), r.is_new IS TRUE,
+           (j.outcome = 'cancelled' OR j.follows IS NOT NULL AND queen._waits_for_predecessor(j)) IS TRUE,
+           coalesce(j.restarts, 0), coalesce(j.forgotten, '{}'),
+           CASE WHEN r.has_doubts THEN queen._uncertain_steps(j.run_id) ELSE '{}' END, coalesce(r.expired, '{}')
+    FROM queen._named_job(p_tenant, p_queue, p_id, p_uid) j, LATERAL (
+        SELECT array_agg(queen._step_record(s, v_now) ORDER BY coalesce(s.seq, 0), s.place, s.at, s.name)
+                   FILTER (WHERE s.kind NOT IN ('list', 'read', 'interrupted')) AS listed,
+               bool_or(s.kind = 'unstorable' OR s.topics IS NOT NULL) AS is_new,
+               bool_or(s.kind IN ('unstorable', 'interrupted')) AS has_doubts,
+               array_agg(s.name COLLATE "default") FILTER (WHERE s.kind = 'timeout' AND s.sleeps IS NOT TRUE) AS expired
+        FROM queen.job_steps s WHERE s.run_id = j.run_id AND s.name > '') r;
+END $$;
+
+-- The steps that may have had their effect, but have no value.
+CREATE OR REPLACE FUNCTION queen._uncertain_steps(p_uid uuid) RETURNS text[]
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN ARRAY(SELECT CASE s.kind WHEN 'interrupted' THEN substr(s.name, 2) ELSE s.name END FROM queen.job_steps s
+                 WHERE s.run_id = p_uid AND s.kind IN ('unstorable', 'interrupted')
+                 EXCEPT
+                 SELECT s.name FROM queen.job_steps s WHERE s.run_id = p_uid AND s.kind = 'step' ORDER BY 1);
 END $$;
 
 -- The step at which the latest failed attempt has failed, if its worker named one.

@@ -6,7 +6,7 @@ LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN EXISTS (SELECT FROM queen.job_steps l
                    WHERE l.run_id = s.run_id AND l.name <> s.name
-                     AND (l.kind IN ('step', 'failure', 'abandoned')
+                     AND (l.kind IN ('step', 'failure', 'abandoned', 'unstorable')
                           AND (coalesce(l.seq, 0), l.at) > (coalesce(s.seq, 0), s.at)
                           OR l.started IS NOT NULL AND l.started_at > s.at));
 END $$;
@@ -45,26 +45,47 @@ BEGIN
     END LOOP;
 END $$;
 
--- Deletes the named records of a locked job, with the signals that they have taken. The children of a step stay as jobs
--- of their own. If the job lacks one of the names, it returns that and deletes nothing.
-CREATE OR REPLACE FUNCTION queen._forget_steps(j queen.jobs, p_names text[]) RETURNS text
-LANGUAGE plpgsql AS $$
-DECLARE
-    v_unknown text := (SELECT min(n) FROM unnest(p_names) n
-                       WHERE queen._children_created(j.run_id, n) = 0
-                         AND NOT EXISTS (SELECT FROM queen.job_steps s
-                                         WHERE s.run_id = j.run_id AND s.name IN (n, queen._signal_key(n))));
+-- One of the names under which a job has neither a record, nor children, nor its failed step; null if there is none.
+CREATE OR REPLACE FUNCTION queen._unknown_step(j queen.jobs, p_names text[]) RETURNS text
+LANGUAGE plpgsql STABLE AS $$
 BEGIN
-    IF v_unknown IS NULL THEN
-        DELETE FROM queen.job_steps s WHERE s.run_id = j.run_id AND s.name = ANY (p_names || ARRAY(
-            SELECT queen._signal_key(CASE WHEN k.name IS NULL THEN n ELSE k.signal END)
-            FROM unnest(p_names) n LEFT JOIN LATERAL queen._step(j.run_id, n) k ON true));
-        INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, list)
-        SELECT j.run_id, queen._clock(), false, n, 'list', 'null', queen._discarded_list()
-        FROM (SELECT DISTINCT unnest(p_names)) AS u (n) WHERE queen._children_created(j.run_id, n) > 0;
-        PERFORM queen._ask_for_check(j.queue_id, j.run_id, true) WHERE FOUND;
+    RETURN (SELECT min(n) FROM unnest(p_names) n
+            WHERE n IS DISTINCT FROM queen._failed_step(j) AND queen._children_created(j.run_id, n) = 0
+              AND NOT EXISTS (SELECT FROM queen.job_steps s
+                              WHERE s.run_id = j.run_id
+                                AND s.name IN (n, queen._signal_key(n), queen._interruption_key(n))));
+END $$;
+
+-- Deletes the named records of a locked job, with the signals that they have taken. The children of a step stay as jobs
+-- of their own.
+CREATE OR REPLACE FUNCTION queen._delete_steps(j queen.jobs, p_names text[]) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    DELETE FROM queen.job_steps s WHERE s.run_id = j.run_id AND s.name = ANY (ARRAY(
+        SELECT unnest(ARRAY[n, queen._interruption_key(n),
+                            queen._signal_key(CASE WHEN k.name IS NULL THEN n ELSE k.signal END)])
+        FROM unnest(p_names) n LEFT JOIN LATERAL queen._step(j.run_id, n) k ON true));
+    INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, list)
+    SELECT j.run_id, queen._clock(), false, n, 'list', 'null', queen._discarded_list()
+    FROM (SELECT DISTINCT unnest(p_names)) AS u (n) WHERE queen._children_created(j.run_id, n) > 0;
+    PERFORM queen._ask_for_check(j.queue_id, j.run_id, true) WHERE FOUND;
+END $$;
+
+-- Deletes the named records of a locked job, or with p_restart all. It counts that, which changes idempotency keys.
+CREATE OR REPLACE FUNCTION queen._forget_steps(j queen.jobs, p_names text[], p_restart boolean) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    UPDATE queen.jobs k SET
+        restarts = coalesce(k.restarts, 0) + p_restart::integer,
+        forgotten = CASE WHEN NOT p_restart THEN coalesce(k.forgotten, '{}') || (
+            SELECT jsonb_object_agg(n, coalesce((k.forgotten ->> n)::integer, 0) + 1) FROM unnest(p_names) n) END
+    WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id;
+    IF p_restart THEN
+        p_names := ARRAY(SELECT s.name FROM queen.job_steps s WHERE s.run_id = j.run_id
+                         UNION
+                         SELECT f.name FROM unnest(queen._fan_outs(j.run_id)) f);
     END IF;
-    RETURN v_unknown;
+    PERFORM queen._delete_steps(j, p_names);
 END $$;
 
 -- The dead letters of a job's dead children, each with its queue.
@@ -80,21 +101,35 @@ BEGIN
     WHERE l.id IS NOT NULL GROUP BY c.queue_id;
 END $$;
 
--- Forgets steps of a job if it is dead and can be replayed. Returns its state, its dead letter, and a name that it
--- lacks. There is no row for an unknown job.
-CREATE OR REPLACE FUNCTION queen.forget_steps_v1(p_tenant uuid, p_queue text, p_id text, p_names text[])
+-- Prepares the retry of a job if it is dead and can be replayed: forgets steps, and keeps any hook from compensating.
+-- Returns its state, its dead letter, and a name that it lacks. The state is that of _compensation if that forbids the
+-- retry. There is no row for an unknown job.
+CREATE OR REPLACE FUNCTION queen.forget_steps_v1(
+    p_tenant uuid, p_queue text, p_id text, p_names text[], p_restart boolean DEFAULT false,
+    p_force boolean DEFAULT false)
 RETURNS TABLE (state text, dead_letter uuid, unknown text)
 LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
 DECLARE
-    v_job queen.jobs := (queen._lock_jobs(queen._queue(p_tenant, p_queue), ARRAY[p_id]))[1];
+    v_locked uuid := (SELECT l.id FROM queen.log_dlq l
+                      WHERE l.id = (SELECT queen._dead_letter_of(j) FROM queen._find_job(p_tenant, p_queue, p_id) j)
+                      FOR UPDATE);
+    v_job    queen.jobs := (queen._lock_jobs(queen._queue(p_tenant, p_queue), ARRAY[p_id]))[1];
 BEGIN
     PERFORM queen._reject_frozen(ARRAY[p_tenant]);
-    IF v_job.job_id IS NOT NULL THEN
-        state := queen._listed_state(v_job, (queen._job_status(v_job)).state);
-        dead_letter := queen._dead_letter_of(v_job);
-        IF state = 'dead' AND dead_letter IS NOT NULL THEN
-            unknown := queen._forget_steps(v_job, p_names);
-        END IF;
-        RETURN NEXT;
+    IF v_job.job_id IS NULL THEN
+        RETURN;
     END IF;
+    dead_letter := queen._dead_letter_of(v_job);
+    IF dead_letter IS DISTINCT FROM v_locked THEN
+        RAISE serialization_failure USING MESSAGE = 'the job has just changed';
+    END IF;
+    state := coalesce(nullif(queen._compensation(dead_letter), CASE WHEN p_restart OR p_force THEN 'compensated' END),
+                      queen._listed_state(v_job, (queen._job_status(v_job)).state));
+    unknown := CASE WHEN dead_letter IS NOT NULL THEN queen._unknown_step(v_job, p_names) END;
+    IF state = 'dead' AND dead_letter IS NOT NULL AND unknown IS NULL THEN
+        PERFORM queen._forget_steps(queen._with_run(v_job), p_names, p_restart) WHERE p_restart OR p_names <> '{}';
+        PERFORM queen._drop_notices(ARRAY[dead_letter]);
+        UPDATE queen.log_dlq l SET compensated = NULL WHERE l.id = dead_letter AND l.compensated;
+    END IF;
+    RETURN NEXT;
 END $$;

@@ -4,10 +4,14 @@
 -- the order in which the handler sees them.
 --
 -- A suspended job is a timer that is due at its first deadline, so it holds back neither a cursor nor retention. A
--- signal or the last child makes that timer due.
+-- signal, a message or the last child makes that timer due.
 
-CREATE OR REPLACE FUNCTION queen._longest_wait() RETURNS interval
+CREATE OR REPLACE FUNCTION queen._default_wait() RETURNS interval
 LANGUAGE sql IMMUTABLE AS $$ SELECT interval '2160 hours' $$;
+
+-- Ten years of 366 days. core/broker/jobs/steps.hpp has the same.
+CREATE OR REPLACE FUNCTION queen._longest_wait() RETURNS interval
+LANGUAGE sql IMMUTABLE AS $$ SELECT interval '87840 hours' $$;
 
 -- Records the waits that a job reaches for the first time, which fixes their deadlines. If one of them is invalid, it
 -- records none, and returns the error and that wait.
@@ -24,7 +28,8 @@ BEGIN
     IF v_new = '{}' THEN
         RETURN;
     END IF;
-    SELECT count(*) FILTER (WHERE s.kind <> 'sent'), coalesce(array_agg(s.signal) FILTER (WHERE s.signal > ''), '{}')
+    SELECT count(*) FILTER (WHERE queen._is_step_name(s.name)),
+           coalesce(array_agg(s.signal) FILTER (WHERE s.signal > ''), '{}')
     INTO v_names, v_taken FROM queen.job_steps s WHERE s.run_id = p_uid AND s.name > '';
     SELECT e.error, w.name INTO o_error, o_name
     FROM unnest(v_new) WITH ORDINALITY w, LATERAL (SELECT CASE
@@ -32,7 +37,7 @@ BEGIN
         WHEN w.kind = 'wait' AND w.signals && v_taken
         THEN format('an earlier wait has taken the signal %s',
                     (SELECT min(s) FROM unnest(w.signals) s WHERE s = ANY (v_taken)))
-        WHEN w.until > v_now + queen._longest_wait() THEN 'a wait can last at most 90 days'
+        WHEN w.until > v_now + queen._longest_wait() THEN 'a wait can last at most ten years'
         ELSE queen._exceeded_limit(v_names + w.ordinality, 0) END AS error) e
     WHERE e.error IS NOT NULL LIMIT 1;
     IF FOUND THEN
@@ -40,17 +45,17 @@ BEGIN
     END IF;
     DELETE FROM queen.job_steps s USING unnest(v_new) w WHERE s.run_id = p_uid AND s.name = w.name COLLATE "C";
     INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, started_at, deadline, parent, signals,
-                                 sleeps,
-                                 started)
+                                 topics, sleeps, started)
     SELECT p_uid, v_now, false, w.name, CASE WHEN w.kind = 'join' THEN 'join' ELSE 'wait' END, 'null', v_now,
-           greatest(coalesce(w.until, v_now + w.wait_ms * interval '1 ms', v_now + queen._longest_wait()), v_now),
-           w.parent, CASE WHEN w.kind <> 'join' AND NOT w.signals && v_taken THEN w.signals END, w.kind = 'sleep',
+           greatest(coalesce(w.until, v_now + w.wait_ms * interval '1 ms', v_now + queen._default_wait()), v_now),
+           w.parent, CASE WHEN w.kind IN ('wait', 'sleep') AND NOT w.signals && v_taken THEN w.signals END,
+           CASE WHEN w.kind = 'receive' THEN w.signals END, w.kind = 'sleep',
            CASE WHEN w.kind = 'join' THEN queen._children_created(p_uid, w.name) END
     FROM unnest(v_new) w;
 END $$;
 
--- Turns into entries those of the named waits that have their signal or their children, or whose deadline is not after
--- p_until. They are numbered in the order of those events.
+-- Turns into entries those of the named waits that have their signal, message or children, or whose deadline is not
+-- after p_until. They are numbered in the order of those events. It stops at a message that is not the first event.
 --
 -- A signal counts even if it came after the deadline: the wait had not timed out yet, so its sender was told that it is
 -- stored.
@@ -62,23 +67,28 @@ DECLARE
     v_wait record;
 BEGIN
     FOR v_wait IN
-        SELECT s.name, g.signal, g.value, g.encrypted, c.counts
+        SELECT s.name, g.signal, coalesce(g.value, m.value) AS value, coalesce(g.encrypted, m.encrypted) AS encrypted,
+               c.counts, m.name AS message, m.topic
         FROM (SELECT u.name, min(u.n) AS n FROM unnest(p_names) WITH ORDINALITY AS u (name, n) GROUP BY 1) u
         CROSS JOIN LATERAL (SELECT * FROM queen._step(p_uid, u.name) s WHERE s.kind IN ('wait', 'join') OFFSET 0) s
         LEFT JOIN LATERAL (SELECT n AS signal, g.at, g.value, g.encrypted
                            FROM unnest(s.signals) n,
                                 LATERAL (SELECT * FROM queen._step(p_uid, queen._signal_key(n)) OFFSET 0) g
                            ORDER BY g.at LIMIT 1) g ON true
+        LEFT JOIN LATERAL queen._next_message(p_uid, s.topics, array_remove(p_names[u.n:], u.name)) m ON true
         CROSS JOIN LATERAL (SELECT CASE WHEN s.kind = 'join' THEN queen._join_value(p_uid, s.name) END AS counts
                             OFFSET 0) c
-        WHERE g.signal IS NOT NULL OR c.counts IS NOT NULL OR s.deadline <= p_until
-        ORDER BY coalesce(g.at, least(s.deadline, v_now)), u.n
+        WHERE num_nonnulls(g.signal, m.name, c.counts) > 0 OR s.deadline <= p_until
+        ORDER BY coalesce(g.at, m.at, least(s.deadline, v_now)), m.place, u.n
     LOOP
+        IF v_wait.message IS NOT NULL THEN
+            EXIT WHEN NOT queen._take_message(p_uid, v_wait.message, p_names);
+        END IF;
         v_seq := coalesce(v_seq, (queen._step_totals(p_uid)).seq) + 1;
         UPDATE queen.job_steps s SET
-            kind = CASE WHEN v_wait.signal IS NOT NULL THEN 'signal'
+            kind = CASE WHEN v_wait.signal IS NOT NULL THEN 'signal' WHEN v_wait.message IS NOT NULL THEN 'message'
                         WHEN v_wait.counts IS NOT NULL THEN 'children' ELSE 'timeout' END,
-            seq = v_seq, at = v_now, signal = v_wait.signal, encrypted = v_wait.encrypted IS TRUE,
+            seq = v_seq, at = v_now, signal = v_wait.signal, topic = v_wait.topic, encrypted = v_wait.encrypted IS TRUE,
             value = coalesce(v_wait.value, v_wait.counts, 'null')
         WHERE s.run_id = p_uid AND s.name = v_wait.name;
     END LOOP;
@@ -97,8 +107,8 @@ BEGIN
     INSERT INTO queen.log_timers (tenant_id, queue, timer_key, "partition", deliver_at, txn, message_id, payload,
                                   encrypted, producer_sub, created_at, updated_at, priority, job_id, task, resumes)
     VALUES (q.tenant_id, q.name, v_key, p_partition,
-            least(v_now + w.wait_ms * interval '1 ms', (SELECT min(s.deadline) FROM unnest(p_waits) s),
-                  v_now + queen._longest_wait()),
+            coalesce(least(v_now + w.wait_ms * interval '1 ms', (SELECT min(s.deadline) FROM unnest(p_waits) s)),
+                     v_now + queen._default_wait()),
             j.transaction_id, w.message_id, w.value, w.encrypted, nullif(w.producer, ''), v_now, v_now,
             nullif(j.priority, 0), j.job_id, j.task, true);
     UPDATE queen.jobs k SET
@@ -108,7 +118,8 @@ BEGIN
                                                  ORDER BY s.deadline LIMIT 1), ''),
         awaits = ARRAY(SELECT s.name FROM unnest(p_waits) s
                        UNION ALL
-                       SELECT queen._signal_key(n) FROM unnest(p_waits) s, unnest(s.signals) n),
+                       SELECT CASE s.kind WHEN 'receive' THEN queen._topic_key(n) ELSE queen._signal_key(n) END
+                       FROM unnest(p_waits) s, unnest(s.signals) n),
         started_at = least(k.started_at, p_run.first_at),
         earlier_attempts = coalesce(k.earlier_attempts, 0) + p_run.attempts - 1,
         earlier_failures = coalesce(k.earlier_failures, 0) + p_run.failures
@@ -171,7 +182,7 @@ BEGIN
     PERFORM queen._finish_waits(j.run_id, coalesce(j.awaits, ARRAY[j.waits_for]), queen._clock());
 END $$;
 
--- Whether a suspended job waits for a name or for the key of a signal.
+-- Whether a suspended job waits for a name or for the key of a signal or a topic.
 CREATE OR REPLACE FUNCTION queen._is_awaited(j queen.jobs, p_key text) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
     SELECT (p_key = ANY (coalesce(j.awaits, ARRAY[j.waits_for, queen._signal_key(j.waits_for)]))) IS TRUE

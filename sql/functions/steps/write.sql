@@ -1,12 +1,15 @@
 -- What a worker writes for the jobs that it holds. The kinds of request:
 --
 --   step, failure, abandoned  save an entry of that kind
+--   unstorable                the same, for a step whose value cannot be stored
+--   interrupted               records that the worker has cut a step off
 --   attempt                   records a failed attempt of a step that has its own retries
 --   progress                  overwrites the job's progress
 --   await                     reaches some waits, and finishes those that can finish
 --   suspend                   the same, and suspends the job if none has finished
 --   wait                      suspends the job until one wait has finished, or else releases it to run again
 --   fail, forget              name the step at which the attempt fails; `forget` also deletes its saved failure
+--   hook, compensate          start the hooks of a notice; see functions/jobs/hooks.sql
 
 -- The job of a message, if the lease may write its steps. Otherwise o_status is lost, cancelled or rejected.
 CREATE OR REPLACE FUNCTION queen._fenced_job(
@@ -37,6 +40,9 @@ BEGIN
     o_step := (SELECT s FROM queen._step(j.run_id, w.name) s);
     o_error := queen._exceeded_limit(v_totals.names + (o_step.name IS NULL)::integer,
                                      v_totals.bytes - coalesce(o_step.bytes, 0) + w.bytes);
+    IF w.kind = 'unstorable' AND v_totals.names < 2000 THEN  -- a limit may be the reason for it
+        o_error := NULL;
+    END IF;
     o_status := CASE WHEN queen._is_entry(o_step.kind) THEN 'exists'
                      WHEN o_error IS NOT NULL THEN 'rejected' ELSE 'saved' END;
     IF o_status <> 'saved' OR w.attempts <= o_step.attempts THEN
@@ -60,6 +66,28 @@ BEGIN
     INTO o_step.name, o_step.kind, o_step.seq, o_step.at, o_step.value, o_step.encrypted;  -- the caller has the value
 END $$;
 
+-- The result is like that of _save_step.
+CREATE OR REPLACE FUNCTION queen._mark_interrupted(j queen.jobs, p_name text, OUT o_status text, OUT o_error text)
+LANGUAGE plpgsql AS $$
+BEGIN
+    o_error := queen._exceeded_limit((SELECT count(*) + 1 FROM queen.job_steps s
+                                      WHERE s.run_id = j.run_id AND s.kind = 'interrupted'), 0);
+    INSERT INTO queen.job_steps
+    SELECT j.run_id, queen._clock(), false, queen._interruption_key(p_name), 'interrupted', 'null'
+    WHERE o_error IS NULL ON CONFLICT DO NOTHING;
+    o_status := CASE WHEN FOUND THEN 'saved' WHEN o_error IS NULL THEN 'exists' ELSE 'rejected' END;
+END $$;
+
+-- Whether a request is applied although its worker must stop. What a step has done matters to the next attempt until
+-- another lease takes the job. It matters to the hook of a cancelled job at any time.
+CREATE OR REPLACE FUNCTION queen._is_late_save(j queen.jobs, p_run queen.log_runs, w queen.step_request) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT (coalesce(queen._shown_job_id(j.job_id), j.former_id) IS NOT NULL AND CASE
+        WHEN w.kind IN ('step', 'unstorable', 'interrupted')
+        THEN p_run.lease = w.lease OR j.outcome = 'cancelled' AND coalesce(j.started_at, p_run.first_at) IS NOT NULL
+        ELSE w.kind IN ('failure', 'abandoned', 'attempt') AND p_run.lease = w.lease END) IS TRUE
+$$;
+
 -- Gives a held job all of its retries and deliveries again.
 CREATE OR REPLACE FUNCTION queen._renew_job(p_cursor queen.log_consumers, j queen.jobs, p_run queen.log_runs)
 RETURNS void
@@ -71,7 +99,7 @@ BEGIN
     WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id;
 END $$;
 
--- Applies one request under the lock of its cursor. The statuses are those of _fenced_job and these:
+-- Applies one request under the lock of its cursor. The statuses are those of _fenced_job, _start_hook and these:
 --
 --   saved      it is done, and o_records has the new entry's number, or the records of the waits
 --   exists     the entry was written before, and is in o_records
@@ -91,6 +119,11 @@ BEGIN
     o_status := v_held.o_status;
     o_error := v_held.o_error;
     IF o_status IS NOT NULL THEN
+        IF NOT queen._is_late_save(v_job, v_held.o_run, w) THEN
+            RETURN;
+        END IF;
+    ELSIF w.kind IN ('hook', 'compensate') THEN
+        SELECT * INTO o_status, o_error FROM queen._start_hook(q, v_job, w.name, w.kind = 'compensate');
         RETURN;
     ELSIF w.kind IN ('await', 'suspend', 'wait') THEN
         SELECT * INTO o_status, o_error, o_name, o_records
@@ -98,12 +131,17 @@ BEGIN
         RETURN;
     END IF;
     o_status := 'saved';
+    IF w.kind = 'unstorable' AND q.encryption_enabled AND NOT w.encrypted THEN
+        w.value := '{"message": "the broker has no encryption key"}';
+    END IF;
     IF w.kind IN ('fail', 'forget') THEN
         UPDATE queen.jobs j SET failing_step = w.name WHERE j.queue_id = v_job.queue_id AND j.job_id = v_job.job_id;
         DELETE FROM queen.job_steps s
         WHERE s.run_id = v_job.run_id AND s.name = w.name COLLATE "C" AND s.list IS NULL
           AND (s.kind = 'attempt' OR w.kind = 'forget' AND s.kind IN ('failure', 'abandoned'));
-    ELSIF queen._plaintext_error(q, w.encrypted) IS NOT NULL THEN
+    ELSIF w.kind = 'interrupted' THEN
+        SELECT * INTO o_status, o_error FROM queen._mark_interrupted(queen._with_run(v_job), w.name);
+    ELSIF queen._plaintext_error(q, w.encrypted) IS NOT NULL AND w.kind <> 'unstorable' THEN
         o_status := 'rejected';
         o_error := queen._plaintext_error(q, w.encrypted);
     ELSIF w.kind = 'progress' THEN
@@ -116,10 +154,16 @@ BEGIN
         o_status := v_done.o_status;
         o_error := v_done.o_error;
         o_records := ARRAY[queen._step_record(v_done.o_step, NULL)];
-        IF w.renews AND o_status = 'saved' AND w.kind <> 'attempt'
+        IF w.renews AND o_status = 'saved' AND w.kind <> 'attempt' AND v_held.o_status IS NULL
            AND ((v_held.o_run).attempts > 1 OR v_job.earlier_failures > 0) THEN
             PERFORM queen._renew_job(p_cursor, v_job, v_held.o_run);
         END IF;
+    END IF;
+    IF v_held.o_status IS NOT NULL THEN
+        PERFORM queen._notify_again(q, w.partition_id, w."offset")
+        WHERE o_status = 'saved' AND v_job.outcome = 'cancelled';
+        o_records := CASE WHEN o_status <> 'rejected' THEN o_records END;
+        o_status := CASE WHEN (v_held.o_run).state IS NULL THEN 'cancelled' ELSE v_held.o_status END;
     END IF;
 END $$;
 
@@ -149,7 +193,7 @@ BEGIN
             status := v_done.o_status;
             error := v_done.o_error;
             name := v_done.o_name;
-            records := CASE WHEN status IN ('saved', 'exists', 'suspended') THEN v_done.o_records END;
+            records := CASE WHEN status IN ('saved', 'exists', 'suspended', 'cancelled') THEN v_done.o_records END;
             ack := NULL;
             IF status = 'ready' THEN
                 ack := queen._ack(ARRAY[queen._new_ack(p_tenant, v_partition.id, '__QUEUE_MODE__', v_request.lease,

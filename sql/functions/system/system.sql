@@ -203,4 +203,4 @@ END $$;
 
 -- What this schema supports beyond schema 7. Applications call it, so it needs no grant.
 CREATE OR REPLACE FUNCTION queen.features() RETURNS text[]
-LANGUAGE sql IMMUTABLE AS $$ SELECT '{workflows,limits,notices,workers}'::text[] $$;
+LANGUAGE sql IMMUTABLE AS $$ SELECT '{workflows,limits,notices,workers,sagas}'::text[] $$;

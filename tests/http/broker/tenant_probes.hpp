@@ -48,6 +48,8 @@ inline const std::map<std::string, Probe>& probes() {
         {"GET /api/v1/jobs/:queue/:jobId/children", {"name=n", "", "children", "individual"}},
         {"POST /api/v1/jobs/:queue/:jobId/signals/:name",
          {.own = "stored", .ack_mode = "individual"}},
+        {"POST /api/v1/jobs/:queue/:jobId/messages/:name",
+         {.own = "stored", .ack_mode = "individual"}},
         {"POST /api/v1/steps",
          {"", R"({"items":[{$fence,"op":"save","name":"n"}]})", "saved", "individual"}},
         {"POST /api/v1/steps/children",

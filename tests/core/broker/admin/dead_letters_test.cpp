@@ -2,6 +2,7 @@
 #include "broker/dead_letters/replay.hpp"
 #include "broker/push/encryption.hpp"
 #include "core/broker/admin/stored_queue.hpp"
+#include "model/headers.hpp"
 #include "support/manual_ticker.hpp"
 #include "support/recording_source.hpp"
 
@@ -69,7 +70,7 @@ TEST_F(DeadLetters, OfTwoConcurrentReplaysOneStoresAndAnnouncesTheMessage) {
     const Frame frame = parse_frames(bytes).value().at(0);
     EXPECT_EQ(frame.transaction_id, "dlq:" + to_string(id));
     EXPECT_EQ(frame.message_id, first.result().message_id);
-    EXPECT_EQ(frame.payload, R"({"n":1.0})");
+    EXPECT_EQ(detach_headers(frame.payload).payload, R"({"n":1.0})");
     EXPECT_EQ(frame.producer_sub, "ada");
     EXPECT_TRUE(frame.trace_id.known());
 }

@@ -1,0 +1,67 @@
+-- Messages to a job. They are stored like signals, but a topic can have many, and each ends one wait.
+
+CREATE OR REPLACE FUNCTION queen._message_key(p_id text) RETURNS text
+LANGUAGE sql IMMUTABLE AS $$ SELECT chr(3) || p_id $$;
+
+-- Names a topic in the `awaits` of a suspended job.
+CREATE OR REPLACE FUNCTION queen._topic_key(p_topic text) RETURNS text
+LANGUAGE sql IMMUTABLE AS $$ SELECT chr(4) || p_topic $$;
+
+-- The oldest unread message of some topics. It leaves a topic to any pending wait among p_newer that has it too.
+CREATE OR REPLACE FUNCTION queen._next_message(p_uid uuid, p_topics text[], p_newer text[])
+RETURNS SETOF queen.job_steps
+LANGUAGE plpgsql STABLE STRICT ROWS 1 AS $$
+DECLARE
+    v_topics text[] := ARRAY(SELECT unnest(p_topics)
+                             EXCEPT
+                             SELECT unnest(s.topics) FROM queen.job_steps s
+                             WHERE s.run_id = p_uid AND s.kind = 'wait' AND s.name = ANY (p_newer));
+BEGIN
+    RETURN QUERY SELECT * FROM queen.job_steps m
+                 WHERE m.run_id = p_uid AND m.kind = 'unread' AND m.topic = ANY (v_topics) ORDER BY m.place LIMIT 1;
+END $$;
+
+-- Marks a message as read, unless one of the waits p_names has finished. The handler must see that result first,
+-- because it may then stop waiting for the message. The row stays, so that a resend is recognized.
+CREATE OR REPLACE FUNCTION queen._take_message(p_uid uuid, p_key text, p_names text[]) RETURNS boolean
+LANGUAGE plpgsql AS $$
+BEGIN
+    UPDATE queen.job_steps m SET kind = 'read', value = 'null', encrypted = false
+    WHERE m.run_id = p_uid AND m.name = p_key COLLATE "C" AND NOT EXISTS (
+        SELECT FROM queen.job_steps s WHERE s.run_id = p_uid AND s.name = ANY (p_names) AND queen._is_entry(s.kind));
+    RETURN FOUND;
+END $$;
+
+-- Appends a message, unless the job has one with this id. The result is like that of signal_job_v1.
+CREATE OR REPLACE FUNCTION queen.send_to_job_v1(
+    p_tenant uuid, p_queue text, p_id text, p_topic text, p_message_id text, p_value bytea, p_encrypted boolean)
+RETURNS TABLE (stored boolean, error text)
+LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
+DECLARE
+    v_queue queen.queues := queen._queue(p_tenant, p_queue);
+    v_job   queen.jobs := (queen._lock_jobs(v_queue, ARRAY[p_id]))[1];
+    v_state text := (queen._job_status(v_job)).state;
+    v_key   text := queen._message_key(coalesce(p_message_id, gen_random_uuid()::text));
+BEGIN
+    PERFORM queen._reject_frozen(ARRAY[p_tenant]);
+    IF v_job.job_id IS NULL THEN
+        RETURN;
+    END IF;
+    stored := NOT EXISTS (SELECT FROM queen._step(v_job.run_id, v_key));
+    error := CASE WHEN NOT stored THEN NULL
+                  WHEN NOT queen._is_unfinished(v_state) THEN format('a job that is %s cannot get a message', v_state)
+                  WHEN (queen._step_totals(v_job.run_id)).signals >= 1000
+                  THEN 'a job can have at most 1000 signals and messages'
+                  ELSE queen._plaintext_error(v_queue, p_encrypted) END;
+    stored := stored AND error IS NULL;
+    IF stored THEN
+        v_job := queen._with_run(v_job);
+        INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, topic, place)
+        SELECT v_job.run_id, queen._clock(), p_encrypted, v_key, 'unread', p_value, p_topic,
+               coalesce(max(s.place), 0) + 1
+        FROM queen.job_steps s WHERE s.run_id = v_job.run_id;
+        PERFORM queen._make_due(v_job.queue_id, v_job.timer_key)
+        WHERE queen._is_awaited(v_job, queen._topic_key(p_topic));
+    END IF;
+    RETURN NEXT;
+END $$;

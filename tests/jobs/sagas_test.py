@@ -1,0 +1,361 @@
+"""Late saves, uncertain steps, messages, the identity of a job, reused ids and compensation."""
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import DAY, HOUR, Broker, Case, Queue, column, fence
+from support import eventually
+
+ORDERED = {"ordering": "partition", "ackMode": "individual"}
+
+
+def setUpModule():
+    global broker
+    broker = Broker(f"encryption: {{key: {'a' * 64}}}")
+
+
+def subscribed(**options):
+    queue = Queue(broker, **options)
+    return queue, Queue(broker, broker.post(queue.path + "/notices")["queue"])
+
+
+def listing(queue, **query):
+    return broker.get(queue.job_path() + "/steps", **{"version": 2, "sagas": "true", **query})
+
+
+def saved_names(queue, **query):
+    return column(listing(queue, **query)["steps"], "name")
+
+
+def retry(queue, job="j", **options):
+    return broker.call("POST", queue.job_path(job) + "/retry", options)
+
+
+def start_hook(notice, compensates=False):
+    return broker.step(notice, "hook", name=notice["data"]["jobId"], compensates=compensates)["status"]
+
+
+def send(queue, topic, value, **fields):
+    return broker.call("POST", f"{queue.job_path()}/messages/{topic}", {"value": value, **fields})
+
+
+def receive(name, *topics, **fields):
+    return {"name": name, "topics": topics, **fields}
+
+
+def poll(message, *waits):
+    return {step["name"]: step["value"] for step in broker.step(message, "await", waits=waits)["steps"]}
+
+
+def suspend(message, *waits):
+    return broker.step(message, "await", waits=waits, suspend=True)["status"]
+
+
+class LateSaves(Case):
+    def test_the_hook_sees_a_save_after_the_cancellation_and_a_later_one_causes_another_notice(self):
+        queue, notices = subscribed()
+        message = queue.start()
+        queue.cancel()
+        queue.push()  # takes the id
+        self.assertEqual(broker.save(message, "charge"), {"status": "cancelled", "seq": 1})
+        broker.ack(message, "postponed")
+        first = notices.take()
+        self.assertEqual(saved_names(queue, uid=first["data"]["uid"]), ["charge"])
+        broker.ack(first)
+
+        self.assertEqual(broker.save(message, "ship")["status"], "cancelled")
+        second = notices.take()
+        self.assert_has(second["data"], jobId="j", id=message["id"], state="cancelled", data=1, attempts=1)
+        self.assertEqual(saved_names(queue, uid=second["data"]["uid"]), ["charge", "ship"])
+        broker.save(message, "ship")  # a resend
+        self.assertEqual(broker.sql(f"select count(*) from queen.notices where queue_id = {queue.id}"), "0")
+        self.assertEqual(saved_names(queue), [])
+
+    def test_another_tenant_cannot_save_for_a_cancelled_job(self):
+        queue = Queue(broker)
+        message = queue.start()
+        queue.cancel()
+        self.assertEqual(broker.sql(
+            f"select status from queen.write_steps_v2(gen_random_uuid(), array[('{message['partitionId']}', 0, 'x', "
+            "'step', 's', null, '1', false, 1, 0, null, false, 0, '{}', null, null)::queen.step_request])"), "lost")
+        self.assertEqual(saved_names(queue), [])
+
+    def test_an_expired_lease_saves_until_another_takes_the_job(self):
+        for options in ({}, ORDERED):
+            queue = Queue(broker, **options)
+            message = queue.start()
+            broker.sql(f"update queen.log_runs set visible_at = now() where partition_id in {queue.partitions}; "
+                       "update queen.log_consumers set lease_expires_at = now() "
+                       f"where partition_id in {queue.partitions}")
+            self.assertEqual(broker.save(message, "early")["status"], "lost" if options else "saved")
+            self.assertEqual(len(queue.pop()), 1)
+            self.assertEqual(broker.save(message, "late")["status"], "lost")
+            self.assertEqual(saved_names(queue), ["early"])
+
+
+class Uncertain(Case):
+    def test_an_interrupted_step_is_uncertain_until_it_has_a_value(self):
+        queue = Queue(broker)
+        message = queue.start()
+        for name in "aabc":
+            broker.step(message, "save", kind="interrupted", name=name)
+        broker.save(message, "b")
+        broker.step(message, "save", kind="failure", name="c", value={})
+        self.assert_has(listing(queue), uncertain=["a", "c"], pending=[])
+        self.assert_has(listing(queue, sagas="false"), status=None, pending=[])
+
+    def test_an_unstorable_step_passes_the_limit_and_stays_until_an_operator_forgets_it(self):
+        queue = Queue(broker)
+        message = queue.start()
+        poll(message, *({"name": f"w{n}"} for n in range(1000)))
+        self.assertEqual(broker.save(message, "charge")["status"], "rejected")
+        self.assertEqual(broker.step(message, "save", kind="unstorable", name="charge")["status"], "saved")
+        broker.step(message, "fail", name="charge", forget=True)
+        self.assert_has(broker.save(message, "charge"), status="exists", kind="unstorable")
+        broker.ack(message, "dlq")
+        self.assertEqual(listing(queue)["uncertain"], ["charge"])
+        retry(queue, forget=["charge"])
+        self.assert_has(listing(queue), uncertain=[], steps=[], forgotten={"charge": 1})
+
+    def test_older_readers_are_stopped_by_records_that_they_would_misread(self):
+        for write in (lambda held: broker.step(held, "save", kind="unstorable", name="s"),
+                      lambda held: poll(held, receive("r", "other"))):
+            queue = Queue(broker)
+            message = queue.start()
+            send(queue, "t", 1)
+            older_broker = ("select records from queen.queues q, queen.job_steps_v2(q.tenant_id, q.name, 'j', null) "
+                            f"where q.id = {queue.id}")
+            self.assertEqual(broker.sql(older_broker), "{}")
+            self.assert_has(listing(queue, sagas="false"), status=None, steps=[], signals=[])
+            write(message)
+            for version in (1, 2):
+                self.assert_has(listing(queue, sagas="false", version=version), status="lost", steps=[])
+            self.assertIn("40001", broker.sql_error(older_broker))
+
+
+class Messages(Case):
+    def test_each_is_received_once_and_in_order(self):
+        queue = Queue(broker)
+        message = queue.start()
+        for n, topic in enumerate("acba"):
+            self.assertEqual(send(queue, topic, n, id=f"m{9 - n}"), (200, {"stored": True}))
+        self.assertEqual([poll(message, receive(name, "a", "b"))[name] for name in "xxyz"], [0, 0, 2, 3])
+        self.assertEqual(column(listing(queue)["steps"], "topic"), ["a", "b", "a"])
+        broker.ack(message)
+        [unread] = listing(queue)["messages"]
+        self.assert_has(unread, id="m8", topic="c", value=1)
+        self.assertEqual(send(queue, "a", 0, id="m9"), (200, {"stored": False}))
+        self.assertEqual(send(queue, "a", 0)[0], 409)
+
+    def test_a_message_wakes_the_newest_receive_of_its_topic(self):
+        queue = Queue(broker)
+        self.assertEqual(suspend(queue.start(), receive("old", "t"), receive("new", "t")), "suspended")
+        queue.signal("t")
+        send(queue, "other", 0)
+        self.assertTrue(queue.job()["suspended"])
+        self.assertEqual(broker.ctl("job-send", queue.name, "j", "t", "1").returncode, 0)
+        send(queue, "t", 2)
+        queue.take()
+        self.assertEqual(saved_names(queue), ["new"])
+        self.assertEqual(column(listing(queue)["messages"], "value"), [0, 2])
+        self.assertRegex(broker.ctl("job", queue.name, "j").stdout, r"unread t +2")
+
+    def test_a_receive_takes_nothing_beside_an_earlier_winner(self):
+        queue = Queue(broker)
+        message = queue.start()
+        queue.signal("stop", "first")
+        send(queue, "t", "second")
+        for _ in range(2):
+            self.assertEqual(poll(message, receive("r", "t"), {"name": "s", "signals": ["stop"]}), {"s": "first"})
+        self.assertEqual(poll(message, receive("next", "t", timeoutMs=0)), {"next": "second"})
+
+    def test_a_retry_reopens_the_receive_whose_timeout_has_killed_the_job(self):
+        queue = Queue(broker)
+        message = queue.start()
+        poll(message, {"name": "nap", "sleep": True, "timeoutMs": 0}, receive("r", "t", timeoutMs=0))
+        broker.step(message, "fail", name="r")
+        broker.ack(message, "dlq", error="timeout")
+        self.assertEqual(listing(queue)["timedOut"], ["r"])
+        self.assertEqual(send(queue, "t", 1)[0], 409)
+        retry(queue)
+        send(queue, "t", 2)
+        self.assertEqual(poll(queue.take(), receive("r", "t")), {"r": 2})
+
+    def test_limits_and_invalid_requests(self):
+        queue = Queue(broker)
+        self.assertEqual(send(queue, "t", 1)[0], 404)
+        message = queue.start()
+        self.assertEqual([send(queue, "t", "x" * 65536)[0], send(queue, "t", 1, id="")[0]], [400, 400])
+        for wait in (receive("r"), receive("r", "t", signals=["s"]), receive("r", "t", sleep=True)):
+            self.assertEqual(broker.status("POST", "/steps", items=[{**fence(message), "op": "await", "waits": [wait]}]),
+                             400)
+        broker.sql("select queen.send_to_job_v1(tenant_id, name, 'j', 't', n::text, '1', false) "
+                   f"from queen.queues, generate_series(1, 999) n where id = {queue.id}")
+        self.assertEqual([send(queue, "t", 1)[0] for _ in range(2)], [200, 409])
+
+
+class LongWaits(Case):
+    def test_a_wait_or_a_join_lasts_up_to_ten_years_and_90_days_by_default(self):
+        queue = Queue(broker)
+        message = queue.start()
+        self.assertEqual(suspend(message, {"name": "far", "until": "2200-01-01T00:00:00Z"}), "rejected")
+        poll(message, {"name": "default"})
+        broker.post("/steps/children", **fence(message), name="join", list=str(uuid.uuid4()), last=True,
+                    timeoutMs=400 * DAY, items=[queue.item("child")])
+        self.assertEqual(suspend(message, {"name": "long", "timeoutMs": 3660 * DAY}), "suspended")
+        self.assertEqual([round(each["remainingMs"] / DAY) for each in listing(queue)["pending"]], [90, 400, 3660])
+        self.assertEqual(queue.job()["runAt"], listing(queue)["pending"][2]["deadline"])
+
+
+class Identity(Case):
+    def test_replays_waits_and_notices_carry_the_first_ids(self):
+        for job, options in (("j", {}), (None, {"encryptionEnabled": True})):
+            queue, notices = subscribed(**options)
+            message = first = queue.start(job, headers={"h": 1}, taskName="t")
+            original = {"originalId": first["id"], "originalTransactionId": first["transactionId"]}
+            for _ in range(2):
+                broker.ack(message, "dlq")
+                queue.replay()
+                message = queue.take()
+                self.assertRegex(message["transactionId"], "^dlq:")
+                self.assert_has(message, **original, headers={"h": 1}, taskName="t", data=1)
+            if job:
+                suspend(message, {"name": "w", "timeoutMs": HOUR})
+                queue.cancel()
+            else:
+                broker.ack(message, "dlq")
+            self.assert_has(notices.take()["data"], **original, id=message["id"])
+
+    def test_forget_accepts_the_failed_step_and_restart_forgets_everything(self):
+        queue = Queue(broker)
+        message = queue.start()
+        for count in (1, 2):
+            broker.step(message, "fail", name="charge")
+            broker.ack(message, "dlq", error="declined")
+            self.assertEqual(retry(queue, forget=["other"])[0], 400)
+            retry(queue, forget=["charge"])
+            message = queue.take()
+            self.assertTrue(message["hasSteps"])
+            self.assert_has(listing(queue), forgotten={"charge": count}, restarts=0)
+        broker.save(message, "charge")
+        broker.post("/steps/children", **fence(message), name="c", items=[Queue(broker).item()])
+        queue.signal("s")
+        send(queue, "t", 1)
+        self.assertEqual(retry(queue, restart=True)[0], 409)
+        broker.ack(message, "dlq")
+        self.assertEqual(retry(queue, restart=True, force=True)[0], 400)
+        retry(queue, restart=True)
+        self.assert_has(listing(queue), restarts=1, steps=[], signals=[], messages=[], children=[])
+
+    def test_only_a_retry_with_options_needs_read_write_and_is_audited(self):
+        queue = Queue(broker)
+        path = queue.job_path() + "/retry"
+        broker.ack(queue.start(), "dlq")
+        retry(queue)
+        for options in ({"restart": True}, {"force": True}, {"forget": ["marker"]}):
+            self.assertEqual(broker.using("produce-consume").status("POST", path, **options), 403)
+        log = broker.folder / "log"
+        eventually(lambda: "marker" in log.read_text())
+        self.assertEqual(sum(path in line for line in log.read_text().splitlines()), 3)
+
+
+class ReusedIds(Case):
+    def test_a_successor_waits_for_the_lease_and_the_hook_while_other_jobs_run(self):
+        queue, notices = subscribed(maxRunning=2)
+        first = queue.start()
+        queue.cancel()
+        queue.push(priority=2)
+        queue.push("other")
+        self.assertEqual(column(queue.pop(batch=5, autoAck="true"), "jobId"), ["other"])
+        self.assert_has(queue.job(), state="waiting", waitsForPredecessor=True, attempts=0)
+        self.assertTrue(listing(queue)["holderCancelled"])
+        broker.ack(first, "postponed")
+        notice = notices.take()
+        self.assertEqual(start_hook(notice), "saved")
+        retry(queue)  # ends the pause
+        self.assertEqual(queue.pop(), [])
+        broker.ack(notice)
+        self.assert_has(queue.take(), jobId="j", deliveryAttempt=1, priority=2)
+        self.assertFalse(listing(queue)["holderCancelled"])
+
+    def test_it_waits_through_a_cancelled_successor_and_keeps_its_place_in_an_ordered_partition(self):
+        queue = Queue(broker, **ORDERED)
+        first = queue.start(partition="elsewhere")
+        queue.cancel()
+        queue.push(delayMs=HOUR)
+        queue.cancel()
+        for job in ("before", "j", "after"):
+            queue.push(job)
+        self.assertEqual(column(queue.pop(batch=5, autoAck="true"), "jobId"), ["before"])
+        self.assertEqual(queue.pop(), [])
+        broker.ack(first)
+        self.assertEqual(column(eventually(lambda: queue.pop(batch=5)), "jobId"), ["j", "after"])
+
+    def test_a_hook_that_is_a_minute_late_is_superseded_and_still_has_the_steps(self):
+        queue, notices = subscribed(deadLetterQueue=False, dlqAfterMaxRetries=False, retryLimit=0)
+        first = queue.start()
+        broker.save(first, "charge")
+        broker.ack(first, "failed")
+        queue.push()
+        self.assertEqual(queue.pop(), [])
+        broker.forget(queue)
+        broker.sql(f"update queen.jobs set created_at = now() - interval '1 minute' where queue_id = {queue.id}")
+        queue.take()
+        notice = notices.take()
+        self.assertEqual(start_hook(notice, True), "superseded")
+        self.assertEqual(saved_names(queue, uid=notice["data"]["uid"]), ["charge"])
+
+
+class Compensation(Case):
+    def dead_job(self):
+        queue, notices = subscribed()
+        message = queue.start()
+        broker.save(message, "charge")
+        self.assertEqual(broker.step(message, "hook", name="j")["status"], "rejected")
+        broker.ack(message, "dlq")
+        return queue, notices.take()
+
+    def test_a_retry_is_rejected_while_the_hook_runs_and_then_needs_restart_or_force(self):
+        for option, kept in (("restart", []), ("force", ["charge"])):
+            queue, notice = self.dead_job()
+            self.assertEqual(start_hook(notice, True), "saved")
+            self.assertEqual([retry(queue)[0], retry(queue, **{option: True})[0]], [409, 409])
+            self.assertEqual(queue.job()["compensation"], "compensating")
+            broker.ack(notice)
+            self.assertEqual([retry(queue)[0], retry(queue, forget=["charge"])[0]], [409, 409])
+            self.assert_has(queue.job(), state="dead", compensation="compensated", hookRan=True)
+            self.assertEqual(broker.ctl("job-retry", queue.name, "j", f"--{option}").returncode, 0)
+            self.assertEqual((queue.state(), saved_names(queue)), ("waiting", kept))
+
+    def test_bulk_retries_list_what_they_skip(self):
+        queue, notice = self.dead_job()
+        start_hook(notice, True)
+        queue.push("other")
+        for retry_all in (queue.replay, lambda: broker.post(f"/jobs/{queue.name}", action="retry", state="dead")):
+            broker.ack(queue.take(), "dlq")
+            [skipped] = retry_all()["skipped"]
+            self.assertIn('job "j"', skipped["reason"])
+            self.assertEqual((queue.state(), queue.state("other")), ("dead", "waiting"))
+
+    def test_a_hook_does_not_compensate_during_or_after_a_retry(self):
+        queue, notice = self.dead_job()
+        with broker.session(f"begin; select 1 from queen.log_dlq where queue_id = {queue.id} for update;"):
+            self.assertEqual(start_hook(notice, True), "again")
+        self.assertEqual(start_hook(notice), "saved")
+        self.assertEqual(retry(queue)[0], 200)
+        broker.ack(queue.take(), "dlq")
+        self.assertEqual(start_hook(notice, True), "retried")
+        self.assertIsNone(queue.job()["compensation"])
+
+    def test_exactly_one_of_a_hook_and_a_retry_wins(self):
+        queue, notices = subscribed()
+        for n in range(40):
+            broker.ack(queue.start(f"j{n}"), "dlq")
+        with ThreadPoolExecutor(1) as pool:
+            for n in range(40):
+                notice = notices.take()
+                retried = pool.submit(retry, queue, notice["data"]["jobId"], restart=n % 2 == 0)
+                for _ in range(n % 5):  # varies who comes first
+                    queue.job("j0")
+                while (status := start_hook(notice, True)) == "again":
+                    pass
+                self.assertIn((status, retried.result()[0]), [("saved", 409), ("retried", 200)])
