@@ -50,7 +50,7 @@ function messageOf({ error, errorType }: Notice): string | undefined {
   const lines = error.split('\n');
   const isNamed = (line: string) => line.split(': ')[0]!.split(/[ .]/).at(-1) === errorType;
   // In a traceback from Python, the error comes last.
-  const line = lines[0]!.includes('Traceback (') ? (lines.filter(isNamed).at(-1) ?? lines.at(-1)) : lines[0];
+  const line = /^[ +\w]*Traceback \(/m.test(error) ? (lines.filter(isNamed).at(-1) ?? lines.at(-1)) : lines[0];
   return line!.replace(/^[ |]*[\w.<>]+( \[\w+\])?(: |$)/, '');
 }
 

@@ -3,8 +3,10 @@ import asyncio
 import enum
 import logging
 import pickle
+import sys
 import traceback
 import unittest
+from collections.abc import AsyncGenerator, Generator
 from dataclasses import dataclass, field
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
@@ -13,11 +15,12 @@ from typing import Annotated, NamedTuple, NewType, TypedDict
 from unittest import mock
 from uuid import UUID, uuid4
 
+import asgiref.sync
 import pydantic
 
 from queen_broker import (
-    App, ArgumentError, JobFailedError, PermanentError, Postpone, ValidationError, WaitTimeoutError,
-    current_job,
+    App, ArgumentError, Job, JobFailedError, PermanentError, Postpone, StepError, ValidationError,
+    WaitTimeoutError, current_job,
 )
 from queen_broker.testing import capture
 
@@ -67,7 +70,7 @@ def declared(n: int) -> int:
 
 class Case(unittest.TestCase):
     def setUp(self):
-        self.app = App(NOWHERE)
+        self.app = App(NOWHERE, strict=True)
         self.jobs = self.enterContext(capture(self.app))
         self.enterContext(mock.patch.object(logging, "lastResort", logging.NullHandler()))
 
@@ -184,7 +187,7 @@ class Calls(Case):
         for options in ({"retries": -1}, {"retries": 1.5}, {"backoff": (9, 1)}, {"expires": -1},
                         {"backoff": (1, 10**9)}, {"timeout": 0}):
             with self.subTest(options), self.assertRaises(ValueError):
-                self.app.task(**options)(lambda: None)
+                App(NOWHERE).task(**options)(lambda: None)
 
 
 class Middleware(Case):
@@ -215,6 +218,39 @@ class Middleware(Case):
         self.assertRaises(KeyError, self.jobs.run)
         self.assertEqual(seen, [step for last in (False, True) for step in (
             "outer", "inner", "ada in flaky", ("inner", last), ("outer", last))])
+
+    def test_a_hook_receives_the_return_value(self) -> None:
+        seen = []
+
+        @self.app.around_run
+        def plain_hook(job: Job) -> Generator[None, object, None]:
+            seen.append(((yield), job.result))
+
+        @self.app.around_run
+        async def async_hook(job: Job) -> AsyncGenerator[None, object]:
+            seen.append((yield))
+
+        @self.app.task
+        async def seven() -> int:
+            return 7
+
+        seven.enqueue()
+        self.jobs.run()
+        self.assertEqual(seen, [7, (7, 7)])
+
+    def test_a_failure_hook_gets_the_message_without_the_traceback(self) -> None:
+        errors = [ValueError("no: really\nmore"), PermanentError("hopeless"), KeyError(),
+                  ExceptionGroup("both", [KeyError()])]
+        seen = []
+        self.app.on_failure(lambda failed: seen.append(failed.error_message))
+
+        @self.app.task(retries=0)
+        def fails(n: int) -> None:
+            raise errors[n] from ValueError("the cause")
+
+        fails.enqueue_many({"n": n} for n in range(len(errors)))
+        self.jobs.run(raise_errors=False)
+        self.assertEqual(seen, ["no: really", "hopeless", "", "both (1 sub-exception)"])
 
     def test_an_async_hook_surrounds_only_async_handlers(self):
         @self.app.around_run
@@ -256,6 +292,39 @@ class TestMode(Case):
         asyncio.run(self.jobs.run_async())
         self.assertEqual(ran, [0, 1, 2, 3])
         self.assertEqual(self.jobs.enqueued[0].state, "waiting")
+
+    def test_async_jobs_share_an_event_loop_also_across_tests(self) -> None:
+        loops = []
+
+        @self.app.task
+        async def note_loop() -> None:
+            loops.append(asyncio.get_running_loop())
+
+        for module in (None, asgiref.sync):  # which Django imports
+            with mock.patch.dict(sys.modules, {"asgiref.sync": module}):
+                for _ in range(2):
+                    with capture(self.app, eager=True):
+                        note_loop.enqueue()
+            self.assertIs(loops.pop(), loops.pop())
+
+    def test_a_task_that_is_called_directly_has_a_job(self) -> None:
+        @self.app.workflow
+        def plain(waits: bool) -> object:
+            job = current_job()
+            job.progress(1)
+            return job.wait_for("go") if waits else (job.task, job.step("one", lambda: 1))
+
+        @self.app.workflow
+        async def not_plain(waits: bool) -> object:
+            job = current_job()
+            return await (job.wait_for_async("go") if waits else job.step_async("two", lambda: 2))
+
+        self.assertEqual((plain(False), asyncio.run(not_plain(False))), (("plain", 1), 2))
+        self.assertEqual(self.app.task(lambda: current_job().attempt)(), 1)
+        self.assertRaisesRegex(StepError, "cannot wait for go", plain, True)
+        self.assertRaisesRegex(StepError, "cannot wait for go", asyncio.run, not_plain(True))
+        self.assertRaises(LookupError, current_job)
+        self.assertEqual(self.jobs.enqueued, [])
 
     def test_a_handle_follows_a_recorded_job(self):
         errors = [Postpone(1), PermanentError("hopeless")]

@@ -145,6 +145,16 @@ def new_loop() -> asyncio.AbstractEventLoop:
     return loop
 
 
+def close_loop(loop: asyncio.AbstractEventLoop) -> None:
+    """Cancels the tasks of a loop that has stopped, and gives them a second to end."""
+    tasks = {*asyncio.all_tasks(loop)}
+    for task in tasks:
+        task.cancel()
+    tasks.add(loop.create_task(loop.shutdown_asyncgens()))
+    loop.run_until_complete(asyncio.wait(tasks, timeout=1))
+    loop.close()
+
+
 def start_loop(loop: asyncio.AbstractEventLoop, name: str) -> threading.Thread:
     """Runs the loop in a new thread, and closes it when it stops."""
 

@@ -46,7 +46,7 @@ class FailedJob:
         if self.error is None:
             return None
         lines = self.error.split("\n")
-        if "Traceback (" in lines[0]:  # the error comes last, after its causes
+        if "Traceback (" in self.error:  # the error comes last, after its causes
             named = re.compile(rf"[ |]*(\S+\.)?{re.escape(self.error_type or '')}(: |$)")
             lines = list(filter(named.match, reversed(lines))) or lines[-1:]
         return re.sub(r"^[ |]*[\w.<>]+( \[\w+\])?(: |$)", "", lines[0])

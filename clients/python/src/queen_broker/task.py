@@ -11,7 +11,7 @@ from uuid import UUID
 from .arguments import Signature, to_json
 from .background import complete
 from .durations import Duration, Time, is_time, seconds, timestamp, zone_name
-from .job import Handler
+from .job import CURRENT_JOB, Handler
 from .message import Call, Debounce, Id, NewJob, Receipt, check_priority
 from .notices import FailureHook
 from .options import checked
@@ -63,7 +63,12 @@ class Task(Generic[P, R, E]):
                 raise TypeError(f"task {name} must accept {parameter.name} by keyword")
 
     def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
-        return self._function(*args, **kwargs)
+        if CURRENT_JOB.get(None) or not (recorder := self._producer.recorder):
+            return self._function(*args, **kwargs)
+        arguments = dict(zip(self._signature.parameters, args), **kwargs)
+        result: R = recorder.call(self.queue, self._handler, arguments,
+                                  lambda: self._function(*args, **kwargs))
+        return result
 
     def __repr__(self) -> str:
         return f"<task {self.name} of queue {self.queue}>"

@@ -13,7 +13,9 @@ from functools import partial
 from threading import RLock
 from typing import Any
 from urllib.parse import parse_qs
+from uuid import uuid4
 
+from . import testing_loop
 from .app import App
 from .arguments import to_json
 from .children import COUNTS
@@ -29,13 +31,14 @@ from .errors import (
     describe,
 )
 from .handle import ChildCounts, JobHandle, JobState, JobStatus
-from .job import Job
+from .job import Handler, Job
 from .memory import StoredSteps
 from .message import Message, NewJob, Receipt
 from .middleware import run_hooks
 from .notices import NO_HOOK, SUFFIX
 from .producer import resolved
 from .queues import QueueSettings
+from .testing_calls import call_as_job
 from .worker.execution import Execution
 from .worker.outcome import RELEASED, Outcome, failed
 
@@ -204,8 +207,9 @@ class Recorder:
                 outcome = await asyncio.create_task(execution.run_async(hooks))
             else:
                 asgiref = sys.modules.get("asgiref.sync")
-                outcome = await (asgiref.sync_to_async(execution.run)(hooks, _wait) if asgiref
-                                 else asyncio.to_thread(execution.run, hooks, _wait))
+                wait = partial(_wait, loop=asyncio.get_running_loop())
+                outcome = await (asgiref.sync_to_async(execution.run)(hooks, wait) if asgiref
+                                 else asyncio.to_thread(execution.run, hooks, wait))
             self._finish(recorded, execution, outcome, raise_errors)
 
     def record(self, job: NewJob, message: Message) -> Receipt:
@@ -240,6 +244,15 @@ class Recorder:
         handle = _RecordedHandle(self._producer, *arguments)
         handle.recorder = self
         return handle
+
+    def call(self, queue: str, handler: Handler, args: Any, function: Callable[[], Any]) -> Any:
+        """Gives a task that a test calls directly a job, which is not among the enqueued ones."""
+        name, payload = str(uuid4()), {"task": handler.task, "args": args}
+        recorded = RecordedJob(queue, handler.task, payload, name,
+                               name if handler.stores_result else None, None, 0, 0, {}, None,
+                               "running", attempts=1)
+        job = self._delivery(recorded, handler, payload)
+        return call_as_job(job, handler, partial(self._link, recorded), function)
 
     def _is_duplicate(self, item: dict[str, Any]) -> bool:
         message_id, job_id = item["transactionId"], item.get("jobId")
@@ -401,16 +414,20 @@ class Recorder:
                 continue
             job.attempts += 1
             for handler in handlers:  # each consumer group receives the message
-                steps = job._steps
-                delivery = Job(
-                    job.id, job.queue, job.partition or "Default",
-                    json.loads(json.dumps(job.payload)), job.headers, job.attempts, job.job_id,
-                    handler.task, has_steps=bool(steps.entries or steps.pending or steps.signals),
-                    _settings=self._settings(job), _created_at=job._created_at)
-                delivery._count(handler, job.failures, job.attempts)
+                delivery = self._delivery(job, handler, json.loads(json.dumps(job.payload)))
                 yield job, Execution(delivery, handler, partial(self._link, job))
                 if job.state != "completed":
                     break
+
+    def _delivery(self, job: RecordedJob, handler: Handler, payload: Any) -> Job:
+        steps = job._steps
+        delivery = Job(
+            job.id, job.queue, job.partition or "Default", payload, job.headers, job.attempts,
+            job.job_id, handler.task,
+            has_steps=bool(steps.entries or steps.pending or steps.signals),
+            _settings=self._settings(job), _created_at=job._created_at)
+        delivery._count(handler, job.failures, job.attempts)
+        return delivery
 
 
 def _count(jobs: list[RecordedJob]) -> ChildCounts:
@@ -419,13 +436,10 @@ def _count(jobs: list[RecordedJob]) -> ChildCounts:
     return ChildCounts._make([len(jobs), *finished, len(jobs) - sum(finished)])
 
 
-def _wait(_: Execution, awaitable: Awaitable[Any]) -> Any:
-    async def wait() -> Any:
-        return await awaitable
-
-    # With asgiref, the queries of an async handler run in the transaction of a Django test.
-    asgiref = sys.modules.get("asgiref.sync")
-    return copy_context().run(asgiref.async_to_sync(wait)) if asgiref else asyncio.run(wait())
+def _wait(
+    _: Execution, awaitable: Awaitable[Any], loop: asyncio.AbstractEventLoop | None = None
+) -> Any:
+    return testing_loop.wait(awaitable, loop)
 
 
 class _RecordedHandle(JobHandle[Any]):

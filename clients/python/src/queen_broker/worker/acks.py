@@ -78,6 +78,7 @@ class Acks:
         while self._unsent:
             await self._gathering.wait()
             batch = take(self._unsent, _size, _MAX_CHARACTERS)
+            await self._state.steps.progress.flush(job for job, _ in batch)
             # A pop would take the released jobs again.
             releases = all(outcome == RELEASED for _, outcome in batch)
             await (self._send(batch) if releases else self.with_pop(partial(self._send, batch)))
@@ -90,6 +91,7 @@ class Acks:
 
     async def _suspend(self, job: Delivery, name: str, write: dict[str, Any]) -> None:
         """A wait is the job's ack, unless it has finished meanwhile or is rejected."""
+        await self._state.steps.progress.flush([job])
         response = await asyncio.wrap_future(self._state.steps.link(job, "write", to_json(write)))
         if lacks_key(response):
             self._submit(job, UNDECRYPTABLE)

@@ -10,7 +10,7 @@ from contextlib import AsyncExitStack, nullcontext, suppress
 from dataclasses import replace
 from typing import Any
 
-from ..background import new_loop, start_loop
+from ..background import close_loop, new_loop, start_loop
 from ..brokers import Brokers
 from ..errors import describe
 from ..registry import Registry, Subscription
@@ -161,13 +161,8 @@ def run_as_main(coroutine: Coroutine[Any, Any, None]) -> None:
                 loop.run_until_complete(main)
         main.result()
     finally:
-        others = {*asyncio.all_tasks(loop)}
-        for task in others:
-            task.cancel()
-        others.add(loop.create_task(loop.shutdown_asyncgens()))
-        loop.run_until_complete(asyncio.wait(others, timeout=1))
+        close_loop(loop)
         asyncio.set_event_loop(None)
-        loop.close()
 
 
 def exit_now(status: int) -> None:

@@ -2,6 +2,7 @@
 
 A lone write goes out at once, and those that arrive during a request share the next one.
 """
+import asyncio
 from collections import deque
 from concurrent.futures import Future
 from contextlib import suppress
@@ -16,6 +17,7 @@ from ..journal import lacks_key, new_response
 from ..message import job_path
 from ..outbox import take
 from .delivery import Delivery
+from .progress import Progress, is_progress
 from .state import LEASE_PAUSE, WorkerState
 
 _UNAVAILABLE = {"status": "unavailable"}
@@ -25,6 +27,8 @@ _Write = tuple[Delivery, str, Future[Any]]
 
 class StepRequests:
     def __init__(self, state: WorkerState) -> None:
+        self.progress = Progress(
+            state, lambda job, text: asyncio.wrap_future(self.link(job, "progress", text)))
         self._state = state
         self._mailbox = Mailbox(state.loop)
         self._unsent: deque[_Write] = deque()
@@ -66,6 +70,9 @@ class StepRequests:
             self._state.spawn(send(path, None, "steps"))
         elif kind == "create":
             self._state.spawn(send("steps/children", f"{{{job.fence},{text[1:]}", "status"))
+        elif kind == "write" and is_progress(text):  # it returns with the kind "progress"
+            self.progress.add(job, text)
+            response.set_result({"status": "saved"})
         else:
             self._unsent.append((job, f"{{{job.fence},{text[1:]}", response))
             if not self._sending:

@@ -59,6 +59,7 @@ export class Acks {
     while (this.#unsent.length > 0) {
       await this.#gathering.wait();
       const batch = takeBatch(this.#unsent, ({ outcome }) => (outcome.result ?? outcome.error)?.length ?? 0);
+      await this.#context.progress.flush(batch);
       const waits = batch.some(({ outcome }) => outcome.wait);
       const acks = waits ? (await Promise.all(batch.map((ack) => this.#suspend(ack)))).flat() : batch;
       this.#warnOfMissingKey(acks);

@@ -8,6 +8,7 @@ import type { Channel } from '../channel.js';
 import { COMPLETED, RELEASED, timedOut, type Outcome } from '../outcome.js';
 import type { WorkerState } from '../state.js';
 import type { Ack, Acks } from './acks.js';
+import type { Progress } from './progress.js';
 import { DONE, WAITING, WITHDRAWN, type HostApi, type PopBody, type PopRequest, type PopResult } from './protocol.js';
 import type { StepRequests } from './steps.js';
 import type { Summary } from './summary.js';
@@ -34,6 +35,7 @@ export interface Context {
   readonly state: WorkerState;
   readonly transport: Transport;
   readonly steps: StepRequests;
+  readonly progress: Progress;
   readonly policies: ReadonlyMap<number, Policy>;
   readonly holdMs: number;
   readonly consumerId: string;

@@ -18,6 +18,7 @@ import { WorkerState } from '../state.js';
 import { Acks } from './acks.js';
 import { reportHealth } from './health.js';
 import { Lease, type Context, type Pop, type Position } from './lease.js';
+import { isProgress, Progress } from './progress.js';
 import type { Description, HostApi, KeeperApi, KeeperOptions, PopBody, PopRequest, PopResult } from './protocol.js';
 import { Reports } from './reports.js';
 import { StepRequests } from './steps.js';
@@ -50,6 +51,7 @@ class Keeper implements KeeperApi, Context {
   readonly state: WorkerState;
   readonly transport: Transport;
   readonly steps: StepRequests = new StepRequests(this);
+  readonly progress: Progress = new Progress(this);
   readonly policies = new Map<number, Policy>();
   readonly holdMs: number;
   readonly consumerId: string;
@@ -170,6 +172,7 @@ class Keeper implements KeeperApi, Context {
 
   async step(leaseId: string, index: number, ...request: StepRequest): Promise<StepResponse> {
     const lease = this.#leases.get(leaseId);
+    if (lease && isProgress(request[1])) return this.progress.add({ lease, index }, request[1]);
     return lease ? this.steps.send(lease, index, ...request) : { status: 'lost' };
   }
 

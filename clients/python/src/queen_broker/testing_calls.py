@@ -1,0 +1,39 @@
+"""Lets a test call a task directly although it uses `current_job()`."""
+import inspect
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from .errors import StepError
+from .job import CURRENT_JOB, Handler, Job
+from .journal import Link
+from .replay import ATTEMPT, Attempt
+
+
+def call_as_job(job: Job, handler: Handler, link: Link, function: Callable[[], Any]) -> Any:
+    """Unlike a delivery, the call has no middleware, conversion or retry."""
+    attempt = job._attempt = Attempt(link, handler) if job.job_id else None
+
+    async def finish(coroutine: Awaitable[Any]) -> Any:
+        with _current(job):
+            return await (attempt.watch(coroutine) if attempt else coroutine)
+
+    with _current(job):
+        result = function()
+    return finish(result) if inspect.iscoroutine(result) else result
+
+
+@contextmanager
+def _current(job: Job) -> Iterator[None]:
+    of_job, of_attempt = CURRENT_JOB.set(job), job._attempt and ATTEMPT.set(job._attempt)
+    try:
+        yield
+    except BaseException as error:
+        if not job.waits_for:
+            raise
+        raise StepError(f"a task that is called directly cannot wait for {job.waits_for}; "
+                        "enqueue it instead") from error
+    finally:
+        CURRENT_JOB.reset(of_job)
+        if of_attempt:
+            ATTEMPT.reset(of_attempt)

@@ -1,0 +1,164 @@
+"""How options and arguments are checked, and the forms that they can take."""
+import asyncio
+import re
+import unittest
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import date, datetime, timedelta, timezone
+from email.utils import format_datetime
+from functools import partial
+from typing import Any
+from uuid import UUID, uuid4
+from zoneinfo import ZoneInfo
+
+from queen_broker import App, Debounce, Limit, Throttled
+from queen_broker.testing import capture
+
+from .case import WorkerCase
+from .tasks import NOWHERE, Case, Colour
+
+FORKING = """
+import os, sys
+from queen_broker import App
+app = App(push_timeout=60)  # a request that is repeated logs a warning
+app.push(sys.argv[1], "before")
+if not os.fork():
+    sys.exit()
+os.wait()
+app.push(sys.argv[1], "after")
+"""
+
+
+@dataclass
+class Report:
+    totals: dict
+
+
+def declare(app: App, annotation: object = Any, **options: Any) -> Any:
+    def mail(value: object = None) -> None:
+        raise KeyError
+
+    mail.__annotations__ = {"value": annotation}
+    return app.task(**{"name": uuid4().hex, **options})(mail)
+
+
+class Warnings(unittest.TestCase):
+    def assert_mistake(self, text: str, prepare: Callable[[App], Callable[[], object]]) -> None:
+        """The prepared call warns once, or else raises in strict mode and enqueues nothing."""
+        with self.subTest(text):
+            with capture(app := App(NOWHERE)), self.assertLogs("queen_broker") as logs:
+                call = prepare(app)
+                call()
+                call()
+            [line] = logs.output
+            self.assertIn(text, line)
+            with capture(app := App(NOWHERE, strict=True)) as jobs:
+                self.assertRaisesRegex(TypeError, re.escape(text), prepare(app))
+            self.assertEqual(jobs.enqueued, [])
+
+    def test_an_argument_that_will_arrive_changed(self) -> None:
+        key = "a key of type int will arrive as str"
+        for annotation, value, text in [
+            (dict, {1: 2}, key), (dict[str, date], {1: date.max}, key), (Any, [{"a": {1: 2}}], key),
+            (Report | None, Report({1: 2}), key), (tuple[int, dict], (1, {1: 2}), key),
+            (Any, (1, 2), "tuple will arrive as list"), (Any, {1}, "set will arrive as list"),
+            ("Missing", date.max, "date will arrive as str"), (str | UUID, uuid4(), "UUID will"),
+            (list, [Colour.RED], "Colour will"), (Any, Report({}), "Report will arrive as dict"),
+        ]:
+            self.assert_mistake(text, lambda app, annotation=annotation, value=value: partial(
+                declare(app, annotation).enqueue, value))
+
+    def test_a_wrong_type_that_python_accepts(self) -> None:
+        self.assert_mistake("the option track of App.task must be bool or None, not str",
+                            lambda app: partial(declare, app, track="false"))
+        self.assert_mistake("the option partition of App.push_async", lambda app: lambda: (
+            asyncio.run(app.push_async("q", 1, partition=("a", 1)))))
+
+    def test_an_unknown_option_of_a_queue(self) -> None:
+        with self.assertLogs("queen_broker") as logs:
+            App(NOWHERE).queue("q", rate_limit="5/s", lease_tiem=5, retryLimit=1)
+        self.assertEqual([each.getMessage() for each in logs.records], [
+            "queue q has no option rate_limit; did you mean limit?",
+            "queue q has no option lease_tiem; did you mean lease_time?"])
+        self.assertRaises(TypeError, App(NOWHERE, strict=True).queue, "q", rate_limit="5/s")
+
+    def test_an_error_names_the_option_or_the_likely_one(self) -> None:
+        task = declare(app := App(NOWHERE))
+        with self.assertLogs("queen_broker"):
+            for call, options, text in [
+                (App, {"broker": ""}, "App has no option broker; did you mean url"),
+                (App, {"task_defaults": {"attempts": 3}}, "mean retries"),
+                (App, {"track": "no", "strict": True}, "option track"),
+                (app.task, {"max_retries": 3}, "mean retries"),
+                (app.task, {"rate_limit": "1/s"}, "set limit with app.queue"),
+                (app.task, {"backoff": 5}, "backoff"), (app.task, {"retry_on": 5}, "retry_on"),
+                (app.workflow, {"timeoutMs": 5}, "mean timeout"),
+                (app.work, {"concurrency": "5"}, "option concurrency"),
+                (task.options, {"countdown": 5}, "mean delay"),
+                (task.options, {"delay": "soon"}, "delay must be"),
+                (task.options, {"at": "2030-01-31T09:00"}, "at must be .* with a time zone"),
+                (task.schedule, {"tz": "UTC"}, "mean timezone"),
+                (task.schedule, {"timezone": timezone(timedelta(hours=1))}, "timezone must be"),
+                (Limit, {"max": 5}, "mean rate"), (Debounce, {"maxWait": 5}, "mean max_wait"),
+            ]:
+                with self.subTest(options):
+                    self.assertRaisesRegex((TypeError, ValueError), text, call, **options)
+
+
+class Forms(Case):
+    def test_durations_and_times_can_be_text(self) -> None:
+        task = declare(self.app, timeout="1h", backoff=("1s", "5m"))
+        delays = {"250ms": 0.25, "30": 30, "30s": 30, "1.5m": 90, "2h": 7200, "1d": 86_400}
+        for text in delays:
+            task.options(delay=text, expires=text).enqueue()
+        self.assertEqual([job.delay for job in self.jobs.enqueued], list(delays.values()))
+        task.options(at="2001-01-01T00:00Z", expires="1970-01-01T01:00:07+01:00").enqueue()
+        self.assertEqual(self.jobs.enqueued[-1].payload["expiresAt"], 7000)
+
+    def test_throttled_takes_any_retry_after_header(self) -> None:
+        self.assertEqual([Throttled(each).delay for each in ("30", None)], [30, 10])
+        in_a_year = datetime.now(timezone.utc) + timedelta(days=365)
+        delays = {"30": 30, 30: 30, "0": 1, None: 10, "": 10, "soon": 10, "-5": 10,
+                  "Wed, 21 Oct 2015 07:28:00 GMT": 1, in_a_year: 604_800,
+                  format_datetime(in_a_year, usegmt=True): 604_800}
+        self.assertEqual({each: Throttled.from_retry_after(each).delay for each in delays}, delays)
+
+    def test_a_task_has_the_defaults_of_its_app_unless_it_gives_its_own(self) -> None:
+        app = App(NOWHERE, track=True, task_defaults={"queue": "mail", "retries": 1})
+        with capture(app) as jobs:
+            for options in ({}, {"retries": None}, {"queue": "default"}, {"at_most_once": True}):
+                declare(app, **options).enqueue()
+            app.workflow(lambda: 1 / 0).enqueue()
+            jobs.run(raise_errors=False)
+        self.assertEqual([(job.queue, job.attempts) for job in jobs.enqueued],
+                         [("mail", 2), ("mail", 10), ("default", 2), ("mail", 1), ("mail", 2)])
+
+    def test_at_most_once_needs_tracking_and_excludes_retries(self) -> None:
+        for options in ({}, {"track": True, "retries": 1}):
+            with self.assertRaisesRegex(ValueError, "at_most_once"):
+                declare(self.app, at_most_once=True, **options)
+
+
+class WithBroker(WorkerCase):
+    def test_every_option_of_the_broker_is_known(self) -> None:
+        self.create_queue()
+        options = self.broker.options(self.queue)
+        with self.assertNoLogs("queen_broker"):
+            self.app().queue(self.queue, **options)
+
+    def test_a_worker_takes_text_a_zone_object_and_no_timeout(self) -> None:
+        app = self.app(strict=True)
+        app.queue(self.queue, lease_time="2m", retry_delay="3s")
+        task = app.task(queue=self.queue, name="seven", timeout=None, track=True)(lambda: 7)
+        task.schedule(cron="0 0 29 2 *", timezone=ZoneInfo("Europe/Rome"))
+        job = task.enqueue()
+        app.work(drain=True, grace="1m")
+        self.assertEqual(job.result("1m"), 7)
+        options = self.broker.options(self.queue)
+        self.assertEqual((options["leaseTime"], options["retryDelay"]), (120, 3000))
+        timer = self.broker.call(f"timers/{self.escaped_queue}/schedule:seven")
+        self.assertEqual(timer["timezone"], "Europe/Rome")
+
+    def test_the_exit_of_a_forked_child_leaves_the_connection_of_its_parent(self) -> None:
+        status = self.run_program("-c", FORKING, self.queue).wait(60)
+        self.assertEqual((status, (self.folder / "stderr").read_text()), (0, ""))

@@ -1,0 +1,148 @@
+// How options and arguments are checked, and the forms that they can take.
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { it } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { runInNewContext } from 'node:vm';
+import { Postpone, Retry, Throttled } from 'queen-broker';
+import { capture } from 'queen-broker/testing';
+import { z } from 'zod';
+import { broker, createApp } from './support.mjs';
+
+class Money {
+  format() {}
+}
+
+class Fields {
+  name = 'ada';
+}
+
+const fail = () => Promise.reject(new RangeError('no: really\nmore'));
+const enqueue = (args, options, schema) => (app) => app.task('mail', { schema }).enqueue(args, options);
+const run = (handler) => async (app, jobs) => {
+  await app.workflow('flow', { retries: 0 }, (_, job) => handler(job)).enqueue({});
+  await jobs.run();
+};
+
+const MISTAKES = [
+  [/enqueue of task mail has no option delay; did you mean delayMs\?/, enqueue({}, { delay: 3_600_000 })],
+  [/no option countdown; did you mean delayMs/, (app) => app.push('q', 1, { countdown: 5 })],
+  [/no option prioirty; did you mean priority/, (app) => app.task('t', {}).call({}, { prioirty: 5 })],
+  [/no option attempts; set retries with app.task/, enqueue({}, { attempts: 3 })],
+  [/no option maxWait; did you mean maxWaitMs/, enqueue({}, { debounce: { key: 1, delayMs: 5, maxWait: 9 } })],
+  [/no option tz; did you mean timezone/, (app) => app.task('t', {}).schedule({}, { cron: '0 0 * * *', tz: 'CET' })],
+  [/no option limit; set limit with app.queue/, (app) => app.task('t', { limit: { running: 1 } })],
+  [/no option max_retries; did you mean retries/, (app) => app.workflow('t', { max_retries: 1 })],
+  [/no option lifo$/, (app) => app.consumer('q', { lifo: true }, fail)],
+  [/no option limiter; did you mean limit\?/, (app) => app.queue('q', { limiter: { max: 1 } })],
+  [/option track of task t must be true or false/, (app) => app.task('t', { track: 'false' })],
+  [/options of task t must be an object, not a function/, (app) => app.task('t', fail)],
+  [/delayMs .* without a unit, which counts as milliseconds/, enqueue({}, { delayMs: '30' })],
+  [/Throttled is text without a unit.*fromRetryAfter/, run(() => Promise.reject(new Throttled('30')))],
+  [/argument due of task mail, a value of type Date/, enqueue({ due: [{ at: new Date() }] })],
+  [/Money will arrive as plain JSON/, enqueue({ price: new Money() })],
+  [/Map will not survive JSON/, enqueue({ totals: new Map() }, {}, z.any())],
+  [/a function will not arrive/, enqueue({ fail })],
+  [/undefined in an array/, enqueue({ list: [undefined] })],
+  [/price is NaN/, enqueue({ price: NaN })],
+];
+
+export default function () {
+  for (const [text, make] of MISTAKES) {
+    it(`warns, or throws in strict mode: ${text.source}`, async (t) => {
+      const [lenient, strict] = [createApp(t), createApp(t, { strict: true })];
+      await make(lenient, capture(lenient));
+      assert.equal(lenient.logged.length, 1);
+      assert.match(lenient.logged[0], text);
+      await assert.rejects(async () => make(strict, capture(strict)), text);
+    });
+  }
+
+  it('checks the options of an App, a worker and a handle', async (t) => {
+    assert.match(createApp(t, { defaultJobOptions: {} }).logged[0], /did you mean taskDefaults/);
+    assert.throws(() => createApp(t, { taskDefaults: { attempts: 3 } }), /did you mean retries/);
+    const app = createApp(t, { strict: true });
+    await assert.rejects(app.work({ grace: 5 }), /did you mean graceMs/);
+    await assert.rejects(app.job('q', 'a').result({ timeout: 5 }), /did you mean timeoutMs/);
+    assert.throws(() => app.task('t', { atMostOnce: true }), /must be tracked/);
+    assert.throws(() => app.task('t', { atMostOnce: true, track: true, retries: 1 }), /cannot have retries/);
+  });
+
+  it('accepts plain data of any realm or class, and what a schema can restore', async (t) => {
+    const app = createApp(t, { strict: true });
+    const jobs = capture(app);
+    const task = app.task('plain', {});
+    await task.enqueue({ a: runInNewContext('({ b: [{}] })'), c: new Fields(), d: undefined, e: Object.create(null) });
+    await enqueue({ due: new Date() }, {}, z.object({ due: z.coerce.date() }))(app);
+    assert.equal(jobs.enqueued.length, 2);
+    const cycle = {};
+    await assert.rejects(task.enqueue(Object.assign(cycle, { a: cycle, b: cycle })), /circular/);
+  });
+
+  it('takes durations and times as text', async (t) => {
+    const app = createApp(t, { strict: true, pushTimeoutMs: '5s' });
+    const jobs = capture(app);
+    const task = app.task('mail', { timeoutMs: '1h', backoffMs: ['1s', '5m'] }, fail);
+    const delays = { '250ms': 250, '30s': 30_000, '1.5m': 90_000, '2h': 7_200_000, '1d': 86_400_000 };
+    for (const delayMs of Object.keys(delays)) await task.enqueue({}, { delayMs });
+    assert.deepEqual(
+      jobs.enqueued.map(({ delayMs }) => delayMs),
+      Object.values(delays),
+    );
+    await task.enqueue({}, { at: '2001-01-01T00:00Z', expiresAt: '1970-01-01T01:00:07+01:00' });
+    assert.equal(jobs.enqueued.at(-1).payload.expiresAt, 7000);
+    await assert.rejects(task.enqueue({}, { at: '2030-01-31T09:00' }), /at must be .* with a time zone/);
+    await assert.rejects(task.enqueue({}, { delayMs: 'soon' }), /option delayMs/);
+  });
+
+  it('never turns a missing Retry-After header into a delay of 0', () => {
+    for (const Class of [Throttled, Postpone, Retry]) {
+      assert.deepEqual(
+        [null, '30', '30s'].map((delay) => new Class(delay).delayMs),
+        [10_000, 30, 30_000],
+      );
+    }
+    const inAYear = new Date(Date.now() + 365 * 86_400_000);
+    for (const [delayMs, ...headers] of [
+      [30_000, 30, '30'],
+      [10_000, null, undefined, '', 'soon', '-5', NaN],
+      [1000, '0', 'Wed, 21 Oct 2015 07:28:00 GMT'],
+      [7 * 86_400_000, inAYear, inAYear.toUTCString()],
+    ]) {
+      for (const header of headers) assert.equal(Throttled.fromRetryAfter(header).delayMs, delayMs, `${header}`);
+    }
+  });
+
+  it('gives a task the defaults of its App, and a hook the message of an error', async (t) => {
+    const app = createApp(t, { track: true, taskDefaults: { queue: 'mail', retries: 1 } });
+    const messages = new Set();
+    app.onFailure(({ errorMessage }) => messages.add(errorMessage));
+    const jobs = capture(app);
+    for (const options of [{ retries: undefined }, { retries: 2, queue: 'own' }, { atMostOnce: true }]) {
+      await app.task(randomUUID(), options, fail).enqueue({});
+    }
+    await app.workflow('flow', {}, fail).enqueue({});
+    await jobs.run({ throwOnFailure: false });
+    assert.deepEqual(
+      jobs.enqueued.map(({ queue, attempts }) => `${queue} ${attempts}`),
+      ['mail 2', 'own 3', 'mail 1', 'mail 2'],
+    );
+    assert.deepEqual([...messages], ['no: really']);
+  });
+
+  it('runs a task without a timeout, and knows every option of the broker', async (t) => {
+    const queue = randomUUID();
+    const app = createApp(t, { strict: true, taskDefaults: { timeoutMs: 1 } });
+    app.queue(queue, { leaseTime: '2m', retryDelay: '3s' });
+    const slow = (_, { signal }) => sleep(200, 7, { signal });
+    const task = app.task('slow', { queue, track: true, retries: 0, timeoutMs: Infinity }, slow);
+    const jobs = capture(app);
+    assert.equal(await (await task.enqueue({})).result(), 7);
+    jobs.restore();
+    app.serve();
+    assert.equal(await (await task.enqueue({})).result({ timeoutMs: '1m' }), 7);
+    const { options } = await broker.call(`resources/queues/${queue}`);
+    assert.deepEqual([options.leaseTime, options.retryDelay], [120, 3000]);
+    createApp(t, { strict: true }).queue(queue, options);
+  });
+}
