@@ -210,6 +210,10 @@ void collect_cluster(Page& page, const broker::ClusterMetrics& figures) {
         page.add(m::kGroupLag, {line.queue, line.group}, static_cast<double>(line.behind));
         page.add(m::kGroupAge, {line.queue, line.group}, seconds(line.age));
     }
+    for (const auto& line : figures.suspended) {
+        page.add(m::kSuspendedJobs, {line.queue, line.task, line.kind}, number(line.jobs));
+        page.add(m::kSuspendedAge, {line.queue, line.task, line.kind}, seconds(line.age));
+    }
 }
 
 void collect_switches(Page& page, const broker::SwitchStates& switches) {

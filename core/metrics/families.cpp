@@ -65,6 +65,8 @@ constexpr std::array kAll{
     &kGroupAge,
     &kTaskFailing,
     &kQueueCondition,
+    &kSuspendedJobs,
+    &kSuspendedAge,
     &kWorkers,
     &kStatisticsAge,
     &kPopMaintenance,

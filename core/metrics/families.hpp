@@ -142,6 +142,10 @@ inline constexpr Family kTaskFailing{"queen_task_failing", Kind::gauge, "queue t
     "1 for the task that gives its queue the condition failing, with its most common error type."};
 inline constexpr Family kQueueCondition{"queen_queue_condition", Kind::gauge, "queue reason tenant? task?",
     "1 while messages of the queue wait, are rejected or are lost for this reason."};
+inline constexpr Family kSuspendedJobs{"queen_suspended_jobs", Kind::gauge, "queue task kind",
+    "Jobs that wait for a signal, the end of a sleep, their children or the retry of a step."};
+inline constexpr Family kSuspendedAge{"queen_suspended_oldest_seconds", Kind::gauge, "queue task kind",
+    "How long the oldest of the suspended jobs has waited."};
 inline constexpr Family kWorkers{"queen_workers", Kind::gauge, "state",
     "The libraries' workers that are live, lost or stopped."};
 inline constexpr Family kStatisticsAge{"queen_statistics_age_seconds", Kind::gauge, "",

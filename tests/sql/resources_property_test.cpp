@@ -69,6 +69,7 @@ select jsonb_build_object(
     'delayed', coalesce(sum(delayed), 0), 'limited', 0,
     'partitionsPending', count(*) filter (where backlog > processing),
     'partitionsReady', count(*) filter (where ready > 0), 'conflation', false,
+    'slotsWanted', count(*) filter (where ready > 0 or processing > 0),
     'effectivePending', coalesce(sum(backlog - processing), 0),
     'effectiveReady', coalesce(sum(ready), 0), 'partitionCount', count(*), 'next', null,
     'partitions', coalesce(jsonb_agg(jsonb_build_object(

@@ -53,8 +53,8 @@ TEST_F(Resources, DepthHasTheContractsFieldsAndNothingForAnUnknownQueue) {
         R"("pending": 2, "conflation": false, )"
         R"("partitions": [{"ready": 0, "pending": 1, "partition": "p", )"
         R"("processing": 1}, {"ready": 1, "pending": 1, "partition": "r", "processing": 0}], )"
-        R"("processing": 1, "effectiveReady": 1, "partitionCount": 2, "partitionsReady": 1, )"
-        R"("effectivePending": 2, "partitionsPending": 2})");
+        R"("processing": 1, "slotsWanted": 2, "effectiveReady": 1, "partitionCount": 2, )"
+        R"("partitionsReady": 1, "effectivePending": 2, "partitionsPending": 2})");
     EXPECT_EQ(member(depth(nullptr), "group"), "");
     EXPECT_EQ(sql.one("select queen.log_queue_depth_v1('nope', 'g') is null"), "t");
     EXPECT_EQ(sql.one("select queen.log_queue_depth_v1('q', 'g', $1) is null", {kOther}), "t");

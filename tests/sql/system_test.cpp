@@ -300,7 +300,8 @@ TEST_F(System, FiguresOfThePageAreBoundedAndSummedUpByName) {
     sql.query("select queen.stats_refreshed_v1(0)");
     clock(5);
     EXPECT_EQ(
-        sql.one("select queen.cluster_figures_v1(2) - 'counts' - 'conditions' - 'workers'"),
+        sql.one("select queen.cluster_figures_v1(2) - 'counts' - 'conditions' - 'workers' - "
+                "'suspended'"),
         R"({"age": 2, "groups": [{"age": 5.000000, "group": "g", "queue": "q3", "behind": 4},)"
         R"( {"age": 5.000000, "group": "g", "queue": "q2", "behind": 3}], "queues": )"
         R"([{"queue": "q3", "deadLetters": 2}, {"queue": "q2", "deadLetters": 1}], )"

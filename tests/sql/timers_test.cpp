@@ -313,7 +313,10 @@ TEST_F(Timers, TheTableIsAsDescribed) {
               "WHERE (owner IS NOT NULL); "
               "CREATE UNIQUE INDEX log_timers_pkey ON queen.log_timers USING btree "
               "(tenant_id, queue, timer_key); CREATE INDEX log_timers_recurring ON "
-              "queen.log_timers USING btree (tenant_id) WHERE (recurrence IS NOT NULL)");
+              "queen.log_timers USING btree (tenant_id) WHERE (recurrence IS NOT NULL); "
+              "CREATE INDEX log_timers_resumes ON queen.log_timers USING btree (tenant_id) "
+              "WHERE resumes; CREATE INDEX log_timers_skipping ON queen.log_timers USING btree "
+              "(queue) WHERE (skipped_at IS NOT NULL)");
     EXPECT_EQ(sql.integer("select count(*) from pg_constraint where conrelid = "
                           "'queen.log_timers'::regclass and contype = 'f'"),
               0);

@@ -87,8 +87,8 @@ void print_limits(std::ostream& out, json::Value root) {
     limits.print(out);
     print_weights_and_holds(out, root);
     if (root["partial"].boolean() == true) {
-        out << "\nto see all held keys, run: queenctl limits " << printable(to_plain(root["queue"]))
-            << "\n";
+        out << "\nto see all held keys, run: queenctl limits "
+            << last_argument(to_plain(root["queue"])) << "\n";
         return;
     }
     const std::string held_by = printable(to_plain(root["heldBy"]));

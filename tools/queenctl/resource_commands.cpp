@@ -136,6 +136,9 @@ Result<Exit> depth(Session& session) {
     if (const auto delayed = root["delayed"].integer().value_or(0); delayed > 0) {
         session.terminal.out << "delayed: " << delayed << " of the pending messages\n";
     }
+    if (const auto slots = root["slotsWanted"].integer()) {
+        session.terminal.out << "slots wanted: " << *slots << "\n";
+    }
     print_rest(session, root);
     return Exit::ok;
 }

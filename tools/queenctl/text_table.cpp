@@ -67,6 +67,14 @@ std::string printable(std::string_view text) {
     return out;
 }
 
+std::string last_argument(std::string_view name) {
+    std::string word = name.starts_with('-') ? "-- '" : "'";
+    for (const char each : printable(name)) {
+        word += each == '\'' ? std::string(R"('\'')") : std::string(1, each);
+    }
+    return word + "'";
+}
+
 std::size_t display_width(std::string_view utf8) {
     std::size_t width = 0;
     for (std::size_t i = 0; i < utf8.size();) {

@@ -11,6 +11,10 @@ namespace queen::ctl {
 /// What others wrote into a message must not move the cursor or ring the bell.
 std::string printable(std::string_view text);
 
+/// A name as the last argument of a suggested command, so that a shell and queenctl both take it
+/// literally.
+std::string last_argument(std::string_view name);
+
 /// Columns a terminal needs for UTF-8 text: wide East Asian characters and emoji take two, marks
 /// that combine with what stands before take none.
 std::size_t display_width(std::string_view utf8);

@@ -52,6 +52,14 @@ ClusterMetricsCache::Snapshot parse(std::string_view text) {
                                        std::string(conditions.at(i)["errorType"].string()),
                                        std::string(conditions.at(i)["tenant"].string())});
     }
+    const auto suspended = root["suspended"];
+    for (std::size_t i = 0; i < suspended.size(); ++i) {
+        const auto wait = suspended.at(i);
+        metrics->suspended.push_back({std::string(wait["queue"].string()),
+                                      std::string(wait["task"].string()),
+                                      std::string(wait["kind"].string()),
+                                      wait["jobs"].integer().value_or(0), seconds_of(wait["age"])});
+    }
     for (const char* state : {"live", "lost", "stopped"}) {
         metrics->workers[state] = root["workers"][state].integer().value_or(0);
     }

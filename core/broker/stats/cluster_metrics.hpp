@@ -24,6 +24,11 @@ struct ClusterMetrics {
         std::string task{}, error_type{}; ///< if the condition is about one task
         std::string tenant{};             ///< empty for the default one
     };
+    struct Suspended {
+        std::string queue, task, kind;
+        std::int64_t jobs = 0;
+        Seconds age{0}; ///< of the oldest wait
+    };
 
     std::map<std::string, std::int64_t, std::less<>> counts; ///< the totals of all brokers
     std::int64_t dead_letters = 0;
@@ -32,6 +37,7 @@ struct ClusterMetrics {
     std::optional<Seconds> age; ///< of everything but `counts`; empty before the first refresh
     std::vector<Condition> conditions;
     std::map<std::string, std::int64_t> workers{}; ///< by state
+    std::vector<Suspended> suspended{};            ///< the largest waits
 };
 
 /// Reads the cluster's metrics for scrapes. Concurrent scrapes share one statement, its result is

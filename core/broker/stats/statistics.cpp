@@ -30,6 +30,8 @@ const Query<Step(std::optional<Uuid> after, std::int32_t queues, bool force)> kS
     {.limit = StatementClass::maintenance}};
 const Query<void(milliseconds took)> kFinish{"stats_refreshed",
                                              "select queen.stats_refreshed_v1($1)"};
+const Query<void()> kCheckProgress{
+    "stats_progress", "select queen.check_progress_v1()", {.limit = StatementClass::maintenance}};
 const Query<void()> kCountTimers{"stats_timers",
                                  "select queen.refresh_timer_stats_v1()",
                                  {.limit = StatementClass::maintenance}};
@@ -85,6 +87,7 @@ Task<Result<Refreshed>> Statistics::recount(const Run& run) {
     } while (step.next);
     total.took = std::chrono::ceil<milliseconds>(clock_.now() - started);
     QUEEN_CHECK(database_.run(kFinish(total.took)));
+    QUEEN_CHECK(database_.run(kCheckProgress()));
     // This reads every timer. It comes last, so that its cost cannot delay the queue statistics.
     QUEEN_CHECK(database_.run(kCountTimers()));
     co_return total;

@@ -47,10 +47,11 @@ Result<void> copy_queue(BodyValue value, json::Writer& out, std::vector<std::str
 }
 
 Result<void> copy_job(BodyValue value, json::Writer& out) {
-    BodyObject job(value, {"queue", "taskName", "jobId", "partitionId", "offset", "startedAt"});
+    BodyObject job(
+        value, {"queue", "taskName", "jobId", "partitionId", "offset", "startedAt", "timeoutMs"});
     copy_labels(job, out.begin_object(),
                 {"queue", "taskName", "jobId", "partitionId", "startedAt"});
-    copy_counts(job, out, {"offset"});
+    copy_counts(job, out, {"offset", "timeoutMs"});
     out.end_object();
     return job.finish();
 }

@@ -16,6 +16,14 @@ BEGIN
                    WHERE coalesce(n.started_at, ((queen._job_status(n)).run).first_at) IS NOT NULL);
 END $$;
 
+-- The state of that hook's own job; null until its notice has been sent.
+CREATE OR REPLACE FUNCTION queen._hook_state(q queen.queues, j queen.jobs) RETURNS text
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT (queen._job_status(n)).state
+            FROM queen._find_job(q.tenant_id, queen._notice_queue(q.name), queen._ending_of(j)) n);
+END $$;
+
 -- Whether the hook for an ending in a queue is running, or has yet to run.
 CREATE OR REPLACE FUNCTION queen._is_hook_pending(p_qid uuid, p_ending text) RETURNS boolean
 LANGUAGE plpgsql STABLE AS $$

@@ -131,6 +131,7 @@ BEGIN
         'priority', j.priority, 'transactionId', j.transaction_id, 'partitionId', j.partition_id, 'offset', j."offset",
         'partition', queen._job_partition(q, j), 'hasSteps', j.run_id IS NOT NULL, 'timerKey', j.timer_key,
         'hookRan', CASE WHEN v_open OR q.notices_until IS NULL THEN false ELSE queen._hook_ran(q, j) END,
+        'hookState', CASE WHEN NOT v_open AND q.notices_until IS NOT NULL THEN queen._hook_state(q, j) END,
         'compensation', CASE WHEN p_state = 'dead' AND q.notices_until IS NOT NULL
                              THEN queen._compensation(queen._dead_letter_of(j)) END,
         'waitsForPredecessor', j.follows IS NOT NULL AND v_open AND queen._waits_for_predecessor(j),

@@ -55,8 +55,8 @@ LANGUAGE sql STABLE AS $$
         'waitP50Ms', queen._percentile(p_waits, 0.5), 'waitP95Ms', queen._percentile(p_waits, 0.95))
 $$;
 
--- {from, stepMinutes, tasks, truncated} for the last p_minutes of one queue or, with null, of all. The tasks with the
--- most failures come first. Each has its totals, its error types, and a series of at most 60 steps.
+-- {from, stepMinutes, tasks, truncated, suspended} for the last p_minutes of one queue or, with null, of all. The tasks
+-- with the most failures come first. Each has its totals, its error types, and a series of at most 60 steps.
 CREATE OR REPLACE FUNCTION queen.report_tasks_v1(p_tenant uuid, p_queue text, p_minutes integer) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
 DECLARE
@@ -90,6 +90,7 @@ BEGIN
             FROM sums s GROUP BY s.queue_id, s.task)
         SELECT jsonb_build_object(
             'from', queen._iso_ms(v_from), 'stepMinutes', (p_minutes + 59) / 60, 'truncated', count(*) > c_tasks,
+            'suspended', queen._suspended_jobs(queen._queue_ids(p_tenant, p_queue)),
             'tasks', coalesce(jsonb_agg(t.task || queen._task_percentiles(t.durations, t.longest_ms, t.waits)
                                         ORDER BY t.n) FILTER (WHERE t.n <= c_tasks), '[]'))
         FROM tasks t);

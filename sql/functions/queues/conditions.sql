@@ -1,7 +1,8 @@
 -- The reasons for which a queue's messages wait, are rejected or leave it unprocessed.
 --
 -- They are derived from the cached statistics, a few lookups by key, and events: things that only a broker or
--- a retention step sees happen. The metrics can therefore cover every queue.
+-- a retention step sees happen. The metrics can therefore cover every queue. functions/progress finds the work that
+-- stops for any other reason.
 
 -- Records that something has just happened. It does not wait for another transaction that has updated the row.
 CREATE OR REPLACE FUNCTION queen._note_event(p_qid uuid, p_kind text, p_group text DEFAULT '') RETURNS void
@@ -53,33 +54,35 @@ LANGUAGE sql IMMUTABLE AS $$
      'Look for crashes and memory kills in the workers'' logs, and fix or cancel those jobs.'),
     (8, 'unknown_task', true, '6 minutes', 'Jobs are postponed because no worker knows their task.',
      'Deploy a worker that has the task, or give the renamed task an alias.'),
-    (9, 'failing', true, NULL, 'Jobs keep failing.', 'Read their errors, fix the cause, and retry them.'),
-    (10, 'locked', true, NULL, 'A database transaction keeps a partition locked.', 'End that transaction.'),
-    (11, 'staged', true, NULL, 'Messages from queen.enqueue have not been relayed.',
+    (9, 'stalled', true, NULL, 'Work has stalled.', NULL),
+    (10, 'failing', true, NULL, 'Jobs keep failing.', 'Read their errors, fix the cause, and retry them.'),
+    (11, 'falling_behind', true, NULL, 'The queue is falling behind.', NULL),
+    (12, 'locked', true, NULL, 'A database transaction keeps a partition locked.', 'End that transaction.'),
+    (13, 'staged', true, NULL, 'Messages from queen.enqueue have not been relayed.',
      'Check push maintenance, enqueue.poll_interval and the log.'),
-    (12, 'rejected', true, '5 minutes', 'Pushes were rejected because the queue had reached maxPending.',
+    (14, 'rejected', true, '5 minutes', 'Pushes were rejected because the queue had reached maxPending.',
      'Add consumers, or raise maxPending.'),
-    (13, 'undecryptable', true, '5 minutes', 'Messages, steps or results cannot be decrypted.',
+    (15, 'undecryptable', true, '5 minutes', 'Messages, steps or results cannot be decrypted.',
      'Add the key that encrypted them to encryption.decryption_keys.'),
-    (14, 'corrupt', true, '5 minutes', 'A stored segment is damaged. The errors in the pop response name it.',
+    (16, 'corrupt', true, '5 minutes', 'A stored segment is damaged. The errors in the pop response name it.',
      'Restore the segment from a backup, or skip it.'),
-    (15, 'dropped', true, '5 minutes', 'Messages were given up without a dead letter.',
+    (17, 'dropped', true, '5 minutes', 'Messages were given up without a dead letter.',
      'Enable deadLetterQueue to keep such messages.'),
-    (16, 'expired', true, '5 minutes', 'Messages expired before they were processed.',
+    (18, 'expired', true, '5 minutes', 'Messages expired before they were processed.',
      'Add consumers, or keep messages for longer.'),
-    (17, 'dead_letters', true, NULL, 'Messages are dead-lettered. They stay there until they are replayed.',
+    (19, 'dead_letters', true, NULL, 'Messages are dead-lettered. They stay there until they are replayed.',
      'Read their errors, and replay or delete them.'),
-    (18, 'weights_ignored', true, '2 minutes', 'The queue has weights, and its candidate source ignores them.',
+    (20, 'weights_ignored', true, '2 minutes', 'The queue has weights, and its candidate source ignores them.',
      'Give its tasks a key and let fairshare serve it, or remove the weights.'),
-    (19, 'leased', false, NULL, 'Consumers are working on messages. With ordering, the rest of their partitions '
+    (21, 'leased', false, NULL, 'Consumers are working on messages. With ordering, the rest of their partitions '
                                 'waits for them.', NULL),
-    (20, 'backing_off', false, NULL, 'Messages are waiting for a retry.', NULL),
-    (21, 'in_flight_limit', false, NULL, 'Partitions have reached maxInFlight.', NULL),
-    (22, 'limited', false, NULL, 'Messages are waiting for a limit of the queue or of their keys.', NULL),
-    (23, 'throttled', false, '1 minute', 'The candidate source is holding messages back, for example to keep a '
+    (22, 'backing_off', false, NULL, 'Messages are waiting for a retry.', NULL),
+    (23, 'in_flight_limit', false, NULL, 'Partitions have reached maxInFlight.', NULL),
+    (24, 'limited', false, NULL, 'Messages are waiting for a limit of the queue or of their keys.', NULL),
+    (25, 'throttled', false, '1 minute', 'The candidate source is holding messages back, for example to keep a '
                                          'rate limit.', NULL),
-    (24, 'delayed', false, NULL, 'delayedProcessing or windowBuffer is holding recent messages back.', NULL),
-    (25, 'scheduled', false, NULL, 'Timers or delayed messages have not fired yet.', NULL)
+    (26, 'delayed', false, NULL, 'delayedProcessing or windowBuffer is holding recent messages back.', NULL),
+    (27, 'scheduled', false, NULL, 'Timers or delayed messages have not fired yet.', NULL)
 $$;
 
 -- The queues in which a slow or idle transaction has locked a partition or a cursor. Without such a
@@ -229,6 +232,9 @@ LANGUAGE sql STABLE AS $$
                'at', queen._iso_ms(c.at), 'message', concat(k.message, c.detail), 'nextStep', k.next_step)
            || jsonb_strip_nulls(jsonb_build_object('taskName', c.task, 'errorType', c.error_type))
     FROM queen._conditions(p_qids, queen._clock()) c JOIN queen._condition_kinds() k USING (reason)
+    UNION ALL
+    SELECT c.queue_id, k.ord, k.needs_action, c.shown
+    FROM queen._progress_conditions(p_qids) c JOIN queen._condition_kinds() k USING (reason)
 $$;
 
 -- {conditions, truncated}: the first p_limit conditions of a tenant's queues that need action, from the cached
@@ -245,8 +251,8 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
           WHERE c.needs_action) l
 $$;
 
--- {queue, pending, conditions}, after a refresh of the queue's statistics. A large queue has those of the last
--- scheduled refresh, so that the cost is bounded. Null for an unknown queue.
+-- {queue, pending, conditions, suspended}, after a refresh of the queue's statistics. A large queue has those of the
+-- last scheduled refresh, so that the cost is bounded. Null for an unknown queue.
 CREATE OR REPLACE FUNCTION queen.queue_conditions_v1(p_tenant uuid, p_queue text) RETURNS jsonb
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
@@ -259,7 +265,7 @@ BEGIN
         (SELECT q.id FROM queen.queues q WHERE q.id < v_qids[1] ORDER BY q.id DESC LIMIT 1), 1, false)
     WHERE NOT EXISTS (SELECT FROM queen.large_queue_stats l WHERE l.queue_id = v_qids[1]);
     RETURN (SELECT jsonb_build_object(
-        'queue', p_queue,
+        'queue', p_queue, 'suspended', queen._suspended_jobs(v_qids),
         'pending', coalesce((SELECT s.backlog - s.processing FROM queen.queue_stats s WHERE s.queue_id = v_qids[1]), 0),
         'conditions', coalesce(jsonb_agg(c.shown ORDER BY c.ord, c.shown ->> 'group', c.shown ->> 'taskName'), '[]'))
         FROM queen._shown_conditions(v_qids) c);
@@ -272,7 +278,11 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
                'queue', l.name, 'reason', l.reason, 'task', l.task, 'errorType', l.error_type,
                'tenant', nullif(l.tenant_id, '00000000-0000-0000-0000-000000000001')))), '[]')
     FROM (SELECT DISTINCT k.ord, q.name, q.tenant_id, c.reason, c.task, c.error_type
-          FROM queen._conditions(ARRAY(SELECT q.id FROM queen.queues q), p_now) c
+          FROM (SELECT c.queue_id, c.reason, c.task, c.error_type
+                FROM queen._conditions(ARRAY(SELECT q.id FROM queen.queues q), p_now) c
+                UNION ALL
+                SELECT c.queue_id, c.reason, c.task, NULL
+                FROM queen._progress_conditions(ARRAY(SELECT q.id FROM queen.queues q)) c) c
           JOIN queen._condition_kinds() k USING (reason) JOIN queen.queues q ON q.id = c.queue_id
           ORDER BY k.ord, q.name LIMIT p_limit) l
 $$;

@@ -154,7 +154,7 @@ END $$;
 
 -- How much waits in a queue for one group, or, with p_group null, in the queue as a whole: {queue,
 -- group, pending, processing, ready, delayed, partitionsPending, partitionsReady, conflation,
--- effectivePending, effectiveReady, partitionCount, partitions: [{partition, pending, processing,
+-- effectivePending, effectiveReady, slotsWanted, partitionCount, partitions: [{partition, pending, processing,
 -- ready}], next}; null when there is no such queue. A queue as a whole has nothing ready in a
 -- partition that any group holds. The effective figures are what will be delivered: of a group that
 -- conflates one message a partition, else the plain ones.
@@ -171,11 +171,12 @@ DECLARE
     v_is    record;
     v_group text;     -- whose limits apply
     v_room  bigint;
+    v_mean  numeric;  -- seconds that a job takes
     v_alone boolean;  -- the group takes the newest message of each partition alone
 BEGIN
     SELECT q.id, v_now - make_interval(secs => q.delayed_processing) AS visible,
            q.delayed_processing > 0 AS delays, queen._is_stopped(q) AS paused, q.ordering = 'none' AS unordered,
-           q AS whole,
+           q AS whole, CASE WHEN q.ordering <> 'none' THEN 1 END AS slots_of_key,
            CASE WHEN q.window_buffer > 0
                 THEN v_now - make_interval(secs => q.window_buffer) END AS quiet
     INTO v_queue
@@ -188,6 +189,9 @@ BEGIN
                                   WHERE m.queue_id = v_queue.id HAVING count(*) = 1), '__QUEUE_MODE__');
     IF queen._limits_groups(v_queue.whole, v_now) THEN
         v_room := (queen._queue_room(v_queue.whole, queen._group_limit(v_queue.whole, v_group), false, v_now)).o_room;
+    END IF;
+    IF (v_queue.whole).rate_gap IS NOT NULL OR queen._limits_keys(v_queue.whole) THEN
+        v_mean := queen._mean_seconds(v_queue.id);
     END IF;
     v_alone := coalesce((SELECT m.conflation FROM queen.consumer_groups_metadata m
                          WHERE m.queue_id = v_queue.id AND m.consumer_group = p_group LIMIT 1),
@@ -212,12 +216,16 @@ BEGIN
                                                                            f.last_offset)
                                   ELSE 0 END AS young OFFSET 0) y),
     figures AS MATERIALIZED (
-        SELECT f.name, f.pending, f.processing, f.delayed, f.ready AS visible,
-               least(f.ready, v_room, CASE WHEN f.ready > 0 AND (v_queue.whole).ack_mode = 'individual' THEN (
-                   SELECT queen._key_room(c.whole, l, CASE WHEN v_queue.unordered THEN f.processing END, v_now)
-                   FROM queen._key_rules(v_queue.whole, f.name) l LEFT JOIN queen._cursor(f.pid, v_group) c ON true)
-               END) AS ready
-        FROM unlimited f),
+        SELECT f.name, f.pending, f.processing, f.delayed, f.ready AS visible, least(f.ready, v_room, k.room) AS ready,
+               least(f.processing, v_queue.slots_of_key) AS running,
+               least(f.processing + f.ready, CASE k.slots WHEN 0 THEN f.processing ELSE k.slots END,
+                     v_queue.slots_of_key) AS usable
+        FROM unlimited f
+        LEFT JOIN LATERAL (
+            SELECT queen._key_room(c.whole, l, CASE WHEN v_queue.unordered THEN f.processing END, v_now) AS room,
+                   queen._allowed_slots(l, (c.whole).throttled_until > v_now, v_mean) AS slots
+            FROM queen._key_rules(v_queue.whole, f.name) l LEFT JOIN queen._cursor(f.pid, v_group) c ON true
+            WHERE f.ready > 0 AND (v_queue.whole).ack_mode = 'individual' OFFSET 0) k ON true),
     page AS (
         SELECT f.*, row_number() OVER (ORDER BY f.name) AS place
         FROM (SELECT * FROM figures WHERE p_after IS NULL OR figures.name > p_after
@@ -227,6 +235,7 @@ BEGIN
     FROM (SELECT count(*) AS partitions, coalesce(sum(f.pending), 0) AS pending,
                  coalesce(sum(f.processing), 0) AS processing, least(coalesce(sum(f.ready), 0), v_room) AS ready,
                  coalesce(sum(f.delayed), 0) AS delayed, coalesce(sum(f.visible), 0) AS visible,
+                 coalesce(sum(f.running), 0) AS running, coalesce(sum(f.usable), 0) AS usable,
                  count(*) FILTER (WHERE f.pending > 0) AS partitions_pending,
                  least(count(*) FILTER (WHERE f.ready > 0), v_room) AS partitions_ready
           FROM figures f) t
@@ -241,6 +250,7 @@ BEGIN
         'processing', v_is.processing, 'ready', v_is.ready, 'delayed', v_is.delayed,
         'limited', v_is.visible - v_is.ready,
         'partitionsPending', v_is.partitions_pending, 'partitionsReady', v_is.partitions_ready,
+        'slotsWanted', queen._slots_wanted(v_queue.whole, v_group, v_is.running, v_is.usable, v_is.ready > 0, v_mean),
         'conflation', v_alone,
         'effectivePending', CASE WHEN v_alone THEN v_is.partitions_pending ELSE v_is.pending END,
         'effectiveReady', CASE WHEN v_alone THEN v_is.partitions_ready ELSE v_is.ready END,

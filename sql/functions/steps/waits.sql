@@ -125,6 +125,7 @@ BEGIN
         earlier_failures = coalesce(k.earlier_failures, 0) + p_run.failures
     WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id;
     PERFORM queen._leave_message(p_cursor, j."offset");
+    PERFORM queen._note_suspension(q.id, coalesce(j.task, ''), v_now - p_run.charged_at, v_now);
     IF queen._counts_endings(q.max_running) AND queen._run_is_leased(p_run, v_now) THEN
         PERFORM queen._add_credit(q.id, p_cursor.consumer_group, 1, '{}');
     END IF;

@@ -170,7 +170,7 @@ BEGIN
 END $$;
 
 -- For the page of metrics: {counts: {name: n}, deadLetters, queues: [{queue, deadLetters}], groups:
--- [{queue, group, behind, age}], conditions, age}. Counts are as of the last flush of each broker, the
+-- [{queue, group, behind, age}], conditions, suspended, age}. Counts are as of the last flush of each broker, the
 -- rest as of the last refresh, age seconds ago. One line a name, over all tenants; p_most lines at most.
 CREATE OR REPLACE FUNCTION queen.cluster_figures_v1(p_most integer) RETURNS jsonb
 LANGUAGE plpgsql STABLE AS $$
@@ -198,6 +198,7 @@ BEGIN
                     FROM (SELECT queen._worker_state(w, v_now) AS state, count(*) FROM queen.workers w GROUP BY 1) w
                     WHERE w.state IS NOT NULL),
         'conditions', queen._condition_series(4 * p_most, v_now),
+        'suspended', queen._suspended_series(p_most, v_now),
         'age', nullif(queen._stats_age(v_now), -1));
 END $$;
 

@@ -90,7 +90,8 @@ protected:
                                .groups = {{"q", "g", 12, 13.5s}},
                                .age = 14s,
                                .conditions = {{"q", "paused"}, {"q", "failing", "mail", "Timeout"}},
-                               .workers = {{"live", 2}}});
+                               .workers = {{"live", 2}},
+                               .suspended = {{"q", "order", "signal", 3, 60s}}});
         collect_switches(page, {.pop_maintenance = true});
         collect_spool(page, {2, 3, 4, 5, 6, 7, 8, false, true});
         collect_relay(page, {.relayed = 41, .failures = 42});

@@ -26,6 +26,7 @@ TEST_F(StatisticsTest, ARefreshAddsUpItsStepsAndCountsTheTimersLast) {
     pass(1500ms);
     step(true);
     database_.complete("stats_refreshed");
+    database_.complete("stats_progress");
     database_.complete("stats_timers");
     EXPECT_EQ(refresh.result()->queues, 4);
     EXPECT_EQ(refresh.result()->partitions, 60);

@@ -1,0 +1,150 @@
+-- Checks after each refresh of the statistics whether work still finishes, and stores the conditions. Reports and
+-- metrics only read them, so they agree, and cost the same however often they are requested.
+--
+-- Lock order: the advisory lock of the check, then queues FOR KEY SHARE, skipping those that are being deleted.
+
+-- When a group last made progress. g is its previous check, and has null counters if there was none.
+--
+-- The task statistics have the time for named jobs. For others, the counters show that some have finished since the
+-- previous check. Individual messages also leave the backlog when they are cancelled, and then are not consumed.
+CREATE OR REPLACE FUNCTION queen._progress_time(
+    q queen.queues, g queen.group_progress, s queen.queue_stats, p_finished bigint, p_now timestamptz)
+RETURNS timestamptz
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_named timestamptz := CASE WHEN g.consumer_group = '__QUEUE_MODE__' THEN queen._last_progress(q.id, NULL) END;
+BEGIN
+    RETURN least(p_now, CASE
+        WHEN g.checked_at IS NULL THEN coalesce(v_named, CASE WHEN p_finished > 0 THEN s.counted_at END, 'epoch')
+        WHEN v_named > g.checked_at THEN v_named
+        WHEN p_finished > g.finished AND (s.consumed > g.consumed OR q.ack_mode = 'cumulative') THEN p_now
+        WHEN p_finished < g.finished AND v_named IS NULL THEN p_now  -- a seek or a deleted partition hides the count
+        ELSE g.progress_at END);
+END $$;
+
+-- Whether another condition explains why a group makes no progress: it is stopped, has no consumer, or is throttled
+-- by a candidate source, whose pace is unknown.
+CREATE OR REPLACE FUNCTION queen._is_excused(
+    q queen.queues, g queen.group_progress, d queen.due_work, p_now timestamptz)
+RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_recent timestamptz := p_now - interval '2 minutes';
+    v_events text[];
+BEGIN
+    IF queen._is_stopped(q) THEN
+        RETURN true;
+    ELSIF d.since IS NULL OR d.busy IS NOT NULL OR d.hold IS NOT NULL OR g.progress_at > v_recent THEN
+        RETURN false;
+    END IF;
+    v_events := ARRAY(SELECT e.kind FROM queen.queue_events e
+                      WHERE e.queue_id = q.id AND e.at > v_recent
+                        AND (e.consumer_group = g.consumer_group OR e.kind = 'throttled'));
+    RETURN 'throttled' = ANY (v_events) OR 'polled' <> ALL (v_events) AND NOT EXISTS (
+        SELECT FROM queen.workers w
+        WHERE g.consumer_group = '__QUEUE_MODE__' AND w.tenant_id = q.tenant_id AND q.name = ANY (w.queues)
+          AND queen._worker_state(w, p_now) = 'live');
+END $$;
+
+-- A group's row after a check. g is the row before it, or null.
+CREATE OR REPLACE FUNCTION queen._checked_group(
+    q queen.queues, s queen.queue_stats, b queen.group_stats, g queen.group_progress, p_maintenance boolean,
+    p_now timestamptz)
+RETURNS queen.group_progress
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_due       queen.due_work := queen._due_work(q, b.consumer_group, p_now);
+    v_may_stall boolean := p_now - s.waits_oldest > queen._least_tolerance(q);
+    v_watched   boolean := queen._is_within(g.checked_at, interval '10 minutes', p_now);
+    v_running   queen.running_job[];
+BEGIN
+    g.queue_id := q.id;
+    g.consumer_group := b.consumer_group;
+    g.progress_at := queen._progress_time(q, g, s, s.pushed - b.backlog, p_now);
+    g.finished := s.pushed - b.backlog;
+    g.consumed := s.consumed;
+    g.checked_at := p_now;
+    g.conditions := '{}';
+    IF p_maintenance OR queen._is_excused(q, g, v_due, p_now) THEN
+        g.excused_at := p_now;
+        g.samples := NULL;
+        g.behind_since := NULL;
+        RETURN g;
+    END IF;
+
+    IF NOT queen._is_within((g.samples[1]).at, queen._check_interval(), p_now) THEN
+        g.samples := ROW(p_now, g.progress_at, g.finished, v_due.jobs, v_due.since)::queen.progress_sample
+                     || g.samples[:59];
+    END IF;
+    g.postponed := queen._postponed_tasks(v_due.open, b.consumer_group, g.postponed, p_now);
+    g.behind_since := queen._behind_since(q, g, v_due);
+    IF v_due.busy IS NOT NULL AND (v_may_stall OR g.behind_since IS NOT NULL) THEN
+        v_running := queen._running_jobs(q, b.consumer_group, v_due, p_now);
+    END IF;
+    IF NOT v_watched THEN  -- an outage may have ended just before the running jobs started
+        g.excused_at := greatest(g.excused_at, (v_running[1]).started_at);
+    END IF;
+    IF v_may_stall THEN
+        g.conditions := queen._stalls(q, g, v_due, v_running);
+    END IF;
+    IF g.behind_since IS NOT NULL AND (g.conditions = '{}' OR p_now - g.progress_at <= queen._least_tolerance(q)) THEN
+        g.conditions := g.conditions || queen._falling_behind_json(q, g, v_due, v_running);
+    END IF;
+    RETURN g;
+END $$;
+
+-- With a refresh every 10 s, this makes a minute.
+CREATE OR REPLACE FUNCTION queen._check_interval() RETURNS interval
+LANGUAGE sql IMMUTABLE AS $$ SELECT interval '55 s' $$;
+
+-- Whether p_at is less than p_age ago. It is not after the clock has been set back.
+CREATE OR REPLACE FUNCTION queen._is_within(p_at timestamptz, p_age interval, p_now timestamptz) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT (p_at <= p_now AND p_now - p_at < p_age) IS TRUE $$;
+
+-- The groups that need checks. A queue whose messages all finish within seconds needs none. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._watched_groups(p_now timestamptz)
+RETURNS TABLE (queue_id uuid, consumer_group text, of_queue queen.queue_stats, of_group queen.group_stats)
+LANGUAGE sql STABLE AS $$
+    SELECT b.queue_id, b.consumer_group, s, b.whole
+    FROM queen.queue_stats s,
+         LATERAL (SELECT b AS whole, b.* FROM queen.group_stats b WHERE b.queue_id = s.queue_id OFFSET 0) b
+    WHERE s.waits_oldest < p_now - interval '15 s' AND b.backlog > 0
+$$;
+
+-- Checks the groups that have waited longest for it, and counts the suspended jobs. A group with a condition is
+-- checked at every refresh, so that the condition ends soon after its cause.
+--
+-- The two constants bound the cost; docs/performance.md has the measurements.
+CREATE OR REPLACE FUNCTION queen.check_progress_v1() RETURNS void
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    c_groups        CONSTANT integer := 40;
+    c_per_partition CONSTANT interval := '5 ms';
+    v_maintenance   boolean := (queen.read_switches_v1()).pop_maintenance;
+    v_now           timestamptz;
+    v_at            record;
+    v_queue         queen.queues;
+    v_row           queen.group_progress;
+BEGIN
+    PERFORM pg_advisory_xact_lock(778120060);
+    v_now := queen._clock();
+    FOR v_at IN
+        SELECT queue_id, consumer_group, w.of_queue, w.of_group
+        FROM queen._watched_groups(v_now) w FULL JOIN queen.group_progress g USING (queue_id, consumer_group)
+        WHERE w.queue_id IS NULL OR NOT queen._is_within(g.checked_at, greatest(
+                  CASE WHEN g.conditions = '{}' THEN queen._check_interval() END,
+                  ((w.of_queue).behind - 1) * c_per_partition), v_now)
+        ORDER BY coalesce(g.checked_at, v_now - queen._check_interval()) LIMIT c_groups
+    LOOP
+        SELECT * INTO v_queue FROM queen.queues q WHERE q.id = v_at.queue_id FOR KEY SHARE SKIP LOCKED;
+        CONTINUE WHEN NOT FOUND;
+        DELETE FROM queen.group_progress g WHERE g.queue_id = v_at.queue_id AND g.consumer_group = v_at.consumer_group
+        RETURNING * INTO v_row;
+        CONTINUE WHEN v_at.of_group IS NULL;
+        v_row := queen._checked_group(v_queue, v_at.of_queue, v_at.of_group, v_row, v_maintenance, v_now);
+        INSERT INTO queen.group_progress VALUES (v_row.*);
+    END LOOP;
+    PERFORM queen._count_suspended(v_now);
+    DELETE FROM queen.task_suspensions s WHERE s.ctid = ANY (ARRAY(
+        SELECT o.ctid FROM queen.task_suspensions o WHERE o.at < v_now - interval '7 days' FOR UPDATE SKIP LOCKED));
+END $$;

@@ -1,0 +1,111 @@
+-- The conditions of rules.sql as the API shows them. `detail` continues the message of _condition_kinds.
+
+CREATE OR REPLACE FUNCTION queen._in_ms(p_time interval) RETURNS bigint
+LANGUAGE sql IMMUTABLE AS $$ SELECT (extract(epoch FROM p_time) * 1000)::bigint $$;
+
+CREATE OR REPLACE FUNCTION queen._duration_text(p_ms bigint) RETURNS text
+LANGUAGE sql STABLE AS $$
+    SELECT CASE WHEN p_ms < 2000 THEN p_ms || ' ms' WHEN p_ms < 120000 THEN p_ms / 1000 || ' s'
+                WHEN p_ms < 7200000 THEN p_ms / 60000 || ' minutes' ELSE p_ms / 3600000 || ' hours' END
+$$;
+
+-- The first running jobs of a task, or with null of all tasks, each with its worker.
+CREATE OR REPLACE FUNCTION queen._running_json(q queen.queues, p_running queen.running_job[], p_task text) RETURNS jsonb
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT jsonb_agg(jsonb_build_object(
+                       'taskName', r.task, 'jobId', queen._shown_job_id(r.job_id), 'partitionId', r.partition_id,
+                       'partition', (SELECT k.name FROM queen.log_partition_keys k WHERE k.id = r.partition_id),
+                       'offset', r."offset", 'startedAt', queen._iso_ms(r.started_at),
+                       'worker', queen._lease_holder(q.tenant_id, q.name, r.lease)))
+            FROM (SELECT * FROM unnest(p_running) r WHERE p_task IS NULL OR r.task = p_task LIMIT 5) r);
+END $$;
+
+CREATE OR REPLACE FUNCTION queen._stalled_json(
+    q queen.queues, w queen.waiting_work, p_usual interval, p_tolerance interval, p_running queen.running_job[],
+    p_now timestamptz)
+RETURNS jsonb
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_jobs  text := concat('jobs', ' of the task ' || w.task);
+    v_time  text := queen._duration_text(queen._in_ms(p_now - w.since));
+    v_usual text := ' A job usually takes up to ' || queen._duration_text(queen._in_ms(p_usual)) || '.';
+    v_text  text;
+    v_next  text;
+BEGIN
+    CASE w.cause
+    WHEN 'running' THEN
+        v_text := format('Running %s hold the slots, and none has finished for %s.%s', v_jobs, v_time, v_usual);
+        v_next := 'Find out what those jobs wait for. Cancel them, or restart their workers.';
+    WHEN 'hold' THEN
+        v_text := format('Workers keep %s on hold, and no %s have finished for %s.',
+                         CASE WHEN w.evidence #> '{hold,keys}' > '1' THEN w.evidence #>> '{hold,keys}' || ' keys'
+                              ELSE 'the queue' END, v_jobs, v_time);
+        v_next := 'Check the service that throttles the jobs.';
+    WHEN 'postponed' THEN
+        v_text := format('Workers keep postponing %s, and none has finished for %s.', v_jobs, v_time);
+        v_next := 'Find out what those jobs wait for.';
+    WHEN 'hook' THEN
+        v_text := format('A failure hook of the queue %s has been failing for %s%s.', w.evidence #>> '{hook,queue}',
+                         v_time, ', with ' || (w.evidence #>> '{hook,errorType}'));
+        v_next := 'Read its error, fix the hook, and run its retries.';
+    WHEN 'schedule' THEN
+        v_text := format('The schedule %s skips its runs, because its job %s has not finished in %s.%s',
+                         w.evidence #>> '{schedule,timerKey}', w.evidence #>> '{schedule,jobId}', v_time, v_usual);
+        v_next := 'Find out why that job does not finish, or cancel it.';
+    WHEN 'idle' THEN
+        v_text := format('No job is running although the queue has consumers, and none has finished for %s.', v_time);
+        v_next := 'Read the workers'' logs, and restart those that take no jobs.';
+    END CASE;
+    RETURN jsonb_strip_nulls(jsonb_build_object(
+        'reason', 'stalled', 'taskName', w.task, 'messages', w.jobs, 'since', queen._iso_ms(w.since),
+        'detail', v_text, 'nextStep', v_next, 'evidence', w.evidence || jsonb_build_object(
+            'cause', w.cause, 'usualMs', queen._in_ms(p_usual), 'toleratedMs', queen._in_ms(p_tolerance),
+            'jobs', CASE WHEN w.cause IN ('running', 'schedule') THEN queen._running_json(q, p_running, w.task) END)));
+END $$;
+
+CREATE OR REPLACE FUNCTION queen._falling_behind_json(
+    q queen.queues, g queen.group_progress, d queen.due_work, p_running queen.running_job[])
+RETURNS jsonb
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_first     queen.progress_sample := (SELECT s FROM unnest(g.samples) s WHERE s.at >= g.behind_since
+                                          ORDER BY s.at LIMIT 1);
+    v_minutes   numeric := nullif(extract(epoch FROM g.checked_at - v_first.at), 0) / 60;
+    v_finished  bigint := queen._finished_since(g, v_first);
+    v_out       numeric := trim_scale(round(v_finished / v_minutes, 1));
+    v_in        numeric := trim_scale(round(greatest(v_finished + d.jobs - v_first.due, 0) / v_minutes, 1));
+    v_wait      bigint := queen._in_ms(g.checked_at - d.since);
+    v_tolerated bigint := nullif(q.tolerated_wait_seconds, 0) * 1000::bigint;
+    v_slower    record;
+BEGIN
+    SELECT * INTO v_slower FROM queen._slower_task(q.id, g.behind_since, g.checked_at);
+    RETURN jsonb_strip_nulls(jsonb_build_object(
+        'reason', 'falling_behind', 'taskName', v_slower.task, 'messages', d.jobs,
+        'since', queen._iso_ms(g.behind_since),
+        'detail', concat(
+            'Its oldest job has waited ', queen._duration_text(v_wait),
+            ', and it tolerates ' || queen._duration_text(v_tolerated), '.',
+            ' Each minute, ' || v_in || ' jobs arrive and ' || v_out || ' finish.',
+            ' The task ' || v_slower.task || ' now takes ' || queen._duration_text(v_slower.recent_ms)
+            || ' instead of ' || queen._duration_text(v_slower.usual_ms) || '.'),
+        'nextStep', CASE WHEN v_slower.task IS NOT NULL THEN 'Find out what has slowed that task, or add workers.'
+                         WHEN queen._limits_groups(q, g.checked_at) OR queen._limits_keys(q)
+                         THEN 'Raise the limit if the queue has reached it, or add workers.'
+                         ELSE 'Add workers.' END,
+        'evidence', jsonb_build_object(
+            'waitMs', v_wait, 'toleratedMs', v_tolerated, 'arrivalsPerMinute', v_in, 'completionsPerMinute', v_out,
+            'usualMs', v_slower.usual_ms, 'recentMs', v_slower.recent_ms,
+            'jobs', queen._running_json(q, p_running, NULL))));
+END $$;
+
+-- What the last checks of some queues have found.
+CREATE OR REPLACE FUNCTION queen._progress_conditions(p_qids uuid[])
+RETURNS TABLE (queue_id uuid, reason text, task text, shown jsonb)
+LANGUAGE sql STABLE AS $$
+    SELECT g.queue_id, k.reason, c ->> 'taskName', jsonb_build_object(
+               'needsAction', true, 'group', nullif(g.consumer_group, '__QUEUE_MODE__'), 'messages', NULL, 'at', NULL,
+               'message', k.message || ' ' || (c ->> 'detail')) || (c - 'detail')
+    FROM queen.group_progress g, unnest(g.conditions) c JOIN queen._condition_kinds() k ON k.reason = c ->> 'reason'
+    WHERE g.queue_id = ANY (p_qids)
+$$;

@@ -1,0 +1,86 @@
+-- What is usual for a task. Only completions and suspensions count, so jobs that hang, time out or are postponed do
+-- not change the baseline.
+
+-- Records that a job has suspended after it ran for p_ran. It writes rarely, and waits for no other suspension.
+CREATE OR REPLACE FUNCTION queen._note_suspension(p_qid uuid, p_task text, p_ran interval, p_now timestamptz)
+RETURNS void
+LANGUAGE plpgsql STRICT AS $$
+BEGIN
+    IF EXISTS (SELECT FROM queen.task_suspensions s
+               WHERE s.queue_id = p_qid AND s.task = p_task AND s.at BETWEEN p_now - interval '5 s' AND p_now
+                 AND p_ran <= s.longest + interval '1 s')
+       OR NOT pg_try_advisory_xact_lock(778120061, hashtext(p_qid || p_task) & 127) THEN
+        RETURN;
+    END IF;
+    INSERT INTO queen.task_suspensions AS s
+    SELECT q.id, p_task, p_now, p_ran, p_now FROM queen.queues q WHERE q.id = p_qid FOR KEY SHARE SKIP LOCKED
+    ON CONFLICT (queue_id, task) DO UPDATE SET
+        at = p_now, (longest, longest_at) = (
+            SELECT * FROM (VALUES (p_ran, p_now), (s.longest, s.longest_at)) v (ran, at)
+            WHERE v.at > p_now - interval '2 days' ORDER BY v.ran DESC LIMIT 1);
+END $$;
+
+-- The minutes before p_before in which a task completed jobs, newest first. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._completed_minutes(p_qid uuid, p_task text, p_before timestamptz)
+RETURNS SETOF queen.task_minutes
+LANGUAGE sql STABLE AS $$
+    SELECT * FROM queen.task_minutes m
+    WHERE m.queue_id = p_qid AND m.task BETWEEN p_task AND p_task AND m.error_type = '' AND m.minute < p_before
+      AND m.completed > 0
+    ORDER BY m.task DESC, m.minute DESC
+$$;
+
+-- When a job of a task, or with null of any task, last completed or suspended. A completion counts from the end of its
+-- minute.
+CREATE OR REPLACE FUNCTION queen._last_progress(p_qid uuid, p_task text) RETURNS timestamptz
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN greatest(
+        (SELECT max(s.at) FROM queen.task_suspensions s WHERE s.queue_id = p_qid AND s.task = coalesce(p_task, s.task)),
+        interval '1 minute' + CASE
+            WHEN p_task IS NULL THEN (SELECT m.minute FROM queen.task_minutes m
+                                      WHERE m.queue_id = p_qid AND m.completed > 0 ORDER BY m.minute DESC LIMIT 1)
+            ELSE (SELECT m.minute FROM queen._completed_minutes(p_qid, p_task, 'infinity') m LIMIT 1) END);
+END $$;
+
+-- How long the slower jobs of a task usually run; null without history. The percentile leaves out earlier incidents.
+CREATE OR REPLACE FUNCTION queen._usual_duration(p_qid uuid, p_task text) RETURNS interval
+LANGUAGE plpgsql STABLE STRICT AS $$
+BEGIN
+    RETURN (SELECT CASE WHEN h.jobs >= 3 OR s.longest IS NOT NULL THEN greatest(h.usual, s.longest) END
+            FROM (SELECT percentile_disc(0.9) WITHIN GROUP (ORDER BY m.longest_ms) * interval '1 ms' AS usual,
+                         sum(m.timed) AS jobs
+                  FROM (SELECT * FROM queen._completed_minutes(p_qid, p_task, 'infinity') LIMIT 60) m) h
+            LEFT JOIN queen.task_suspensions s ON s.queue_id = p_qid AND s.task = p_task);
+END $$;
+
+-- The task of all recent attempts in a queue; null if they had several.
+CREATE OR REPLACE FUNCTION queen._only_task(p_qid uuid) RETURNS text
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT min(m.task)
+            FROM (SELECT m.task FROM queen.task_minutes m WHERE m.queue_id = p_qid ORDER BY m.minute DESC LIMIT 60) m
+            HAVING min(m.task) = max(m.task));
+END $$;
+
+-- The mean duration of a queue's recent attempts in seconds, or 1 without history.
+CREATE OR REPLACE FUNCTION queen._mean_seconds(p_qid uuid) RETURNS numeric
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT coalesce(greatest(sum(m.duration_ms), 1) / nullif(sum(m.timed), 0) / 1000, 1)
+            FROM (SELECT * FROM queen.task_minutes m WHERE m.queue_id = p_qid ORDER BY m.minute DESC LIMIT 60) m);
+END $$;
+
+-- Among the tasks that take at least twice as long as before p_onset, the one that has added the most time lately. The
+-- baseline is a low percentile, because a task slows down some time before its queue falls behind.
+CREATE OR REPLACE FUNCTION queen._slower_task(p_qid uuid, p_onset timestamptz, p_now timestamptz)
+RETURNS TABLE (task text, usual_ms bigint, recent_ms bigint)
+LANGUAGE sql STABLE AS $$
+    SELECT r.task, b.ms, r.ms
+    FROM (SELECT m.task, sum(m.timed) AS jobs, (sum(m.duration_ms) / sum(m.timed))::bigint AS ms
+          FROM queen.task_minutes m WHERE m.queue_id = p_qid AND m.minute > p_now - interval '5 minutes' AND m.timed > 0
+          GROUP BY m.task ORDER BY sum(m.duration_ms) DESC LIMIT 5) r,
+         LATERAL (SELECT percentile_disc(0.25) WITHIN GROUP (ORDER BY m.duration_ms / nullif(m.timed, 0)) AS ms
+                  FROM (SELECT * FROM queen._completed_minutes(p_qid, r.task, p_onset) LIMIT 60) m) b
+    WHERE r.ms > 2 * b.ms + 1 ORDER BY r.jobs * (r.ms - b.ms) DESC LIMIT 1
+$$;
