@@ -3,6 +3,7 @@
 # A scrape omits the metrics that come from the database while that is slow. The rules read those
 # over a range of 2m, because a gap would restart their `for`.
 # Only queen_queue_condition has the label `tenant`, and not for the default tenant.
+# The suggested commands quote the queue for a shell, because a name such as docs$failures is valid.
 groups:
   - name: queen
     rules:
@@ -101,7 +102,27 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Messages of {{ $labels.queue }} are not being delivered ({{ $labels.reason }}).
-          description: Run `queenctl why {{ $labels.queue }}{{ with $labels.tenant }} --tenant {{ . }}{{ end }}`.
+          description: &why >-
+            Run `queenctl why{{ with $labels.tenant }} --tenant {{ . }}{{ end }}
+            {{ if match "^-" $labels.queue }}-- {{ end }}'{{ reReplaceAll "'" "'\\''" $labels.queue }}'`.
+
+      # The broker has already waited for at least five minutes, or for the queue's toleratedWaitSeconds.
+      - alert: QueenTaskStalled
+        expr: max by (job, tenant, queue, task) (max_over_time(queen_queue_condition{reason="stalled"}[2m]))
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: Jobs of {{ $labels.queue }} are waiting, and none finishes.
+          description: *why
+
+      # The task that has become slower can change, and must not restart `for`.
+      - alert: QueenQueueFallingBehind
+        expr: max by (job, tenant, queue) (max_over_time(queen_queue_condition{reason="falling_behind"}[2m]))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Queue {{ $labels.queue }} is falling behind.
+          description: *why
 
       - alert: QueenQueueNeedsOperator
         expr: max by (job, tenant, queue, reason) (max_over_time(queen_queue_condition{reason=~"paused|maintenance|frozen|dead_letters"}[2m]))
@@ -109,7 +130,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Queue {{ $labels.queue }} has needed an operator for 30 minutes ({{ $labels.reason }}).
-          description: Run `queenctl why {{ $labels.queue }}{{ with $labels.tenant }} --tenant {{ . }}{{ end }}`.
+          description: *why
 
       # The condition `failing` outlasts a single burst of failures by up to 15 minutes, so `for` is longer.
       # Another task or error type can take the lead at any time, and must not restart `for`. They are
@@ -123,7 +144,8 @@ groups:
           description: >-
             {{ with printf "topk(1, max_over_time(queen_task_failing{job=%q, queue=%q, task!=''}[2m]))" $labels.job $labels.queue | query -}}
             The task {{ first . | label "task" }} fails most{{ with first . | label "error_type" }}, usually with {{ . }}{{ end }}.
-            {{ end }}Run `queenctl failures {{ $labels.queue }}{{ with $labels.tenant }} --tenant {{ . }}{{ end }}`.
+            {{ end }}Run `queenctl failures{{ with $labels.tenant }} --tenant {{ . }}{{ end }}
+            {{ if match "^-" $labels.queue }}-- {{ end }}'{{ reReplaceAll "'" "'\\''" $labels.queue }}'`.
 
       # During a rolling deploy, old workers postpone the jobs of a new task for a few minutes.
       - alert: QueenTaskUnknown
@@ -144,7 +166,8 @@ groups:
           summary: The leases of the task {{ $labels.task }} keep expiring in {{ $labels.queue }}.
           description: >-
             Its jobs crash or block their workers. Read the workers' logs, and check for out-of-memory kills.
-            Run `queenctl why {{ $labels.queue }}{{ with $labels.tenant }} --tenant {{ . }}{{ end }}`.
+            Run `queenctl why{{ with $labels.tenant }} --tenant {{ . }}{{ end }}
+            {{ if match "^-" $labels.queue }}-- {{ end }}'{{ reReplaceAll "'" "'\\''" $labels.queue }}'`.
 
       # These conditions last for five minutes after a single event, so the next two rules have no `for`.
       - alert: QueenQueueLosingMessages
@@ -152,23 +175,29 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Queue {{ $labels.queue }} has rejected or discarded messages ({{ $labels.reason }}).
-          description: Run `queenctl why {{ $labels.queue }}{{ with $labels.tenant }} --tenant {{ . }}{{ end }}`.
+          description: *why
 
       - alert: QueenQueueUnreadable
         expr: max by (job, tenant, queue, reason) (max_over_time(queen_queue_condition{reason=~"undecryptable|corrupt"}[2m]))
         labels: {severity: critical}
         annotations:
           summary: Queue {{ $labels.queue }} has messages that cannot be read ({{ $labels.reason }}).
-          description: Run `queenctl why {{ $labels.queue }}{{ with $labels.tenant }} --tenant {{ . }}{{ end }}`.
+          description: *why
 
-      # Jobs that run, sleep or are held by a limit do not count as lag.
+      # Jobs that run, sleep or are held by a limit do not count as lag. Task queues are left to the conditions
+      # stalled and falling_behind, which stay quiet for long jobs and for a batch that drains.
       - alert: QueenConsumerLag
-        expr: max by (job, queue, group) (last_over_time(queen_group_lag_seconds[2m])) > 300
+        expr: >-
+          max by (job, queue, group) (last_over_time(queen_group_lag_seconds[2m])) > 300
+          unless on (job, queue, group)
+          label_replace(increase(queen_task_attempts_total[2d]), "group", "__QUEUE_MODE__", "", "")
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: Group {{ $labels.group }} is {{ $value | humanizeDuration }} behind on {{ $labels.queue }}.
-          description: Run `queenctl why {{ $labels.queue }}`. If nothing holds the messages back, add consumers.
+          description: >-
+            Run `queenctl why {{ if match "^-" $labels.queue }}-- {{ end }}'{{ reReplaceAll "'" "'\\''" $labels.queue }}'`.
+            If nothing holds the messages back, add consumers.
 
       - alert: QueenDeadLettersGrowing
         expr: max by (job) (increase(queen_cluster_dlq_total[15m])) > 0

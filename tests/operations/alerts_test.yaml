@@ -22,15 +22,15 @@ tests:
           - exp_labels: {job: queen, queue: mail, reason: no_consumer, severity: critical}
             exp_annotations:
               summary: Messages of mail are not being delivered (no_consumer).
-              description: Run `queenctl why mail`.
+              description: Run `queenctl why 'mail'`.
           - exp_labels: {job: queen, queue: mail, reason: locked, severity: critical}
             exp_annotations:
               summary: Messages of mail are not being delivered (locked).
-              description: Run `queenctl why mail`.
+              description: Run `queenctl why 'mail'`.
           - exp_labels: {job: queen, queue: mail, reason: staged, severity: critical}
             exp_annotations:
               summary: Messages of mail are not being delivered (staged).
-              description: Run `queenctl why mail`.
+              description: Run `queenctl why 'mail'`.
     promql_expr_test:
       - {eval_time: 15m, expr: 'ALERTS', exp_samples: []}
 
@@ -51,15 +51,15 @@ tests:
           - exp_labels: {job: queen, queue: mail, reason: paused, severity: warning}
             exp_annotations:
               summary: Queue mail has needed an operator for 30 minutes (paused).
-              description: Run `queenctl why mail`.
+              description: Run `queenctl why 'mail'`.
           - exp_labels: {job: queen, queue: mail, reason: maintenance, severity: warning}
             exp_annotations:
               summary: Queue mail has needed an operator for 30 minutes (maintenance).
-              description: Run `queenctl why mail`.
+              description: Run `queenctl why 'mail'`.
           - exp_labels: {job: queen, queue: mail, reason: dead_letters, severity: warning}
             exp_annotations:
               summary: Queue mail has needed an operator for 30 minutes (dead_letters).
-              description: Run `queenctl why mail`.
+              description: Run `queenctl why 'mail'`.
     promql_expr_test:
       - {eval_time: 40m, expr: 'ALERTS', exp_samples: []}
 
@@ -79,15 +79,15 @@ tests:
           - exp_labels: {job: queen, queue: mail, reason: rejected, severity: warning}
             exp_annotations:
               summary: Queue mail has rejected or discarded messages (rejected).
-              description: Run `queenctl why mail`.
+              description: Run `queenctl why 'mail'`.
           - exp_labels: {job: queen, queue: mail, reason: dropped, severity: warning}
             exp_annotations:
               summary: Queue mail has rejected or discarded messages (dropped).
-              description: Run `queenctl why mail`.
+              description: Run `queenctl why 'mail'`.
           - exp_labels: {job: queen, queue: mail, reason: expired, severity: warning}
             exp_annotations:
               summary: Queue mail has rejected or discarded messages (expired).
-              description: Run `queenctl why mail`.
+              description: Run `queenctl why 'mail'`.
     promql_expr_test:
       - {eval_time: 10m, expr: 'ALERTS', exp_samples: []}
 
@@ -105,11 +105,11 @@ tests:
           - exp_labels: {job: queen, queue: mail, reason: undecryptable, severity: critical}
             exp_annotations:
               summary: Queue mail has messages that cannot be read (undecryptable).
-              description: Run `queenctl why mail`.
+              description: Run `queenctl why 'mail'`.
           - exp_labels: {job: queen, queue: mail, reason: corrupt, severity: critical}
             exp_annotations:
               summary: Queue mail has messages that cannot be read (corrupt).
-              description: Run `queenctl why mail`.
+              description: Run `queenctl why 'mail'`.
     promql_expr_test:
       - {eval_time: 10m, expr: 'ALERTS', exp_samples: []}
 
@@ -140,15 +140,15 @@ tests:
           - exp_labels: {job: queen, queue: mail, severity: warning}
             exp_annotations:
               summary: Jobs of mail keep failing.
-              description: The task invoice fails most, usually with SMTPError. Run `queenctl failures mail`.
+              description: The task invoice fails most, usually with SMTPError. Run `queenctl failures 'mail'`.
           - exp_labels: {job: queen, queue: untyped, severity: warning}
             exp_annotations:
               summary: Jobs of untyped keep failing.
-              description: The task resize fails most. Run `queenctl failures untyped`.
+              description: The task resize fails most. Run `queenctl failures 'untyped'`.
           - exp_labels: {job: queen, queue: 'no "names"', severity: warning}
             exp_annotations:
               summary: Jobs of no "names" keep failing.
-              description: Run `queenctl failures no "names"`.
+              description: Run `queenctl failures 'no "names"'`.
       - {eval_time: 30m, alertname: QueenJobsFailing, exp_alerts: []}
 
   - name: A single burst of failures raises no alert
@@ -280,28 +280,28 @@ tests:
               summary: The leases of the task encode keep expiring in video.
               description: >-
                 Its jobs crash or block their workers. Read the workers' logs, and check for out-of-memory kills.
-                Run `queenctl why video --tenant acme`.
+                Run `queenctl why --tenant acme 'video'`.
       - eval_time: 5m
         alertname: QueenQueueStalled
         exp_alerts:
           - exp_labels: {job: queen, tenant: acme, queue: mail, reason: no_worker, severity: critical}
             exp_annotations:
               summary: Messages of mail are not being delivered (no_worker).
-              description: Run `queenctl why mail --tenant acme`.
+              description: Run `queenctl why --tenant acme 'mail'`.
       - eval_time: 20m
         alertname: QueenJobsFailing
         exp_alerts:
           - exp_labels: {job: queen, tenant: acme, queue: mail, severity: warning}
             exp_annotations:
               summary: Jobs of mail keep failing.
-              description: The task invoice fails most. Run `queenctl failures mail --tenant acme`.
+              description: The task invoice fails most. Run `queenctl failures --tenant acme 'mail'`.
       - eval_time: 10m
         alertname: QueenConsumerLag
         exp_alerts:
           - exp_labels: {job: queen, queue: mail, group: __QUEUE_MODE__, severity: warning}
             exp_annotations:
               summary: Group __QUEUE_MODE__ is 10m 0s behind on mail.
-              description: Run `queenctl why mail`. If nothing holds the messages back, add consumers.
+              description: Run `queenctl why 'mail'`. If nothing holds the messages back, add consumers.
 
   - name: A back-off does not hide the lag of other messages
     interval: 1m
@@ -379,3 +379,59 @@ tests:
           - {labels: '{alertname="QueenEnqueueNotDraining", job="queen-b"}', value: 1}
           - {labels: '{alertname="QueenStatisticsStale", job="queen-b"}', value: 1}
       - {eval_time: 20m, expr: 'ALERTS', exp_samples: []}
+
+  - name: A stalled task raises an alert, whose command quotes the queue
+    interval: 1m
+    input_series:
+      - series: queen_queue_condition{job="queen", instance="a", queue="docs$failures", reason="stalled"}
+        values: 1 stale 1x3 stale
+      - series: queen_queue_condition{job="queen", instance="a", queue="-bob's", reason="stalled", task="sync", tenant="acme"}
+        values: 1x5 stale
+      - series: queen_queue_condition{job="queen", instance="a", queue="brief", reason="stalled"}
+        values: 1 stale
+    alert_rule_test:
+      - {eval_time: 2m, alertname: QueenTaskStalled, exp_alerts: []}
+      - eval_time: 3m
+        alertname: QueenTaskStalled
+        exp_alerts:
+          - exp_labels: {job: queen, queue: docs$failures, severity: critical}
+            exp_annotations:
+              summary: Jobs of docs$failures are waiting, and none finishes.
+              description: Run `queenctl why 'docs$failures'`.
+          - exp_labels: {job: queen, queue: "-bob's", task: sync, tenant: acme, severity: critical}
+            exp_annotations:
+              summary: Jobs of -bob's are waiting, and none finishes.
+              description: Run `queenctl why --tenant acme -- '-bob'\''s'`.
+    promql_expr_test:
+      - {eval_time: 10m, expr: 'ALERTS', exp_samples: []}
+
+  - name: A queue that falls behind raises one alert, whichever task is named
+    interval: 1m
+    input_series:
+      - series: queen_queue_condition{job="queen", instance="a", queue="mail", reason="falling_behind"}
+        values: 1 1 stale
+      - series: queen_queue_condition{job="queen", instance="a", queue="mail", reason="falling_behind", task="invoice"}
+        values: _ _ 1x4 stale
+    alert_rule_test:
+      - {eval_time: 4m, alertname: QueenQueueFallingBehind, exp_alerts: []}
+      - eval_time: 5m
+        alertname: QueenQueueFallingBehind
+        exp_alerts:
+          - exp_labels: {job: queen, queue: mail, severity: warning}
+            exp_annotations:
+              summary: Queue mail is falling behind.
+              description: Run `queenctl why 'mail'`.
+
+  - name: A batch of tasks that drains is not lag, except for a named group
+    interval: 1m
+    input_series:
+      - series: queen_group_lag_seconds{job="queen", instance="a", queue="nightly", group="__QUEUE_MODE__"}
+        values: 0+60x30
+      - series: queen_group_lag_seconds{job="queen", instance="a", queue="nightly", group="audit"}
+        values: 0+60x30
+      - series: queen_task_attempts_total{job="queen", instance="a", queue="nightly", task="report", result="completed"}
+        values: 0+100x30
+    promql_expr_test:
+      - eval_time: 30m
+        expr: count by (alertname, group) (ALERTS)
+        exp_samples: [{labels: '{alertname="QueenConsumerLag", group="audit"}', value: 1}]
