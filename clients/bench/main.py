@@ -23,6 +23,7 @@ MAX_LATENCY_MS = 5
 MAX_DURATION = servers.TIMEOUT // 2
 MIN_TRACKED_RATIO = 0.55
 MEMORY_JOBS = 1_000_000
+FAILING_JOBS = 100_000
 MAX_GROWTH = 0.1  # of the peak memory, from the first half of the jobs to the second
 # The backlog of slower workers is divided by these, so that all runs take a few seconds.
 PYTHON_DIVISOR = 2
@@ -42,7 +43,8 @@ def parse_arguments() -> argparse.Namespace:
                              f"(default: %(default)s)")
     parser.add_argument("--only", choices=["typescript", "python"], help="one language")
     parser.add_argument("--memory", action="store_true",
-                        help=f"also measure memory over {MEMORY_JOBS:,} jobs")
+                        help=f"also measure memory over {MEMORY_JOBS:,} jobs, and over "
+                             f"{FAILING_JOBS:,} that fail")
     parser.add_argument("--tracked", action="store_true",
                         help="only compare a backlog of tracked jobs with one of untracked jobs")
     light = parser.add_argument_group("jobs that arrive one at a time")
@@ -131,14 +133,14 @@ def report_latency(systems: Sequence[System], rounds: int) -> None:
     print_table(["Push to start", "p50", "p90", "Target"], rows)
 
 
-def report_memory(systems: Sequence[System]) -> None:
+def report_memory(systems: Sequence[System], mode: str, jobs: int) -> None:
     rows = []
     for system in systems:
-        sizes = measure.memory(system, MEMORY_JOBS)
+        sizes = measure.memory(system, mode, jobs)
         rows.append([system.name, *(f"{size / 2**20:.0f}" for size in sizes),
                      verdict("flat", max(sizes[5:]) <= max(sizes[:5]) * (1 + MAX_GROWTH))])
-    tenths = [f"{MEMORY_JOBS * tenth // 10_000}k" for tenth in range(1, 11)]
-    print_table(["Resident MiB after", *tenths, "Target"], rows)
+    tenths = [f"{jobs * tenth // 10_000}k" for tenth in range(1, 11)]
+    print_table([f"Resident MiB ({mode}) after", *tenths, "Target"], rows)
 
 
 def report_backlogs(
@@ -158,7 +160,8 @@ def report_backlogs(
         ours += python
     report_latency(ours, arguments.rounds)
     if arguments.memory:
-        report_memory(ours)
+        report_memory(ours, "backlog", MEMORY_JOBS)
+        report_memory(ours, "failing", FAILING_JOBS)
 
 
 def main() -> None:

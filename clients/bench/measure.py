@@ -107,10 +107,10 @@ def paced(system: System, load: Load, seconds: int) -> Paced:
         return Paced((cpu(*servers) - before) / jobs, latencies)
 
 
-def memory(system: System, jobs: int) -> list[int]:
+def memory(system: System, mode: str, jobs: int) -> list[int]:
     """Returns the worker's resident bytes after each tenth of the jobs."""
     sizes = []
-    with system.backlog(jobs), _worker(system, "backlog", jobs) as worker:
+    with system.backlog(jobs), _worker(system, mode, jobs) as worker:
         for _ in range(10):
             worker.wait("tenth")
             sizes.append(psutil.Process(worker.pid).memory_info().rss)

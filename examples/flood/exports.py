@@ -3,7 +3,7 @@ import time
 
 from queen_broker import App
 
-app = App()
+app = App(strict=True)
 
 
 @app.task(queue="exports")

@@ -1,6 +1,6 @@
 """Background jobs and ordered consumers for Queen broker."""
 from .admin import Queue, QueueCounts
-from .app import App
+from .app import App, TaskDefaults
 from .children import ChildOutcome, Children
 from .errors import (
     ArgumentError,
@@ -34,6 +34,6 @@ __all__ = [
     "Children", "Debounce", "FailedJob", "Interrupted", "Interruption", "Job", "JobFailedError",
     "JobHandle", "JobNotFoundError", "JobState", "JobStatus", "Limit", "NewJob", "PermanentError",
     "Postpone", "QueenError", "Queue", "QueueCounts", "Receipt", "Retry", "Signal", "StepError",
-    "StepTimeoutError", "Task", "Throttled", "UnavailableError", "ValidationError",
+    "StepTimeoutError", "Task", "TaskDefaults", "Throttled", "UnavailableError", "ValidationError",
     "WaitTimeoutError", "Worker", "__version__", "current_job",
 ]
