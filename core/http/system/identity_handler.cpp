@@ -78,7 +78,7 @@ Response auth_logout(Call& /*call*/) {
 Response get_capabilities(Call& call) {
     co_return json_reply(
         R"({"version":)" + json::quoted(call.services().version) +
-        R"(,"features":["workflows","limits","notices","workers",)"
+        R"(,"features":["workflows","limits","notices","workers","workerDetails",)"
         R"("weights","slidingWindows","refunds","sagas","declarations","jobCounts"]})");
 }
 
