@@ -17,7 +17,7 @@ export async function start(work, { broker }) {
       }),
     ),
   };
-  app.start({ concurrency: work.concurrency });
+  app.start({ concurrency: work.concurrency, logJobs: false });
   return {
     enqueue: (task, count) => tasks[task].enqueue({ count }),
     async finished() {

@@ -32,7 +32,7 @@ for (let held = 0; held < keys;) {
   emit('progress');
 }
 await filled();
-app.start();
+app.start({ logJobs: false });
 await setTimeout(WARM_UP_MS + keys * WARM_UP_MS_PER_KEY);
 emit('warm');
 await setTimeout(seconds * 1000);

@@ -6,7 +6,7 @@ export function prepare({ broker, queue, concurrency, perKey, overall }, run) {
   const task = app.task('job', { queue, key: overall ? undefined : ({ key }) => key }, ({ n }) => run(n));
   return {
     enqueue: (jobs) => Promise.all(jobs.map((job) => task.enqueue(job))),
-    work: () => void app.start({ concurrency }),
+    work: () => void app.start({ concurrency, logJobs: false }),
     async finished() {
       const { waiting, running } = await app.queues(queue).counts();
       return waiting + running === 0;

@@ -21,7 +21,7 @@ const workers = brokers.map((url, index) => {
 // The backlog is twice as large as the rate allows, so that an excess would show.
 const total = WARM_UP_SECONDS + Number(seconds);
 await Promise.all(Array.from({ length: 2 * rate * total }, () => workers[0].task.enqueue({})));
-for (const { app } of workers) app.start();
+for (const { app } of workers) app.start({ logJobs: false });
 began = now() + WARM_UP_SECONDS;
 await setTimeout(total * 1000);
 await Promise.all(workers.map(({ app }) => app.close()));

@@ -24,7 +24,7 @@ for (let second = 0; second <= WARM_UP_SECONDS + seconds; second++) {
     await Promise.all(Array.from({ length: (concurrency * 1000) / ms }, () => task.enqueue({ customer })));
   }
 }
-const workers = [0, 1].map(() => app.start({ concurrency: concurrency / 2 }));
+const workers = [0, 1].map(() => app.start({ concurrency: concurrency / 2, logJobs: false }));
 from = now() + WARM_UP_SECONDS;
 await setTimeout((WARM_UP_SECONDS + seconds) * 1000);
 await Promise.all(workers.map((worker) => worker.stop()));

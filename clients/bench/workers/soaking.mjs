@@ -129,7 +129,7 @@ const producers = {
   },
 };
 
-const working = app.work({ concurrency: 24 });
+const working = app.work({ concurrency: 24, logJobs: false });
 const began = now();
 for (let n = 0; n < plan.rate * plan.seconds; await setTimeout(TICK_MS)) {
   const sent = [];

@@ -209,4 +209,4 @@ async def produce() -> None:
 
 tick.schedule(every=5)
 threading.Thread(target=asyncio.run, args=[produce()], daemon=True).start()
-app.work(concurrency=24)
+app.work(concurrency=24, log_jobs=False)
