@@ -153,6 +153,7 @@ class Limits(Keyed):
         self.settings = {}
         for route, fault in (("configure", forbidden), ("capabilities", old)):
             proxy = self.proxy()
+            proxy.inject("declarations", [forbidden])
             proxy.inject(route, [fault] * 9)
             worker = self.worker(via=proxy, queues={self.queue: {"limit": {"running": 2}}},
                                  stderr=subprocess.DEVNULL)
@@ -161,6 +162,7 @@ class Limits(Keyed):
 
         self.create_queue(maxRunning=5)  # an operator's value
         proxy = self.proxy()
+        proxy.inject("declarations", [forbidden])
         proxy.inject("configure", [forbidden] * 9)
         self.limited_worker(via=proxy, limit={"running": 2})
         self.broker.enqueue(self.queue, [{"n": 0}])
@@ -168,6 +170,7 @@ class Limits(Keyed):
 
     def test_a_worker_exits_with_the_reason_when_its_declaration_is_rejected(self) -> None:
         older = self.proxy()
+        older.announce("workflows", "limits")
         older.inject("configure", [(400, {}, {"error": "it has no code", "invalid": ["rate"]})])
         ordered = {"ordering": "partition", "ackMode": "cumulative"}
         limited = {"queues": {self.queue: {**ordered, "limit": {"running": 2}}}}
@@ -219,7 +222,8 @@ class Declarations(Keyed):
         self.create_queue(rate="3/d", partitionRate="3/d")
         older, forbidden = self.proxy(), self.proxy()
         older.announce("workflows", "limits")
-        forbidden.inject("configure", [(403, {}, {"error": "forbidden", "code": "forbidden"})] * 9)
+        for route in "declarations", "configure":
+            forbidden.inject(route, [(403, {}, {"error": "forbidden", "code": "forbidden"})] * 9)
         for proxy, level, text in ((older, "limit", "(rateWindow): the broker is too old"),
                                    (forbidden, "limitPerKey", "partitionRateWindow")):
             worker = self.worker(via=proxy, queues={self.queue: {level: SLIDING}},

@@ -1,9 +1,14 @@
 """Queue objects, retry rules, and the times and queue of an enqueue."""
 import time
+from collections.abc import Callable
+from functools import partial
 
 from support.broker import eventually
 from support.programs import HOUR
-from support.scenario import Scenario, calls
+from support.scenario import Driver, Scenario, calls
+
+NO_JOBS = dict.fromkeys(["waiting", "running", "ready", "limited", "retrying", "scheduled",
+                         "suspended", "dead", "completed", "cancelled", "removed"], 0)
 
 
 def now_ms():
@@ -28,7 +33,7 @@ class QueueObjects(Scenario):
         self.control(operator, "resume")
         self.events.wait("start", 2)
         self.assertEqual(self.control(operator, "counts"),
-                         {"waiting": 3, "running": 2, "ready": 0, "limited": 3})
+                         {**NO_JOBS, "waiting": 3, "running": 2, "ready": 0, "limited": 3})
         self.control(operator, "purge")
         self.assertEqual(self.broker.depth(self.queue), (0, 0))
 
@@ -52,6 +57,76 @@ class QueueObjects(Scenario):
         self.wait_until_finished()
         self.assertEqual(self.control(worker, "retryFailed"), 3)
         self.events.wait("start", 8)
+
+    def check_every_method(self, driver: Driver, run: Callable[[], object]) -> None:
+        control = partial(self.control, driver)
+        unused = {"counts": NO_JOBS, "isPaused": False, "jobs": [], "workers": [], "purge": None,
+                  "removeWaiting": 0, "retryFailed": 0, "clearFailed": 0, "resume": None}
+        self.assertEqual({method: control(method) for method in unused}, unused)
+        control("pause")
+        self.assertTrue(control("isPaused"))
+        control("resume")
+        driver.send([{"args": {"n": n, "permanent": True}, **options}
+                     for n, options in enumerate([{"jobId": "dead"}, {}])])
+        driver.send(calls([2], jobId="done"))
+        run()
+        driver.send(calls([3], jobId="later", delayMs=HOUR))
+        driver.send(calls([4], jobId="next") + calls([5]))
+        counts = {**NO_JOBS, "scheduled": 1, "completed": 1}
+        self.assertEqual(control("counts"), {**counts, "dead": 2, "waiting": 2, "ready": 2})
+        self.assertEqual(
+            [(job["state"], job["args"]["n"]) for job in control("jobs", withArgs=True)],
+            [("waiting", 4), ("scheduled", 3), ("completed", 2), ("dead", 0)])
+        self.assertEqual([control("removeWaiting"), control("clearFailed", task="other"),
+                          control("clearFailed"), control("jobs", state="dead")], [2, 0, 2, []])
+        self.assertEqual(control("counts"), {**counts, "removed": 1})
+        control("purge")
+        self.assertEqual(driver.state("later"), "removed")
+
+    def test_every_method_with_a_broker(self) -> None:
+        driver = self.driver()
+
+        def run() -> None:
+            worker = self.worker(name="shop")
+            [listed] = eventually(lambda: self.control(driver, "workers"))
+            self.assertEqual((listed["app"], listed["pid"]), ("shop", worker.pid))
+            self.assertIn("step", listed["tasks"])
+            self.wait_until_finished()
+            worker.stop()
+
+        self.check_every_method(driver, run)
+
+    def test_every_method_in_the_test_mode(self) -> None:
+        driver = self.driver(via=(proxy := self.proxy()), capture=True)
+
+        def run() -> None:
+            self.control(driver, "pause")
+            driver.capture("run")
+            self.assertEqual(self.events.find("start"), [])
+            self.control(driver, "resume")
+            driver.capture("run")
+            self.assertEqual(self.control(driver, "retryFailed"), 2)
+            driver.capture("run")
+            self.assertCountEqual(self.events.numbers("start"), [0, 0, 1, 1, 2])
+
+        self.check_every_method(driver, run)
+        self.assertEqual(proxy.paths, [])
+
+    def test_the_arguments_of_an_encrypted_queue_are_listed(self) -> None:
+        driver = self.driver(queues={self.queue: {"encryptionEnabled": True}}, **{"async": True})
+        driver.send(calls([0], jobId="a") + calls([1], jobId="b", delayMs=HOUR))
+        self.assertCountEqual([job["args"] for job in self.control(driver, "jobs", withArgs=True)],
+                              [{"n": 0}, {"n": 1}])
+
+    def test_an_older_broker_counts_the_backlog_and_removes_nothing(self) -> None:
+        driver = self.driver(via=(older := self.proxy()))
+        older.announce("workflows")
+        driver.send(calls([0]))
+        outcome = driver.call(queueObject=self.queue, method="removeWaiting")
+        self.assertIn("too old", outcome["text"])
+        older.inject("resources", [(404, {}, {"error": "not found", "code": "no_such_route"})])
+        counts = self.control(driver, "counts")
+        self.assertEqual((counts["waiting"], counts.get("dead")), (1, None))
 
     def test_a_queue_object_declares_nothing(self):
         operator = self.driver(tasks=[])
@@ -158,11 +233,3 @@ class EnqueueOptions(Scenario):
         self.assertEqual(dead["error"], "JobFailedError")
         driver.capture("run")
         self.assertEqual(self.events.numbers("end"), [0, 1])
-
-
-class QueuesInTheTestMode(Scenario):
-    def test_no_method_of_a_queue_reaches_the_broker(self) -> None:
-        driver = self.driver(via=(proxy := self.proxy()), capture=True)
-        for method in ("pause", "resume", "purge", "counts", "jobs", "retryFailed"):
-            self.assertIn("test mode", driver.call(queueObject=self.queue, method=method)["text"])
-        self.assertEqual(proxy.paths, [])

@@ -174,7 +174,7 @@ export class App<Track extends boolean = false> {
 
   /** Returns an object that controls a queue. It declares nothing. */
   queues(name: string): Queue {
-    return new Queue(this.#parts.producer, name);
+    return new Queue(this.#parts, name);
   }
 
   /** Adds a function that runs at least once for each job of any task that ends as dead or cancelled. */

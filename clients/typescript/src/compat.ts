@@ -3,11 +3,15 @@
 import { hasStatus, QueenError } from './errors.js';
 import { objectWith } from './http/response.js';
 import type { RequestOptions, Transport } from './http/transport.js';
+import type { QueueCounts } from './queue.js';
 import type { QueueSettings } from './queues.js';
+import type { Ownership, Timer } from './schedules.js';
 import { pause } from './time.js';
 
 /** The features that this library uses, each with the queue options that need it. */
 const FEATURES = {
+  declarations: [],
+  jobCounts: [],
   limits: ['keyed', 'maxRunning', 'rate', 'rateBurst', 'partitionRate', 'partitionRateBurst'],
   notices: [],
   refunds: [],
@@ -107,4 +111,34 @@ export interface Identity {
 /** An older broker names only the token's tenant, which a header replaces if it is the default. */
 export function tenantOf({ tenant, clusters: [ofToken] }: Identity): string | undefined {
   return tenant ?? (ofToken?.tenant_id === DEFAULT_TENANT ? undefined : ofToken?.tenant_id);
+}
+
+/** Returns `undefined` if the broker has no versions. During an upgrade, only some brokers do. */
+export async function declareVersion(transport: Transport, known: Features, body: string, options: RequestOptions) {
+  type Response = { status: string; applied: string[]; detail?: string };
+  if (!known.includes('declarations')) return undefined;
+  try {
+    return await transport.request<Response>('declarations', { ...options, body, expect: objectWith('status') });
+  } catch (error) {
+    if (lacksRoute(error)) return undefined;
+    throw error;
+  }
+}
+
+/** A broker without versions takes only the names of timers, and only from an owner. */
+export function timerDeclaration(known: Features, { owner, retentionMs }: Ownership, timers: Timer[]): object {
+  if (known.includes('declarations')) return { owner, retentionMs, timers };
+  return { owner, timers: owner === undefined ? [] : timers.map(({ queue, timerKey }) => ({ queue, timerKey })) };
+}
+
+/** An older broker counts only the jobs that are in the queue. */
+export async function readCounts(read: <Body>(suffix: string, field: string) => Promise<Body>): Promise<QueueCounts> {
+  type Depth = { pending: number; processing: number; ready: number; limited?: number };
+  try {
+    return await read('/counts', 'waiting');
+  } catch (error) {
+    if (!lacksRoute(error)) throw error;
+  }
+  const depth = await read<Depth>('/depth?group=&limit=1', 'pending');
+  return { running: depth.processing, waiting: depth.pending, ready: depth.ready, limited: depth.limited ?? 0 };
 }

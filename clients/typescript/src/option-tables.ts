@@ -4,6 +4,7 @@ import type { ResultOptions, RetryOptions } from './handle.js';
 import type { HandlerOptions } from './job.js';
 import type { Debounce, PushOptions } from './message.js';
 import type { Table } from './options.js';
+import type { JobFilter } from './queue.js';
 import type { Limit } from './queues.js';
 import type { ScheduleOptions } from './schedules.js';
 import type { EnqueueOptions, TaskDefaults, TaskOptionsWithSchema, WorkflowOptions } from './task.js';
@@ -74,6 +75,7 @@ export const SCHEDULE: Table<ScheduleOptions> = {
   cron: 'string',
   timezone: 'string',
   everyMs: 'ms',
+  expiresInMs: 'ms',
 };
 
 export const WORK: Table<WorkOptions> = {
@@ -93,6 +95,10 @@ export const WORK: Table<WorkOptions> = {
 export const RESULT: Table<ResultOptions> = { timeoutMs: 'ms', signal: 'object' };
 
 export const RETRY: Table<RetryOptions> = { forget: 'list', children: 'boolean' };
+
+export const FAILED_FILTER: Table<Pick<JobFilter, 'task'>> = { task: 'string' };
+
+export const JOB_FILTER: Table<JobFilter> = { ...FAILED_FILTER, state: 'string', limit: 'number', withArgs: 'boolean' };
 
 const LIMIT: Table<Limit> = { running: 'number', rate: 'string', burst: 'number', window: 'string' };
 

@@ -10,6 +10,7 @@ import type { Logger, Warn } from './logger.js';
 import { encode, jobPath, toName, type Message, type OutgoingJob, type PushOptions, type Receipt } from './message.js';
 import type { Checked } from './options.js';
 import { Outbox } from './outbox.js';
+import type { QueueBackend } from './queue.js';
 import { Queues } from './queues.js';
 import type { Registry } from './registry.js';
 import { checkTransactional, stage, toFunction, type SqlConnection } from './sql.js';
@@ -30,6 +31,7 @@ export interface ProducerOptions {
 /** Takes the place of the brokers in the test mode. */
 export interface Interceptor {
   store(message: Message, job: OutgoingJob): Receipt | Promise<Receipt>;
+  queue(name: string): QueueBackend;
   steps(queue: string, uid: string): readonly Entry[];
   job(queue: string, jobId: string, action: JobAction, options: JobRequest): Promise<JobReport | undefined>;
   signal(queue: string, jobId: string, name: string, json: string): boolean | undefined;

@@ -1,22 +1,28 @@
 import { checkInteger } from './errors.js';
-import { toStatus, type JobReport, type JobState, type JobStatus } from './handle.js';
-import { objectWith } from './http/response.js';
-import type { Producer } from './producer.js';
-import { queuePath } from './queues.js';
+import type { JobState, JobStatus } from './handle.js';
+import type { Internals } from './internals.js';
+import { FAILED_FILTER, JOB_FILTER } from './option-tables.js';
+import { checkOptions } from './options.js';
+import { QueueRequests } from './queue-requests.js';
 
-const MAX_PAGE = 1000; // the broker's limit
-/** How long a broker may take for a purge or a page of retries. A guess. */
-const WORK_MS = 60_000;
-
-/** The unfinished jobs of a queue, without those that wait for a time or a signal. */
+/** The jobs in each state. A broker before 0.3.0 reports only the first four. */
 export interface QueueCounts {
   readonly running: number;
-  /** The jobs that no worker holds, including those that wait for a retry. */
+  /** The jobs in the queue that no worker holds. */
   readonly waiting: number;
   /** The waiting jobs that can start now. */
   readonly ready: number;
   /** The waiting jobs that only a limit holds back. */
   readonly limited: number;
+  /** The waiting jobs whose back-off or postponement has not ended. */
+  readonly retrying?: number;
+  readonly scheduled?: number;
+  readonly suspended?: number;
+  readonly dead?: number;
+  /** This and the following count only tracked jobs, for as long as those are kept. */
+  readonly completed?: number;
+  readonly cancelled?: number;
+  readonly removed?: number;
 }
 
 export interface JobFilter {
@@ -24,79 +30,113 @@ export interface JobFilter {
   task?: string;
   /** The most jobs to return. The default is 100. */
   limit?: number;
+  /** Also reads the arguments, which costs a request for each job. */
+  withArgs?: boolean;
 }
 
-export type ListedJob = JobStatus & { readonly jobId: string; readonly task?: string };
+export type ListedJob = JobStatus & {
+  readonly jobId: string;
+  readonly task?: string;
+  /** As JSON. Missing without `withArgs`, or if the broker can no longer read them. */
+  readonly args?: Record<string, unknown>;
+};
 
-/** Controls a queue for all workers. Its methods throw a `BrokerError` with status 404 if it does not exist. */
+/** From a worker's last report. `slots` and `running` cover all its queues. */
+export interface WorkerInfo {
+  readonly id: string;
+  readonly app?: string;
+  readonly host?: string;
+  readonly pid?: number;
+  readonly slots?: number;
+  readonly running?: number;
+  /** Those that it runs in this queue. */
+  readonly tasks: readonly string[];
+  readonly seenAt: Date;
+}
+
+type Eventually<Value> = Value | Promise<Value>;
+
+/** What a broker or the test mode does for a `Queue`. */
+export interface QueueBackend {
+  setPaused(paused: boolean): Eventually<void>;
+  isPaused(): Eventually<boolean>;
+  purge(): Eventually<void>;
+  removeWaiting(): Eventually<number>;
+  counts(): Eventually<QueueCounts>;
+  jobs(filter: JobFilter, limit: number): Promise<ListedJob[]>;
+  workers(): Eventually<WorkerInfo[]>;
+  retryFailed(task?: string): Eventually<number>;
+  clearFailed(task?: string): Eventually<number>;
+}
+
+/**
+ * Controls a queue for all workers. One that the App declares is empty until its first use. For any other queue that
+ * does not exist, the methods throw a `BrokerError` with status 404.
+ */
 export class Queue {
-  readonly #producer: Producer;
+  readonly #app: Internals;
 
   constructor(
-    producer: Producer,
+    app: Internals,
     readonly name: string,
   ) {
-    this.#producer = producer;
+    this.#app = app;
   }
 
   /** No job starts until `resume`. Running jobs and enqueueing continue. */
   async pause(): Promise<void> {
-    await this.#change(`${queuePath(this.name)}/pause`, 'paused');
+    await this.#backend.setPaused(true);
   }
 
   async resume(): Promise<void> {
-    await this.#change(`${queuePath(this.name)}/resume`, 'paused');
+    await this.#backend.setPaused(false);
   }
 
-  /** Removes all unfinished jobs without calling their failure hooks. Dead letters and schedules stay. */
+  async isPaused(): Promise<boolean> {
+    return this.#backend.isPaused();
+  }
+
+  /** Removes all unfinished jobs, also running ones, and calls no failure hook. Dead letters and schedules stay. */
   async purge(): Promise<void> {
-    await this.#change(`${queuePath(this.name)}/purge`, 'queue');
+    await this.#backend.purge();
+  }
+
+  /** Removes the jobs that are due and have never started, and returns their number. It calls no failure hook. */
+  async removeWaiting(): Promise<number> {
+    return this.#backend.removeWaiting();
   }
 
   async counts(): Promise<QueueCounts> {
-    type Depth = { pending: number; processing: number; ready: number; limited?: number };
-    const depth = await this.#request<Depth>(`${queuePath(this.name)}/depth?group=&limit=1`, 'pending');
-    return { running: depth.processing, waiting: depth.pending, ready: depth.ready, limited: depth.limited ?? 0 };
+    return this.#backend.counts();
   }
 
   /** Lists tracked jobs, newest first. */
-  async jobs({ state, task, limit = 100 }: JobFilter = {}): Promise<ListedJob[]> {
-    type Page = { jobs: (JobReport & { jobId: string; taskName?: string | null })[]; next: string | null };
+  async jobs(filter: JobFilter = {}): Promise<ListedJob[]> {
+    const { limit = 100 } = checkOptions('jobs', filter, JOB_FILTER, this.#app.producer.warn);
     checkInteger('limit', limit, 1);
-    const query = new URLSearchParams({ ...(state && { state }), ...(task !== undefined && { taskName: task }) });
-    const listed: ListedJob[] = [];
-    for (;;) {
-      query.set('limit', `${Math.min(limit - listed.length, MAX_PAGE)}`);
-      const path = `jobs/${encodeURIComponent(this.name)}?${query.toString()}`;
-      const { jobs, next } = await this.#request<Page>(path, 'jobs');
-      for (const job of jobs) listed.push({ ...toStatus(job), jobId: job.jobId, task: job.taskName ?? undefined });
-      if (next === null || listed.length >= limit) return listed;
-      query.set('after', next);
-    }
+    return this.#backend.jobs(filter, limit);
+  }
+
+  /** Lists the live workers that consume the queue. */
+  async workers(): Promise<WorkerInfo[]> {
+    return this.#backend.workers();
   }
 
   /** Runs the dead jobs again, tracked or not, and returns their number. */
-  async retryFailed({ task }: Pick<JobFilter, 'task'> = {}): Promise<number> {
-    type Page = { replayed: number; next: string | null };
-    let count = 0;
-    for (let after: string | null | undefined; after !== null;) {
-      const page: Page = await this.#change<Page>('dlq/replay', 'replayed', {
-        queue: this.name,
-        taskName: task,
-        after,
-      });
-      count += page.replayed;
-      after = page.next;
-    }
-    return count;
+  async retryFailed(filter: Pick<JobFilter, 'task'> = {}): Promise<number> {
+    const { task } = checkOptions('retryFailed', filter, FAILED_FILTER, this.#app.producer.warn);
+    return this.#backend.retryFailed(task);
   }
 
-  #change<Body>(path: string, field: string, body: object = {}): Promise<Body> {
-    return this.#request(path, field, { body: JSON.stringify(body), waitMs: WORK_MS });
+  /** Deletes the dead jobs, tracked or not, and returns their number. */
+  async clearFailed(filter: Pick<JobFilter, 'task'> = {}): Promise<number> {
+    const { task } = checkOptions('clearFailed', filter, FAILED_FILTER, (mistake) => {
+      throw new TypeError(mistake); // a misspelled filter would delete them all
+    });
+    return this.#backend.clearFailed(task);
   }
 
-  #request<Body>(path: string, field: string, more = {}): Promise<Body> {
-    const producer = this.#producer;
-    return producer.request(path, { ...producer.requestOptions(), ...more, expect: objectWith(field) });
+  get #backend(): QueueBackend {
+    return this.#app.producer.interceptor?.queue(this.name) ?? new QueueRequests(this.#app, this.name);
   }
 }

@@ -172,8 +172,20 @@ export class Queues {
     await this.#transport.request(`${queuePath(queue)}/notices`, request);
   }
 
+  /** Applies the declaration of a worker whose version the broker cannot record. */
+  async applyOnce(declaration: Declaration, request: RequestOptions): Promise<void> {
+    const { queue, defaults, options } = declaration;
+    if (defaults.ackMode && (await this.read(queue, request))?.ackMode === 'cumulative') {
+      await this.#merge(queue, { ackMode: defaults.ackMode }, request);
+    }
+    await this.declare(declaration, request);
+    if (defaults.keyed && !options && (await this.read(queue, request))?.keyed === false) {
+      await this.#merge(queue, { keyed: true }, request);
+    }
+  }
+
   /** This is no declaration, which would erase the options that another program has declared. */
-  async merge(queue: string, options: BrokerQueueOptions, request: RequestOptions): Promise<void> {
+  async #merge(queue: string, options: BrokerQueueOptions, request: RequestOptions): Promise<void> {
     const body = JSON.stringify({ queue, mode: 'merge', options });
     await this.#transport.request('configure', { ...request, body, expect }).catch((error: unknown) => {
       if (!hasStatus(error, 400, 403)) throw error;

@@ -1,16 +1,15 @@
 // Keeps the broker's recurring timers in step with the schedules of the code.
-import { featuresOf, lacksRoute } from './compat.js';
+import { createHash } from 'node:crypto';
+import { lacksRoute, timerDeclaration, type Features } from './compat.js';
 import type { Duration } from './durations.js';
-import { describe } from './errors.js';
+import { BrokerError, describe } from './errors.js';
 import { objectWith } from './http/response.js';
-import type { RequestOptions } from './http/transport.js';
-import type { Logger } from './logger.js';
+import type { Internals } from './internals.js';
 import type { Checked } from './options.js';
-import type { Producer } from './producer.js';
-import { now, pause } from './time.js';
+import { now } from './time.js';
 
 const KEY_PREFIX = 'schedule:';
-const DECLARATIONS_PER_RETENTION = 5;
+const TIME_ZONE = /^((CRON_)?TZ=|[A-Za-z]+\/[A-Za-z]|UTC|GMT)/;
 
 export type ScheduleOptions = {
   /** Distinguishes the schedules of one task. The default is the task's name. */
@@ -26,6 +25,8 @@ export type ScheduleOptions = {
    * Without it, each occurrence of a tracked task has its own id.
    */
   jobId?: string;
+  /** An occurrence that has not started this long after its time becomes a dead letter. */
+  expiresInMs?: Duration;
 } & ({ cron: string; timezone?: string; everyMs?: never } | { everyMs: Duration; cron?: never; timezone?: never });
 
 export type Schedule = Checked<ScheduleOptions> & {
@@ -39,122 +40,154 @@ export type Schedule = Checked<ScheduleOptions> & {
 export interface Ownership {
   /** The application's name. Without one, its timers have no owner, and none is removed. */
   readonly owner?: string;
-  /** How long a timer stays after the last worker that declared it. */
+  /** How long a declaration counts after the last worker that repeated it. */
   readonly retentionMs: number;
 }
 
-interface Timer {
+export interface Timer {
   queue: string;
   timerKey: string;
 }
 
-/** Some libraries begin with a field for the seconds, which the broker lacks. */
-export function toCron(cron: string): string {
-  const [seconds, ...rest] = cron.trim().split(/\s+/);
-  if (rest.length !== 5) return cron;
-  if (seconds === '0') return rest.join(' ');
-  throw new RangeError(`the seconds of the cron expression ${cron} can only be 0; use everyMs for a shorter interval`);
+interface Declared {
+  missing: Timer[];
+  removed?: Timer[];
+  unowned?: Timer[];
+  waiting?: Timer[];
+  staleQueues?: string[];
+}
+
+/** Some libraries begin with a field for the seconds, or add a time zone. */
+export function toCron(schedule: string, cron: string): string {
+  const fields = cron.trim().split(/\s+/);
+  const subject = `schedule ${schedule}: the cron expression '${cron}'`;
+  const zone = fields.find((field) => TIME_ZONE.test(field));
+  if (zone) throw new RangeError(`${subject} has the time zone ${zone}; pass that as timezone`);
+  if (fields.length !== 6) return cron;
+  if (fields[0] === '0') return fields.slice(1).join(' ');
+  throw new RangeError(`${subject} has six fields, so the first is the seconds, which can only be 0; use everyMs for a shorter interval`);
 }
 
 export class Scheduler {
-  readonly #producer: Producer;
-  readonly #schedules: readonly Schedule[];
-  readonly #ownership: Ownership;
-  readonly #log: Logger;
+  readonly #app: Internals;
+  readonly #features: () => Features;
+  readonly #signal: AbortSignal;
+  /** They are encoded once, because the application may change an object that it has passed. */
+  readonly #timers: Operation[];
+  /** A newer version of these counts. */
+  #waiting: Operation[] = [];
+  #canDeclare = true;
 
-  constructor(producer: Producer, schedules: readonly Schedule[], ownership: Ownership, log: Logger) {
-    this.#producer = producer;
-    this.#schedules = schedules;
-    this.#ownership = ownership;
-    this.#log = log;
+  constructor(app: Internals, features: () => Features, signal: AbortSignal) {
+    this.#app = app;
+    this.#features = features;
+    this.#signal = signal;
+    this.#timers = app.registry.schedules.map(toOperation);
   }
 
-  /** Sets the timers, and logs the other schedules of `queues`. Returns whether `maintain` should follow. */
-  async start(queues: readonly string[], signal: AbortSignal): Promise<boolean> {
-    const { owner } = this.#ownership;
-    for (const schedule of this.#schedules) await this.#set(schedule, signal);
+  /** Logs the other schedules of `queues`. It also sets unchanged timers, which thus take the current encryption. */
+  async start(queues: readonly string[]): Promise<void> {
+    const { registry, ownership, log } = this.#app;
+    for (const { checked } of registry.schedules) await checked;
     try {
-      const { unowned = [] } = await this.#declare({ queues }, { signal });
+      const { unowned = [] } = await this.#declare({ queues });
       for (const timer of unowned) {
         if (!timer.timerKey.startsWith(KEY_PREFIX) || this.#find(timer)) continue;
-        this.#log.warn(`${describeTimer(timer)} has no owner and is not declared here; cancel it if it is obsolete`);
+        log.warn(`${describeTimer(timer)} has no owner and is not declared here; cancel it if it is obsolete`);
       }
-      return owner !== undefined;
     } catch (error) {
-      if (!lacksRoute(error)) throw error;
-      if (owner !== undefined) this.#log.warn(`schedules that leave the code will not be removed: ${describe(error)}`);
-      return false;
+      if (!(error instanceof BrokerError)) throw error;
+      this.#canDeclare = !lacksRoute(error);
+      if (ownership.owner) log.warn(`schedules that leave the code will not be removed: ${describe(error)}`);
+    }
+    await this.#setAll(this.#timers.filter((timer) => !this.#waiting.includes(timer)));
+  }
+
+  /** With `removes`, it returns the queues whose options no worker of the App declares. */
+  async repeat(removes: boolean): Promise<string[]> {
+    const { owner, retentionMs } = this.#app.ownership;
+    const hasVersions = this.#timers.length > 0 && this.#features().includes('declarations');
+    if (!this.#canDeclare || !(owner || hasVersions)) return [];
+    const removeAfterMs = removes && owner ? retentionMs : undefined;
+    // One attempt, because a removal must not be the first request after an outage.
+    const { missing, removed = [], staleQueues = [] } = await this.#declare({ removeAfterMs }, now());
+    for (const timer of removed) this.#app.log.warn(`removed ${describeTimer(timer)}, which no worker declares`);
+    await this.#setAll(missing.map((timer) => this.#find(timer)!));
+    return staleQueues;
+  }
+
+  #find({ queue, timerKey }: Timer): Operation | undefined {
+    return this.#timers.find((each) => each.queue === queue && each.timerKey === timerKey);
+  }
+
+  async #declare(fields: object, deadline?: number, messageIds?: Map<Operation, string>): Promise<Declared> {
+    const { producer, ownership, log } = this.#app;
+    const timers = this.#timers.map((timer) => ({
+      queue: timer.queue,
+      timerKey: timer.timerKey,
+      version: createHash('sha256').update(JSON.stringify(timer)).digest('hex'),
+      messageId: messageIds?.get(timer),
+    }));
+    const body = JSON.stringify({ ...timerDeclaration(this.#features(), ownership, timers), ...fields });
+    const request = { body, deadline, signal: this.#signal, expect: objectWith('missing') };
+    const declared = await producer.transport.request<Declared>('timers/declare', request);
+    const waiting = (declared.waiting ?? []).map((timer) => this.#find(timer)!);
+    for (const timer of waiting) {
+      if (!this.#waiting.includes(timer)) log.warn(`${describeTimer(timer)} waits, because it is an older version`);
+    }
+    this.#waiting = waiting;
+    return declared;
+  }
+
+  async #setAll(timers: Operation[]): Promise<void> {
+    const messageIds = new Map<Operation, string>();
+    for (const timer of timers) messageIds.set(timer, await this.#set(timer));
+    try {
+      if (timers.length > 0 && this.#canDeclare) await this.#declare({}, undefined, messageIds);
+    } catch (error) {
+      if (!(error instanceof BrokerError)) throw error;
+      this.#app.log.info(`cannot confirm the schedules, so they will be set again: ${describe(error)}`);
     }
   }
 
-  /** Declares the timers again and again, and has those removed that no worker declares any more. */
-  async maintain(signal: AbortSignal): Promise<void> {
-    const { retentionMs } = this.#ownership;
-    const intervalMs = retentionMs / DECLARATIONS_PER_RETENTION;
-    let unbrokenSince = now();
-    let declaredAt = now();
-    for (;;) {
-      await pause(intervalMs, signal);
-      signal.throwIfAborted();
-      // After a gap, the other workers may not have had their turn either.
-      if (now() - declaredAt > 2 * intervalMs) unbrokenSince = now();
-      const removeAfterMs = now() - unbrokenSince >= retentionMs ? retentionMs : undefined;
-      try {
-        // One attempt, because a removal must not be the first request after an outage.
-        const { missing, removed = [] } = await this.#declare({ removeAfterMs }, { deadline: now(), signal });
-        declaredAt = now();
-        for (const timer of removed) this.#log.warn(`removed ${describeTimer(timer)}, which no worker declares`);
-        for (const timer of missing) await this.#set(this.#find(timer)!, signal);
-      } catch (error) {
-        signal.throwIfAborted();
-        declaredAt = -Infinity;
-        this.#log.warn(`cannot declare the schedules: ${describe(error)}`);
-      }
+  /** Returns the timer's message id. An unchanged timer keeps its next occurrence. */
+  async #set(timer: Operation): Promise<string> {
+    type Response = { results: [{ messageId: string }] };
+    const { producer } = this.#app;
+    const signal = this.#signal;
+    await producer.createQueue(timer.queue, { signal });
+    const body = JSON.stringify([this.#features().includes('workflows') ? timer : { ...timer, track: undefined }]);
+    try {
+      const request = { body, signal, expect: objectWith('results') };
+      return (await producer.transport.request<Response>('timers', request)).results[0].messageId;
+    } catch (error) {
+      if (!(error instanceof BrokerError)) throw error;
+      const message = `cannot set schedule ${timer.txn} of queue ${timer.queue}: ${error.message}`;
+      throw new BrokerError(message, error.status, error.code);
     }
   }
+}
 
-  #find({ queue, timerKey }: Timer): Schedule | undefined {
-    return this.#schedules.find((each) => each.queue === queue && KEY_PREFIX + each.name === timerKey);
-  }
+type Operation = ReturnType<typeof toOperation>;
 
-  #declare(fields: object, request: RequestOptions) {
-    const { owner } = this.#ownership;
-    const owned = owner === undefined ? [] : this.#schedules;
-    const timers = owned.map(({ queue, name }) => ({ queue, timerKey: KEY_PREFIX + name }));
-    return this.#producer.transport.request<{ missing: Timer[]; removed?: Timer[]; unowned?: Timer[] }>(
-      'timers/declare',
-      { ...request, body: JSON.stringify({ owner, timers, ...fields }), expect: objectWith('missing') },
-    );
-  }
-
-  /** The broker keeps the next occurrence of an unchanged timer, so every worker can do this. */
-  async #set(schedule: Schedule, signal: AbortSignal): Promise<void> {
-    const { queue, name, payload, cron, timezone, everyMs, priority, jobId, partition, headers } = schedule;
-    await schedule.checked;
-    await this.#producer.createQueue(queue, { signal });
-    const track =
-      schedule.track &&
-      jobId === undefined &&
-      (await featuresOf(this.#producer.transport, { signal })).includes('workflows');
-    const timer = {
-      op: 'schedule',
-      queue,
-      timerKey: KEY_PREFIX + name,
-      txn: name,
-      partition: partition?.toString(),
-      headers,
-      payload: Buffer.from(JSON.stringify(payload)).toString('base64'),
-      cron,
-      timezone,
-      everyMs,
-      priority: priority || undefined,
-      jobId,
-      track: track || undefined,
-      taskName: payload.task,
-    };
-    const body = JSON.stringify([timer]);
-    await this.#producer.transport.request('timers', { body, signal, expect: objectWith('results') });
-  }
+function toOperation(schedule: Schedule) {
+  const { queue, name, payload, cron, timezone, everyMs, priority, jobId, partition, headers, track } = schedule;
+  return {
+    op: 'schedule',
+    queue,
+    timerKey: KEY_PREFIX + name,
+    txn: name,
+    partition: partition?.toString(),
+    headers: headers && { ...headers },
+    payload: Buffer.from(JSON.stringify(payload)).toString('base64'),
+    cron,
+    timezone,
+    everyMs,
+    priority: priority || undefined,
+    jobId,
+    track: (track && jobId === undefined) || undefined,
+    taskName: payload.task,
+  };
 }
 
 function describeTimer({ queue, timerKey }: Timer): string {

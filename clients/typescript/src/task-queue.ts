@@ -11,6 +11,8 @@ export interface Envelope {
   /** Present if the message's own time may be later. */
   enqueuedAt?: number;
   expiresAt?: number;
+  /** Of a schedule: how long after its time an occurrence may start. */
+  expiresInMs?: number;
 }
 
 export interface DeclaredTask {

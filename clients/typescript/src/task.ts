@@ -134,8 +134,12 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
     checkPriority(options.priority);
     if (options.jobId !== undefined) checkJobId(options.jobId);
     const wrapped = this.#wrap(args, { queue: options.queue, partition: options.partition });
-    const { name = this.name } = options;
-    const timing = options.cron === undefined ? options : { ...options, cron: toCron(options.cron) };
+    const { name = this.name, expiresInMs } = options;
+    if (expiresInMs !== undefined) {
+      checkRange('expiresInMs', expiresInMs, 1, Number.MAX_SAFE_INTEGER);
+      wrapped.payload.expiresInMs = expiresInMs;
+    }
+    const timing = options.cron === undefined ? options : { ...options, cron: toCron(name, options.cron) };
     this.#registry.addSchedule({ ...timing, ...wrapped, name, track: this.#options.track });
   }
 

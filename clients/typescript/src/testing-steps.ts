@@ -27,7 +27,7 @@ export interface Surroundings {
 }
 
 export function isFinished({ state }: CapturedJob): boolean {
-  return state === 'completed' || state === 'dead' || state === 'cancelled';
+  return state === 'completed' || state === 'dead' || state === 'cancelled' || state === 'removed';
 }
 
 export function countChildren(children: CapturedJob[]): NonNullable<JobStatus['children']> {

@@ -9,6 +9,7 @@ import type { Subscription } from './job.js';
 import type { Message, OutgoingJob, Receipt } from './message.js';
 import { IMPLICIT_QUEUE, TASK_QUEUE } from './queues.js';
 import { MAX_WAIT_MS, members, type StepLink } from './steps/protocol.js';
+import { CapturedQueue } from './testing-queue.js';
 import { CapturedSteps, countChildren, isFinished, type Item } from './testing-steps.js';
 import { within } from './time.js';
 import type { Attempt } from './worker/attempt.js';
@@ -33,7 +34,7 @@ export interface CapturedJob {
   readonly inTransaction: boolean;
   readonly debounceKey?: string;
   /** A `scheduled` job is suspended, and `waitsFor` is the first of its waits. */
-  state: 'waiting' | 'running' | 'scheduled' | 'completed' | 'dead' | 'cancelled';
+  state: 'waiting' | 'running' | 'scheduled' | 'completed' | 'dead' | 'cancelled' | 'removed';
   waitsFor?: string;
   progress?: unknown;
   attempts: number;
@@ -76,6 +77,7 @@ class Capture {
   readonly #failedSteps = new Map<string, CapturedSteps>();
   /** The queues and keys that `Throttled` holds, or that wait for a postponed job. */
   readonly #holds = new Set<string>();
+  readonly #paused = new Set<string>();
   /** The milliseconds that have been skipped. */
   #time = 0;
 
@@ -87,6 +89,7 @@ class Capture {
     producer.interceptor = {
       store: (...call) => this.#store(eager, ...call),
       steps: (_, uid) => this.#failedSteps.get(uid)?.entries ?? [],
+      queue: (name) => this.#queue(name),
       job: (...call) => this.#report(...call),
       signal: (...call) => this.#signal(...call),
     };
@@ -139,6 +142,16 @@ class Capture {
   /** Ends the test mode. */
   restore(): void {
     this.#restore();
+  }
+
+  #queue(name: string): CapturedQueue {
+    return new CapturedQueue(name, {
+      enqueued: this.enqueued,
+      paused: this.#paused,
+      hasRun: (job) => this.#attempts.has(job),
+      retry: (job) => this.#retry(job),
+      report: (jobId) => this.#report(name, jobId, 'read', {}),
+    });
   }
 
   #throwIfDead(jobs: CapturedJob[]): void {
@@ -285,7 +298,7 @@ class Capture {
     if (waitMs) {
       await this.#advance(job);
       if (job.state === 'scheduled') throw new QueenError(`job ${jobId} waits for ${job.waitsFor}`);
-      if (job.state === 'waiting') throw new QueenError(`job ${jobId} has postponed itself, or has no handler`);
+      if (job.state === 'waiting') throw new QueenError(`job ${jobId} has postponed itself, or has no handler, or its queue is paused`);
     }
     const { state, attempts, result, progress, waitsFor } = job;
     const errors = job.errors.map((error, index) => ({ at: new Date().toISOString(), attempt: index + 1, error }));
@@ -315,7 +328,7 @@ class Capture {
 
   #signal(queue: string, jobId: string, name: string, json: string): boolean | undefined {
     const job = this.#find(queue, jobId);
-    if (job?.state === 'completed' || job?.state === 'cancelled') throw new BrokerError(`the job is ${job.state}`, 409);
+    if (job && isFinished(job) && job.state !== 'dead') throw new BrokerError(`the job is ${job.state}`, 409);
     return job && this.#steps.get(job)!.signal(name, JSON.parse(json));
   }
 
@@ -328,6 +341,7 @@ class Capture {
   }
 
   #runOnce(job: CapturedJob): Promise<void> {
+    if (this.#paused.has(job.queue)) return Promise.resolve();
     const run = async () => {
       const states: CapturedJob['state'][] = [];
       job.state = 'running';

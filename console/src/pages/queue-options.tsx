@@ -3,9 +3,12 @@ import { count } from '../lib/format';
 import { v1 } from '../lib/url';
 import { Action } from '../ui/dialog';
 import { Choice, Field, type Values } from '../ui/form';
-import { Card, Facts } from '../ui/layout';
+import { Badge, Card, Facts } from '../ui/layout';
 
 export type QueueOptions = Record<string, number | boolean | string>;
+
+/** Only a queue that an application declares has these. */
+export type OptionSources = Record<string, { source: 'operator' | 'declaration' | 'default'; resetsTo?: unknown }>;
 
 interface Option {
   label: string;
@@ -114,7 +117,7 @@ function EditOptions({ queue, options }: { queue: string; options: QueueOptions 
   }
   return (
     <Action label="Change options" run={run}>
-      <p>An empty field restores the default. Retention and age limits also delete messages that are already stored.</p>
+      <p>An empty field restores the declared value or the default. Retention and age limits also delete messages that are already stored.</p>
       <div class="pairs">
         {OPTIONS.map(([name, { label, help, choices, text, fractional }]) =>
           choices ? (
@@ -143,21 +146,67 @@ function show(options: QueueOptions, name: string, { choices }: Option) {
   return needsRetention && value && !options.retentionEnabled ? `${count(value)} (retention is off)` : count(value);
 }
 
-/** `unset` names the options whose reported default has no effect. They are shown as blank. */
-export function Options({ queue, reported, unset }: { queue: string; reported: QueueOptions; unset: string[] }) {
+function plain(value: unknown) {
+  if (value === null || value === '') return 'not set';
+  return typeof value === 'string' ? value : JSON.stringify(value);
+}
+
+function ResetOption({ queue, name, to }: { queue: string; name: string; to: unknown }) {
+  async function run() {
+    await send('POST', v1`configure`, { queue, mode: 'merge', options: { [name]: null } });
+    return `Reset ${name} of ${queue}.`;
+  }
+  return (
+    <Action label="Reset" title={`Reset ${name}`} run={run}>
+      <p>The option returns to its declared value or its default, which is {plain(to)}.</p>
+    </Action>
+  );
+}
+
+/** Lists the options that do not have their default, limits included. */
+function Sources({ queue, options, sources }: { queue: string; options: QueueOptions; sources: OptionSources }) {
+  const items = Object.entries(sources)
+    .filter(([name, { source }]) => source !== 'default' && name in options)
+    .sort(([a], [b]) => a.localeCompare(b))
+    .map(([name, { source, resetsTo }]) => [
+      name,
+      <>
+        {plain(options[name])}{' '}
+        {source === 'declaration' ? <Badge>Declared</Badge> : (<>
+            <Badge tone="info">Operator</Badge> <ResetOption queue={queue} name={name} to={resetsTo} />
+          </>)}
+      </>,
+    ] as const);
+  return (
+    <Card title="Where values come from">
+      <p>An operator’s value overrides the one that the application declares. Unlisted options have their defaults.</p>
+      <Facts items={Object.fromEntries(items)} />
+    </Card>
+  );
+}
+
+interface Props {
+  queue: string;
+  reported: QueueOptions;
+  /** The options whose reported default has no effect. They are shown as blank. */
+  unset: string[];
+  sources?: OptionSources;
+}
+
+export function Options({ queue, reported, unset, sources }: Props) {
   const options: QueueOptions = {
     ...reported,
     ...Object.fromEntries(unset.map((name) => [name, ''])),
     deadLetterQueue: Boolean(reported.deadLetterQueue || reported.dlqAfterMaxRetries),
   };
   return (
-    <Card title="Options" actions={<EditOptions queue={queue} options={options} />}>
+<><Card title="Options" actions={<EditOptions queue={queue} options={options} />}>
       <div class="dense">
         <Facts
           items={Object.fromEntries(OPTIONS.map(([name, option]) => [option.label, show(options, name, option)]))}
           help={Object.fromEntries(OPTIONS.map(([name, { label, help }]) => [label, `${name}: ${help}`]))}
         />
       </div>
-    </Card>
+    </Card>{sources && <Sources queue={queue} options={options} sources={sources} />}</>
   );
 }

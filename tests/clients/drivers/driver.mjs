@@ -131,7 +131,8 @@ async function callCapture({ capture, ms, throwOnFailure = false }) {
 }
 
 async function call({ queueObject, concurrency, ...command }) {
-  if (queueObject) return app.queues(queueObject)[command.method](command);
+  const { method, ...filter } = command;
+  if (queueObject) return app.queues(queueObject)[method](filter);
   if (concurrency !== undefined) return worker.setConcurrency(concurrency);
   return (command.job ? callHandle : callCapture)(command);
 }

@@ -181,6 +181,8 @@ for queue, declared in settings.get("queues", {}).items():
 for schedule in map(to_python, settings.get("schedules", [])):
     task = TASKS[schedule.pop("task")] if "task" in schedule else tasks[0]
     options = {name: schedule.pop(name) for name in ("partition", "headers") if name in schedule}
+    if "expires_in" in schedule:
+        options["expires"] = schedule.pop("expires_in")
     task.options(**options).schedule(**schedule)
 
 
@@ -233,6 +235,7 @@ def call_capture(capture: str, ms: float = 0, throwOnFailure: bool = False) -> A
 
 def call_queue(queueObject: str, method: str, **options: Any) -> Any:
     queue, [method] = app.queues[queueObject], to_python({method: None})
+    options = to_python(options)
     if settings.get("async"):
         return asyncio.run(getattr(queue, f"{method}_async")(**options))
     return getattr(queue, method)(**options)
@@ -247,7 +250,7 @@ def to_json(value: Any) -> Any:
     if isinstance(value, list):
         return list(map(to_json, value))
     if dataclasses.is_dataclass(value) or hasattr(value, "_asdict"):
-        fields = value._asdict() if hasattr(value, "_asdict") else vars(value)
+        fields = getattr(value, "_asdict", dict)() | getattr(value, "__dict__", {})
         return {key[0] + key.title().replace("_", "")[1:]: to_json(each)
                 for key, each in fields.items()}
     return value.isoformat(timespec="milliseconds") if isinstance(value, datetime) else value

@@ -1,5 +1,5 @@
 """Background jobs and ordered consumers for Queen broker."""
-from .admin import Queue, QueueCounts
+from .admin import Queue
 from .app import App, TaskDefaults
 from .children import ChildOutcome, Children
 from .errors import (
@@ -25,6 +25,7 @@ from .job import Interruption, Job, Signal, current_job
 from .limits import Limit
 from .message import Call, Debounce, NewJob, Receipt
 from .notices import FailedJob
+from .queue_state import ListedJob, QueueCounts, WorkerInfo
 from .task import Task
 from .version import __version__
 from .worker import Worker
@@ -32,8 +33,9 @@ from .worker import Worker
 __all__ = [
     "App", "ArgumentError", "BrokerError", "BufferFullError", "Call", "ChildCounts", "ChildOutcome",
     "Children", "Debounce", "FailedJob", "Interrupted", "Interruption", "Job", "JobFailedError",
-    "JobHandle", "JobNotFoundError", "JobState", "JobStatus", "Limit", "NewJob", "PermanentError",
-    "Postpone", "QueenError", "Queue", "QueueCounts", "Receipt", "Retry", "Signal", "StepError",
-    "StepTimeoutError", "Task", "TaskDefaults", "Throttled", "UnavailableError", "ValidationError",
-    "WaitTimeoutError", "Worker", "__version__", "current_job",
+    "JobHandle", "JobNotFoundError", "JobState", "JobStatus", "Limit", "ListedJob", "NewJob",
+    "PermanentError", "Postpone", "QueenError", "Queue", "QueueCounts", "Receipt", "Retry",
+    "Signal", "StepError", "StepTimeoutError", "Task", "TaskDefaults", "Throttled",
+    "UnavailableError", "ValidationError", "WaitTimeoutError", "Worker", "WorkerInfo",
+    "__version__", "current_job",
 ]

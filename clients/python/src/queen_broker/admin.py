@@ -1,134 +1,124 @@
 """Controls and inspects a queue."""
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
-from time import monotonic
-from typing import Any, Literal, NamedTuple, TypeVar
-from urllib.parse import quote, urlencode
+from typing import TypeVar
 
-from .arguments import to_json
-from .handle import JobState, JobStatus, to_status
+from .background import complete
 from .producer import Producer
-from .queues import queue_path
+from .queue_requests import QueueRequests
+from .queue_state import ListedJob, QueueBackend, QueueCounts, State, WorkerInfo
+from .registry import Registry
 
 T = TypeVar("T")
-State = JobState | Literal["suspended"]
-_Request = Callable[..., Awaitable[Any]]
-
-_MAX_PAGE = 1000  # the broker's limit
-
-
-class QueueCounts(NamedTuple):
-    """The unfinished jobs in a queue. Delayed and suspended jobs have not entered it yet."""
-
-    waiting: int
-    running: int
-    ready: int
-    """The waiting jobs that can start now."""
-    limited: int
-    """The waiting jobs that a limit holds back."""
+_Operation = Callable[[QueueBackend], Awaitable[T]]
 
 
 class Queue:
-    """Its methods raise BrokerError (404) if the queue does not exist."""
+    """A queue that the App declares is empty until its first use. For any other queue that does not
+    exist, the methods raise BrokerError (404)."""
 
-    def __init__(self, producer: Producer, name: str) -> None:
+    def __init__(self, producer: Producer, registry: Registry, name: str) -> None:
         self.name = name
         self._producer = producer
+        self._registry = registry
 
     def pause(self) -> None:
         """No job starts until `resume`. Running jobs go on, and enqueueing works."""
-        self._post("pause").result()
+        self._run(lambda queue: queue.pause())
 
     async def pause_async(self) -> None:
-        await asyncio.wrap_future(self._post("pause"))
+        await self._run_async(lambda queue: queue.pause())
 
     def resume(self) -> None:
-        self._post("resume").result()
+        self._run(lambda queue: queue.resume())
 
     async def resume_async(self) -> None:
-        await asyncio.wrap_future(self._post("resume"))
+        await self._run_async(lambda queue: queue.resume())
+
+    def is_paused(self) -> bool:
+        return self._run(lambda queue: queue.is_paused())
+
+    async def is_paused_async(self) -> bool:
+        return await self._run_async(lambda queue: queue.is_paused())
 
     def purge(self) -> None:
-        """Deletes all unfinished jobs, and calls no failure hook."""
-        self._post("purge").result()
+        """Deletes all unfinished jobs, also running ones, and calls no failure hook."""
+        self._run(lambda queue: queue.purge())
 
     async def purge_async(self) -> None:
-        await asyncio.wrap_future(self._post("purge"))
+        await self._run_async(lambda queue: queue.purge())
+
+    def remove_waiting(self) -> int:
+        """Removes the jobs that are due and have never started, and returns their number.
+
+        It calls no failure hook.
+        """
+        return self._run(lambda queue: queue.remove_waiting())
+
+    async def remove_waiting_async(self) -> int:
+        return await self._run_async(lambda queue: queue.remove_waiting())
 
     def counts(self) -> QueueCounts:
-        return self._call(self._counts).result()
+        return self._run(lambda queue: queue.counts())
 
     async def counts_async(self) -> QueueCounts:
-        return await asyncio.wrap_future(self._call(self._counts))
+        return await self._run_async(lambda queue: queue.counts())
 
-    def jobs(self, *, state: State | None = None, task: str | None = None,
-             limit: int = 100) -> list[JobStatus]:
-        """Lists the tracked jobs, newest first."""
-        return self._call(self._jobs, state, task, limit).result()
+    def jobs(self, *, state: State | None = None, task: str | None = None, limit: int = 100,
+             with_args: bool = False) -> list[ListedJob]:
+        """Lists the tracked jobs, newest first. `with_args` costs a request for each."""
+        return self._run(lambda queue: queue.jobs(state, task, limit, with_args))
 
     async def jobs_async(self, *, state: State | None = None, task: str | None = None,
-                         limit: int = 100) -> list[JobStatus]:
-        return await asyncio.wrap_future(self._call(self._jobs, state, task, limit))
+                         limit: int = 100, with_args: bool = False) -> list[ListedJob]:
+        return await self._run_async(lambda queue: queue.jobs(state, task, limit, with_args))
+
+    def workers(self) -> list[WorkerInfo]:
+        """Lists the live workers that consume the queue."""
+        return self._run(lambda queue: queue.workers())
+
+    async def workers_async(self) -> list[WorkerInfo]:
+        return await self._run_async(lambda queue: queue.workers())
 
     def retry_failed(self, *, task: str | None = None) -> int:
         """Replays the dead letters, and returns their number."""
-        return self._call(self._replay, task).result()
+        return self._run(lambda queue: queue.retry_failed(task))
 
     async def retry_failed_async(self, *, task: str | None = None) -> int:
-        return await asyncio.wrap_future(self._call(self._replay, task))
+        return await self._run_async(lambda queue: queue.retry_failed(task))
 
-    def _call(self, function: Callable[..., Awaitable[T]], *arguments: object) -> Future[T]:
-        return self._producer.call(lambda transport: function(
-            lambda *request, expect: transport.request(
-                *request, expect=expect, deadline=monotonic() + self._producer.timeout),
-            *arguments))
+    def clear_failed(self, *, task: str | None = None) -> int:
+        """Deletes the dead jobs, tracked or not, and returns their number."""
+        return self._run(lambda queue: queue.clear_failed(task))
 
-    def _post(self, action: str) -> Future[None]:
-        async def post(request: _Request) -> None:
-            await request(f"{queue_path(self.name)}/{action}", "", expect="queue")
+    async def clear_failed_async(self, *, task: str | None = None) -> int:
+        return await self._run_async(lambda queue: queue.clear_failed(task))
 
-        return self._call(post)
+    def _run(self, operation: _Operation[T]) -> T:
+        if self._producer.recorder:
+            return complete(self._run_async(operation))
+        return self._send(operation).result()
 
-    async def _counts(self, request: _Request) -> QueueCounts:
-        depth = await request(f"{queue_path(self.name)}/depth?group=&limit=1", expect="pending")
-        return QueueCounts(depth["pending"], depth["processing"], depth["ready"],
-                           depth.get("limited", 0))
+    async def _run_async(self, operation: _Operation[T]) -> T:
+        if recorder := self._producer.recorder:
+            return await operation(recorder.queue(self.name))
+        return await asyncio.wrap_future(self._send(operation))
 
-    async def _jobs(
-        self, request: _Request, state: str | None, task: str | None, limit: int
-    ) -> list[JobStatus]:
-        jobs: list[JobStatus] = []
-        path = f"jobs/{quote(self.name, safe='')}?"
-        async for page in _pages(lambda query: request(path + urlencode(query), expect="jobs"),
-                                 state=state, taskName=task, limit=min(limit, _MAX_PAGE)):
-            jobs += map(to_status, page["jobs"])
-            if len(jobs) >= limit:
-                break
-        return jobs[:limit]
-
-    async def _replay(self, request: _Request, task: str | None) -> int:
-        pages = _pages(lambda body: request("dlq/replay", to_json(body), expect="replayed"),
-                       queue=self.name, taskName=task)
-        return sum([page["replayed"] async for page in pages])
+    def _send(self, operation: _Operation[T]) -> Future[T]:
+        declared = self._registry.queues.get(self.name)
+        return self._producer.call(lambda transport: operation(
+            QueueRequests(transport, self._producer.timeout, self.name, declared)))
 
 
 class Queues:
     """`app.queues[name]` returns a Queue, and declares nothing."""
 
-    def __init__(self, producer: Producer) -> None:
+    def __init__(self, producer: Producer, registry: Registry) -> None:
         self._producer = producer
+        self._registry = registry
 
     def __getitem__(self, name: str) -> Queue:
         if not isinstance(name, str):  # iteration would otherwise never end
             raise TypeError(f"the name of a queue must be a string, not {name!r}")
-        return Queue(self._producer, name)
-
-
-async def _pages(read: _Request, **filters: object) -> AsyncIterator[Any]:
-    fields = {name: value for name, value in filters.items() if value is not None}
-    while True:
-        yield (page := await read(fields))
-        if not page.get("next"):
-            return
-        fields["after"] = page["next"]
+        return Queue(self._producer, self._registry, name)

@@ -71,7 +71,7 @@ class _Parts:
         self._registry = Registry(name, self._mistakes)
         self._producer = Producer(self._brokers, self._registry,
                                   limit("push_timeout", push_timeout), max_buffer_bytes)
-        self.queues = Queues(self._producer)
+        self.queues = Queues(self._producer, self._registry)
 
 
 @checked
@@ -254,7 +254,7 @@ class App(_Parts):
         limit_per_key: Limit | None = None, weights: Mapping[str, int] | None = None,
         **options: object,
     ) -> None:
-        """Declares a queue's options. A starting worker applies those that have changed.
+        """Declares a queue's options. The newest running version of the code decides them.
 
         concurrency: How many of the queue's jobs each worker runs at a time.
         limit, limit_per_key: For the whole queue, and for each `key` of its tasks.

@@ -4,7 +4,7 @@ Other modules only ask whether a broker has a feature, by its name in the capabi
 """
 import logging
 import math
-from collections.abc import Collection, Mapping
+from collections.abc import Awaitable, Callable, Collection, Mapping
 from typing import Any
 
 from .errors import BrokerError, QueenError
@@ -15,6 +15,8 @@ log = logging.getLogger(__name__)
 Features = frozenset[str]
 
 ALL_FEATURES: Features = frozenset([
+    "declarations",
+    "jobCounts",
     "limits",
     "notices",
     "refunds",
@@ -108,3 +110,37 @@ def tenant_of(identity: Any, wanted: str | None) -> str:
     """Reads the response of /auth/me, in which an older broker names only the token's tenant."""
     of_token = identity["clusters"][0]["tenant_id"]
     return str(identity.get("tenant") or (of_token == DEFAULT_TENANT and wanted) or of_token)
+
+
+async def declare_version(transport: Transport, known: Features, body: str, deadline: float) -> Any:
+    """Returns None if the broker has no versions. During an upgrade, only some brokers do."""
+    if "declarations" not in known:
+        return None
+    try:
+        return await transport.request("declarations", body, expect="status", deadline=deadline)
+    except BrokerError as error:
+        if not lacks_route(error):
+            raise
+        return None
+
+
+def timer_declaration(
+    known: Features, owner: str | None, timers: list[dict[str, Any]], retention_ms: int
+) -> dict[str, object]:
+    """A broker without versions takes only the names of timers, and only from an owner."""
+    if "declarations" in known:
+        return {"owner": owner, "timers": timers, "retentionMs": retention_ms}
+    names = [{"queue": each["queue"], "timerKey": each["timerKey"]} for each in timers if owner]
+    return {"owner": owner, "timers": names}
+
+
+async def read_counts(read: Callable[[str, str], Awaitable[Any]], path: str) -> Any:
+    """An older broker counts only the jobs that are in the queue."""
+    try:
+        return await read(f"{path}/counts", "waiting")
+    except BrokerError as error:
+        if not lacks_route(error):
+            raise
+    depth = await read(f"{path}/depth?group=&limit=1", "pending")
+    return {"waiting": depth["pending"], "running": depth["processing"], "ready": depth["ready"],
+            "limited": depth.get("limited", 0)}

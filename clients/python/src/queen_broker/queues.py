@@ -43,6 +43,10 @@ class Declaration:
     keyed: bool = False
 
     @property
+    def is_empty(self) -> bool:
+        return not self.defaults and self.options is None
+
+    @property
     def merged(self) -> dict[str, Any]:
         return {**self.defaults, **(self.options or {})}
 
@@ -82,7 +86,8 @@ async def load_settings(
     """Creates a missing queue as it is declared.
 
     declare: The broker remembers the declaration, in case the queue is deleted.
-    apply: An existing queue takes the declared options that have changed.
+    apply: An existing queue takes the declared options that have changed. This is for a worker
+        whose version the broker cannot record.
     encrypt: A missing queue is encrypted, unless its options say otherwise.
     """
     queue, wanted = declared.queue, declared.options
@@ -97,7 +102,7 @@ async def load_settings(
 
     found, is_current = await compat.read_queue(transport, queue_path(queue), deadline)
     options = found.get("options")
-    if not defaults and wanted is None:
+    if declared.is_empty:
         missing = QueueSettings(is_current=is_current)
         return _to_settings(options, is_current, found) if options else missing
     if encrypt and not options:

@@ -1,5 +1,6 @@
 """Everything that an application declares."""
 import inspect
+import re
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Any
@@ -11,6 +12,8 @@ from .message import check_name, check_priority
 from .middleware import Hook
 from .options import Mistakes
 from .queues import TASK_QUEUE, Declaration
+
+_TIME_ZONE = re.compile(r"(CRON_)?TZ=|[A-Za-z]+/[A-Za-z]|UTC|GMT")
 
 
 @dataclass(frozen=True)
@@ -31,10 +34,24 @@ class Schedule:
 
     def __post_init__(self) -> None:
         if (self.cron is None) == (self.every is None):
-            raise ValueError("a schedule needs either cron or every")
+            raise ValueError(f"schedule {self.name} needs either cron or every")
         check_priority(self.priority)
         if self.job_id is not None:
             check_name("a job id", self.job_id)
+
+
+def to_cron(schedule: str, cron: str) -> str:
+    """Some libraries begin with a field for the seconds, or add a time zone."""
+    fields = cron.split()
+    subject = f"schedule {schedule}: the cron expression {cron!r}"
+    if zone := next(filter(_TIME_ZONE.match, fields), None):
+        raise ValueError(f"{subject} has the time zone {zone}; pass that as `timezone`")
+    if len(fields) != 6:
+        return cron
+    if fields[0] != "0":
+        raise ValueError(f"{subject} has six fields, so the first is the seconds, which must be 0; "
+                         "use `every` for a shorter interval")
+    return " ".join(fields[1:])
 
 
 @dataclass

@@ -16,7 +16,7 @@ from .message import Call, Debounce, Id, NewJob, Receipt, check_priority
 from .notices import FailureHook
 from .options import checked
 from .producer import Producer
-from .registry import Registry, Schedule
+from .registry import Registry, Schedule, to_cron
 from .round_trip import RoundTrip
 from .sql import SqlConnection
 
@@ -158,17 +158,20 @@ class Task(Generic[P, R, E]):
         Give either `cron` or `every`. `name` distinguishes the schedules of one task.
         With `job_id`, an occurrence is tracked, and is skipped while the previous is unfinished.
         Without it, each occurrence of a tracked task has an id of its own.
-        The queue, partition, priority, headers and job id from `options` apply too.
+        The queue, partition, priority, headers, job id and expiry from `options` apply too.
         """
-        if cron and len(fields := cron.split()) == 6:
-            if fields[0] != "0":
-                raise ValueError(f"the seconds of cron must be 0, not {fields[0]}; use `every`")
-            cron = " ".join(fields[1:])
         given, arguments = self._options, self._arguments((), args or {})
         partition = self._partition(arguments)
+        name = name or self.name
+        payload: dict[str, object] = {"task": self.name, "args": arguments}
+        if (expires := given.get("expires")) is not None:
+            if is_time(expires):
+                payload["expiresAt"] = round(1000 * timestamp("expires", expires))
+            else:
+                payload["expiresInMs"] = round(1000 * seconds("expires", expires))
         self._registry.add_schedule(Schedule(
-            self.queue, self.name, name or self.name,
-            to_json({"task": self.name, "args": arguments}), cron, zone_name(timezone),
+            self.queue, self.name, name, to_json(payload),
+            cron and to_cron(name, cron), zone_name(timezone),
             None if every is None else seconds("every", every),
             priority or given.get("priority", 0), job_id or given.get("job_id"),
             self._handler.stores_result, None if partition is None else str(partition),

@@ -39,6 +39,7 @@ from .notices import NO_HOOK, SUFFIX
 from .producer import resolved
 from .queues import QueueSettings
 from .testing_calls import call_as_job
+from .testing_queue import RecordedQueue
 from .worker.execution import Execution
 from .worker.outcome import RELEASED, Outcome, failed
 
@@ -160,6 +161,7 @@ class Recorder:
         self._runs = 0  # in progress
         self._error: BaseException | None = None  # to be raised after the failure hooks
         self._holds: set[tuple[str, str | None]] = set()  # queues and keys, until the next run
+        self._paused: set[str] = set()
         self._registry = app._registry
         self._producer = app._producer
         self._jobs: list[RecordedJob] = []
@@ -253,6 +255,10 @@ class Recorder:
                                "running", attempts=1)
         job = self._delivery(recorded, handler, payload)
         return call_as_job(job, handler, partial(self._link, recorded), function)
+
+    def queue(self, name: str) -> RecordedQueue:
+        """A Queue calls this instead of a broker."""
+        return RecordedQueue(self, name)
 
     def _is_duplicate(self, item: dict[str, Any]) -> bool:
         message_id, job_id = item["transactionId"], item.get("jobId")
@@ -373,7 +379,8 @@ class Recorder:
                 return
             before = len(self._jobs), self._error
             for job in sorted(due, key=self._rank):
-                if self._holds & {(job.queue, None), (job.queue, job.partition or "Default")}:
+                holds = self._holds & {(job.queue, None), (job.queue, job.partition or "Default")}
+                if holds or job.queue in self._paused:
                     skipped.add(job)
                 while job.state in _DUE and job not in skipped and before == (
                         len(self._jobs), self._error):
@@ -463,7 +470,7 @@ class _RecordedHandle(JobHandle[Any]):
             job_id=job.job_id, task=job.task))
 
     def _send_signal(self, name: str, value: str) -> Future[bool]:
-        if (job := self._job()).state in ("completed", "cancelled"):
+        if (job := self._job()).state in ("completed", "cancelled", "removed"):
             raise BrokerError(f"{self} is {job.state} (status 409)", 409, "conflict")
         stored = job._steps.signal(name, json.loads(value), self.recorder._now, job.state == "dead")
         self.recorder._wake()

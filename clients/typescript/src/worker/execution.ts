@@ -40,7 +40,8 @@ export function admit(
   }
   const handler = subscription.handlerOf(task, message.data);
   const { retries, expiresMs } = handler?.policy ?? {};
-  const { enqueuedAt, expiresAt } = (handler && subscription.taskOf ? message.data : {}) as Partial<Envelope>;
+  const envelope = (handler && subscription.taskOf ? message.data : {}) as Partial<Envelope>;
+  const { enqueuedAt, expiresAt, expiresInMs } = envelope;
   const attempt = message.deliveryAttempt;
   const counted = !settings.oldBroker && (settings.ordering === 'none' || settings.ackMode === 'individual');
   const failures = message.failures ?? (counted ? 0 : attempt - 1);
@@ -69,10 +70,18 @@ export function admit(
   if (expiresMs !== undefined && Date.now() - Date.parse(message.createdAt) > expiresMs) {
     return { job, outcome: expired(`within ${expiresMs / 1000} s`) };
   }
+  if (typeof expiresInMs === 'number' && Date.now() - dueAt(message) > expiresInMs) {
+    return { job, outcome: expired(`within ${expiresInMs / 1000} s of its time`) };
+  }
   if (typeof expiresAt === 'number' && Date.now() > expiresAt) {
     return { job, outcome: expired(`by ${new Date(Math.max(expiresAt, 0)).toISOString()}`) };
   }
   return { job, handler };
+}
+
+/** The id of an occurrence ends with its time. After an outage, its message is younger. */
+function dueAt({ transactionId, createdAt }: { transactionId: string; createdAt: string }): number {
+  return Date.parse(/@([^@]+Z)$/.exec(transactionId)?.[1] ?? createdAt);
 }
 
 function expired(when: string): Outcome {

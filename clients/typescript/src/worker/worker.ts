@@ -7,9 +7,9 @@ import type { Internals } from '../internals.js';
 import type { Subscription } from '../job.js';
 import type { Checked } from '../options.js';
 import { IMPLICIT_QUEUE } from '../queues.js';
-import { Scheduler } from '../schedules.js';
 import { MAX_TIMER_MS, within } from '../time.js';
 import { INTERRUPT_MS } from './attempt.js';
+import { Declarations } from './declarations.js';
 import { Drain } from './drain.js';
 import { localRunner } from './execution.js';
 import { Fetcher } from './fetcher.js';
@@ -126,7 +126,7 @@ export class Worker {
 
   async #serve(): Promise<void> {
     const { state, keeper, runner } = this.#shared;
-    const { registry, producer, ownership, log } = this.#app;
+    const { producer } = this.#app;
     const { signal } = state.stopping;
     await keeper.channel.call('start');
     signal.throwIfAborted();
@@ -139,7 +139,8 @@ export class Worker {
     const isolation = runner.kills ? undefined : new Isolation(this.#shared);
     const drain = this.#options.drain ? new Drain(this.#shared, [...this.#pools]) : undefined;
     const queues = new Set(this.#pools.map(({ subscription }) => sourceOf(subscription)));
-    const declared = new Map([...queues].map((queue) => [queue, this.#declare(queue)]));
+    const declarations = new Declarations(this.#app, () => this.#features, signal);
+    const declared = new Map([...queues].map((queue) => [queue, declarations.startQueue(queue)]));
     const prepared = this.#pools.map(async (pool) => {
       await declared.get(sourceOf(pool.subscription));
       await this.#prepare(pool);
@@ -149,8 +150,8 @@ export class Worker {
     });
     await Promise.all(prepared);
     this.#describe();
-    const scheduler = new Scheduler(producer, registry.schedules, ownership, log);
-    if (await scheduler.start([...queues], signal)) void state.supervise(scheduler.maintain(signal));
+    await declarations.startSchedules([...queues]);
+    void state.supervise(declarations.maintain());
     await Promise.all(this.#fetching);
   }
 
@@ -172,18 +173,6 @@ export class Worker {
       use(features);
       this.#describe();
     });
-  }
-
-  async #declare(queue: string): Promise<void> {
-    const { registry, producer } = this.#app;
-    const { signal } = this.#shared.state.stopping;
-    const declaration = registry.declarationOf(queue);
-    const ackMode = declaration?.defaults.ackMode;
-    if (ackMode && (await producer.queues.read(queue, { signal }))?.ackMode === 'cumulative') {
-      await producer.queues.merge(queue, { ackMode }, { signal });
-    }
-    if (declaration) await producer.queues.declare(declaration, { signal });
-    if (registry.hasHooks(queue)) await producer.queues.subscribe(queue, { signal });
   }
 
   #describe(): void {
@@ -209,10 +198,6 @@ export class Worker {
     pool.settings = (await producer.queues.read(queue, { signal })) ?? IMPLICIT_QUEUE;
     if (pool.subscription.taskOf && pool.settings.ordering !== 'none' && !declaration?.options?.ordering) {
       log.warn(`queue ${queue} is ordered, so each of its partitions runs one job at a time`);
-    }
-    if (declaration?.defaults.keyed && pool.settings.keyed === false && !declaration.options) {
-      await producer.queues.merge(queue, { keyed: true }, { signal });
-      pool.settings = { ...pool.settings, keyed: true };
     }
     log.info(`consuming queue ${queue}`);
   }

@@ -4,16 +4,15 @@ import logging
 from contextlib import suppress
 from pathlib import Path
 
-from ..queues import load_settings
 from ..registry import Registry, Subscription
 from . import health
+from .declarations import Declarations
 from .execution import CLEANUP_TIME, Runner
 from .fetcher import Fetcher
 from .lease import watch_cancellations
 from .pool import Pool, Turns
 from .reports import Reports
 from .state import WorkerState
-from .timers import Timers
 
 log = logging.getLogger(__name__)
 
@@ -37,6 +36,7 @@ class Control:
             Pool(state, turns, each, registry.queue(each.source or each.queue).concurrency)
             for each in subscriptions]
         self._fetchers = [Fetcher(state, pool, registry, self._idle) for pool in self._pools]
+        self._has_queues = False
         self._has_started = False
 
     async def run(self) -> None:
@@ -50,7 +50,7 @@ class Control:
         state.spawn(self._declare())
         reports = Reports(state, self._registry.name, self._pools)
         reporting = state.spawn(reports.keep())
-        fetching = [state.spawn(fetcher.run()) for fetcher in self._fetchers]
+        fetching = [state.spawn(self._fetch(fetcher)) for fetcher in self._fetchers]
         await state.until(lambda: state.stopped or (options.drain and self._drained()))
         state.stop()
         await self._shut_down(fetching)
@@ -58,17 +58,22 @@ class Control:
         await reports.stop()
 
     async def _declare(self) -> None:
-        """Declares the schedules, and the queues that have no fetcher to do that."""
-        state, registry = self._state, self._registry
+        state = self._state
         consumed = {pool.subscription.queue for pool in self._pools}
-        timers = Timers(state.transport, registry, consumed)
-        for name, queue in list(registry.queues.items()):
-            if queue.options is not None and name not in consumed and not state.options.queues:
-                await load_settings(state.transport, queue, declare=True, apply=True)
-        await timers.set_all()
+        declarations = Declarations(state.transport, self._registry, consumed,
+                                    bool(state.options.queues))
+        await declarations.start_queues()
+        self._has_queues = True
+        state.notify()
+        await declarations.start_schedules()
         self._has_started = True
         state.notify()
-        await timers.keep()
+        await declarations.keep()
+
+    async def _fetch(self, fetcher: Fetcher) -> None:
+        await self._state.until(lambda: self._has_queues or self._state.stopped)
+        if self._has_queues:
+            await fetcher.run()
 
     def _idle(self) -> bool:
         return all(pool.idle for pool in self._pools)

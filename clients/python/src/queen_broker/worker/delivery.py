@@ -68,7 +68,17 @@ class Delivery(Job):
             return f"the job expired, because it did not start within {handler.expires:g} s"
         if (at := self._time_in_payload("expiresAt")) is not None and at < time() and self.age >= 0:
             return "the job expired, because it did not start in time"
+        within = self._time_in_payload("expiresInMs")
+        if within is not None and self.age >= 0 and time() - self._due_at() > within:
+            return f"the job expired, because it did not start within {within:g} s of its time"
         return None
+
+    def _due_at(self) -> float:
+        """The id of an occurrence ends with its time. After an outage, its message is younger."""
+        try:
+            return _timestamp(self.id.rpartition("@")[2])
+        except ValueError:
+            return _timestamp(self._created_at)
 
     def measure(self, started_at: float, ended_at: float) -> None:
         self.run_fields = f',"durationMs":{round((ended_at - started_at) * 1000)}'

@@ -54,7 +54,7 @@ class Fetcher:
     async def run(self) -> None:
         """Returns when the worker stops."""
         state, pool, drain = self._state, self._pool, self._state.options.drain
-        self._settings = await self._load_settings(is_first=True)
+        self._settings = await self._load_settings()
         for name, handler in pool.subscription.handlers.items():
             if handler.is_workflow:
                 compat.require(self._settings.features, "workflows", f"workflows, such as {name}")
@@ -148,11 +148,10 @@ class Fetcher:
         else:
             pool.add(_by_partition(jobs) if settings.ordered else [[job] for job in jobs], lease)
 
-    async def _load_settings(self, is_first: bool) -> QueueSettings:
+    async def _load_settings(self) -> QueueSettings:
         transport = self._state.transport
         source = self._pool.subscription.source
-        settings = await load_settings(transport, self._declared, declare=is_first,
-                                       apply=is_first and not source)
+        settings = await load_settings(transport, self._declared)
         is_due = monotonic() - self._subscribed_at > _SUBSCRIPTION_INTERVAL
         if self._has_hooks and (is_due or not settings.has_notices):
             if not await subscribe(transport, self._declared.queue):
@@ -171,7 +170,7 @@ class Fetcher:
             await asyncio.sleep(_SETTINGS_INTERVAL)
             was_ordered = self._settings.ordered
             try:
-                self._settings = await self._load_settings(is_first=False)
+                self._settings = await self._load_settings()
             except QueenError as error:
                 log.warning("cannot read the settings of queue %s: %s", self._queue, error)
             if self._settings.ordered and not was_ordered:

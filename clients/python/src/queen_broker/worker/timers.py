@@ -1,15 +1,15 @@
 """Keeps the broker's recurring timers in step with the App's schedules."""
-import asyncio
 import base64
+import hashlib
 import logging
 import math
-import os
+from collections.abc import Iterable, Mapping
 from time import monotonic
 from typing import Any
 
+from .. import compat
 from ..arguments import to_json
-from ..compat import features, lacks_route
-from ..errors import BrokerError, QueenError
+from ..errors import BrokerError
 from ..queues import load_settings
 from ..registry import Registry, Schedule
 from ..transport import Transport
@@ -17,104 +17,135 @@ from ..transport import Transport
 log = logging.getLogger(__name__)
 
 _PREFIX = "schedule:"
-_DECLARATIONS_PER_RETENTION = 5
+_Key = tuple[str, str]  # a queue and a timer's key
 
 
 class Timers:
     """Every worker keeps all schedules of its App, so none depends on the workers of one queue."""
 
-    def __init__(self, transport: Transport, registry: Registry, queues: set[str]) -> None:
+    def __init__(
+        self, transport: Transport, registry: Registry, queues: set[str], retention_ms: int
+    ) -> None:
         """`queues` are those that the worker consumes."""
         self._transport = transport
         self._registry = registry
         self._queues = queues
+        self._retention_ms = retention_ms
         self._schedules = {(queue, _PREFIX + name): schedule
                            for (queue, name), schedule in registry.schedules.items()}
-        self._retention = float(os.environ.get("QUEEN_SCHEDULE_RETENTION") or 300)
-        if not 0 < self._retention < math.inf:
-            raise ValueError("QUEEN_SCHEDULE_RETENTION must be a positive number of seconds")
+        self._features: compat.Features = frozenset()
+        self._waiting: set[_Key] = set()  # a newer version of these counts
+        self._can_declare = True
 
-    async def set_all(self) -> None:
+    async def start(self, features: compat.Features) -> None:
+        """Also sets the unchanged timers, which thus take the queue's current encryption."""
+        self._features = features
         for key, schedule in list(self._schedules.items()):
             if schedule.cron and not schedule.timezone and (zone := self._registry.local_zone):
                 log.warning("schedule %s runs in UTC, not in %s; give it a timezone",
                             schedule.name, zone)
-            try:
-                await self._set(schedule)
-            except BrokerError as error:
-                if error.code != "forbidden" or schedule.queue in self._queues:
-                    raise
-                log.warning("cannot set schedule %s: %s", schedule.name, error)
+            if not await self._is_allowed(schedule):
                 del self._schedules[key]
-
-    async def keep(self) -> None:
-        """Removes other timers of the owner only after a whole retention period without a gap.
-
-        After an outage, the workers of another version thus have time to declare theirs again.
-        """
-        interval = self._retention / _DECLARATIONS_PER_RETENTION
-        since = latest = -math.inf
-        while True:
-            fields: dict[str, object] = {}
-            if latest == -math.inf:
-                fields["queues"] = sorted({*self._queues, *(key[0] for key in self._schedules)})
-            if (now := monotonic()) - latest > 2 * interval:
-                since = math.inf
-            if now - since >= self._retention:
-                fields["removeAfterMs"] = math.ceil(self._retention * 1000)
-            try:
-                await self._declare(fields)
-                since, latest = min(since, monotonic()), now
-                if not self._registry.name:
-                    return
-            except QueenError as error:
-                since = math.inf
-                if self._registry.name:
-                    log.warning("cannot declare the schedules, so old ones stay: %s", error)
-                if lacks_route(error):
-                    return
-            await asyncio.sleep(interval)
-
-    async def _declare(self, fields: dict[str, object]) -> None:
-        owner = self._registry.name
-        timers = [{"queue": queue, "timerKey": key} for queue, key in self._schedules if owner]
-        body = to_json(dict(fields, owner=owner, timers=timers))
-        # There is no second attempt, because one after an outage must not remove anything.
-        response = await self._transport.request(
-            "timers/declare", body, expect="missing", deadline=monotonic())
-        for queue, key in map(_key, response["missing"]):
-            await self._set(self._schedules[queue, key])
-        for queue, key in map(_key, response.get("removed", ())):
-            log.info("removed %s of queue %s, which no worker declares", key, queue)
-        for queue, key in map(_key, response.get("unowned", ())):
-            if key.startswith(_PREFIX) and (queue, key) not in self._schedules:
+        queues = sorted({*self._queues, *(queue for queue, _ in self._schedules)})
+        try:
+            response = await self._declare(math.inf, {}, queues=queues)
+        except BrokerError as error:
+            response, self._can_declare = {}, not compat.lacks_route(error)
+            if self._registry.name:
+                log.warning("cannot declare the schedules, so old ones stay: %s", error)
+        for queue, name in map(_key, response.get("unowned", ())):
+            if name.startswith(_PREFIX) and (queue, name) not in self._schedules:
                 log.warning("queue %s has the timer %s, which this App does not declare; it has no "
-                            "owner, so it stays until you cancel it", queue, key)
+                            "owner, so it stays until you cancel it", queue, name)
+        await self._set_all(key for key in self._schedules if key not in self._waiting)
 
-    async def _set(self, schedule: Schedule) -> None:
-        """An unchanged timer keeps its next occurrence."""
+    async def repeat(self, features: compat.Features, removes: bool) -> list[str]:
+        """With `removes`, it returns the queues whose options no worker of the App declares."""
+        self._features, owner = features, self._registry.name
+        if not self._can_declare or not (owner or self._schedules and "declarations" in features):
+            return []
+        fields = {"removeAfterMs": self._retention_ms} if removes and owner else {}
+        # There is no second attempt, because one after an outage must not remove anything.
+        response = await self._declare(monotonic(), {}, **fields)
+        for queue, name in map(_key, response.get("removed", ())):
+            log.info("removed %s of queue %s, which no worker declares", name, queue)
+        await self._set_all(map(_key, response["missing"]))
+        return list(response.get("staleQueues", ()))
+
+    async def _is_allowed(self, schedule: Schedule) -> bool:
+        try:
+            if schedule.queue not in self._queues:
+                await load_settings(self._transport, self._registry.queue(schedule.queue))
+        except BrokerError as error:
+            if error.code != "forbidden":
+                raise
+            log.warning("cannot set schedule %s: %s", schedule.name, error)
+            return False
+        return True
+
+    async def _declare(
+        self, deadline: float, message_ids: Mapping[_Key, str], **fields: object
+    ) -> Any:
+        timers = [{"queue": key[0], "timerKey": key[1], "version": _version(schedule),
+                   "messageId": message_ids.get(key)} for key, schedule in self._schedules.items()]
+        body = compat.timer_declaration(self._features, self._registry.name, timers,
+                                        self._retention_ms)
+        response = await self._transport.request(
+            "timers/declare", to_json(body | fields), expect="missing", deadline=deadline)
+        waiting = set(map(_key, response.get("waiting", ())))
+        for queue, name in waiting - self._waiting:
+            log.warning("%s of queue %s waits, because it is an older version", name, queue)
+        self._waiting = waiting
+        return response
+
+    async def _set_all(self, keys: Iterable[_Key]) -> None:
+        message_ids = {key: await self._set(self._schedules[key]) for key in keys}
+        try:
+            if message_ids and self._can_declare:
+                await self._declare(math.inf, message_ids)
+        except BrokerError as error:
+            log.info("cannot confirm the schedules, so they will be set again: %s", error)
+
+    async def _set(self, schedule: Schedule) -> str:
+        """Returns the timer's message id. An unchanged timer keeps its next occurrence."""
         # A timer would create an ordered queue.
         settings = await load_settings(self._transport, self._registry.queue(schedule.queue))
-        timer = {
-            "op": "schedule",
-            "queue": schedule.queue,
-            "timerKey": _PREFIX + schedule.name,
-            "txn": schedule.name,
-            "payload": base64.b64encode(schedule.payload.encode()).decode(),
-            "cron": schedule.cron,
-            "timezone": schedule.timezone,
-            "everyMs": None if schedule.every is None else round(schedule.every * 1000),
-            "priority": int(schedule.priority) or None,
-            "jobId": schedule.job_id,
-            "partition": schedule.partition,
-            "headers": schedule.headers,
-            "taskName": schedule.task if settings.is_current else None,
-        }
-        if schedule.track and not schedule.job_id:
-            timer["track"] = "workflows" in await features(self._transport) or None
-        given = {key: value for key, value in timer.items() if value is not None}
-        await self._transport.request("timers", to_json([given]), expect="results")
+        timer = _to_timer(schedule)
+        if not settings.is_current:
+            del timer["taskName"]
+        if "workflows" not in self._features:
+            timer.pop("track", None)
+        try:
+            response = await self._transport.request("timers", to_json([timer]), expect="results")
+        except BrokerError as error:
+            raise BrokerError(f"cannot set schedule {schedule.name} of queue {schedule.queue}: "
+                              f"{error}", error.status, error.code) from None
+        return str(response["results"][0]["messageId"])
 
 
-def _key(timer: dict[str, Any]) -> tuple[str, str]:
+def _to_timer(schedule: Schedule) -> dict[str, object]:
+    timer = {
+        "op": "schedule",
+        "queue": schedule.queue,
+        "timerKey": _PREFIX + schedule.name,
+        "txn": schedule.name,
+        "payload": base64.b64encode(schedule.payload.encode()).decode(),
+        "cron": schedule.cron,
+        "timezone": schedule.timezone,
+        "everyMs": None if schedule.every is None else round(schedule.every * 1000),
+        "priority": int(schedule.priority) or None,
+        "jobId": schedule.job_id,
+        "partition": schedule.partition,
+        "headers": schedule.headers,
+        "taskName": schedule.task,
+        "track": schedule.track and not schedule.job_id or None,
+    }
+    return {key: value for key, value in timer.items() if value is not None}
+
+
+def _version(schedule: Schedule) -> str:
+    return hashlib.sha256(to_json(_to_timer(schedule)).encode()).hexdigest()
+
+
+def _key(timer: dict[str, Any]) -> _Key:
     return timer["queue"], timer["timerKey"]

@@ -1,0 +1,141 @@
+"""The requests behind a Queue's methods."""
+import asyncio
+import base64
+import json
+from collections.abc import AsyncIterator, Awaitable, Callable
+from time import monotonic
+from typing import Any
+from urllib.parse import quote, urlencode
+
+from . import compat
+from .arguments import to_json
+from .durations import parse_time
+from .errors import BrokerError
+from .handle import to_status
+from .queue_state import NO_JOBS, ListedJob, QueueCounts, State, WorkerInfo, to_counts
+from .queues import Declaration, load_settings, queue_path
+from .transport import Transport
+
+_MAX_PAGE = 1000  # the broker's limit
+_PARALLEL_READS = 4  # a broker runs only two browsing queries at a time
+# Stands in for every response about a declared queue that does not exist yet.
+_UNUSED = {**NO_JOBS, "pending": 0, "processing": 0, "paused": False, "jobs": [], "replayed": 0,
+           "deleted": 0, "changed": 0}
+
+
+class QueueRequests:
+    def __init__(
+        self, transport: Transport, timeout: float, name: str, declared: Declaration | None
+    ) -> None:
+        self._transport = transport
+        self._timeout = timeout
+        self._name = name
+        self._declared = None if declared is None or declared.is_empty else declared
+        self._path = queue_path(name)
+        self._jobs_path = f"jobs/{quote(name, safe='')}"
+
+    async def pause(self) -> None:
+        if self._declared:  # the pause must hold for the first job too
+            await load_settings(self._transport, self._declared, deadline=self._deadline())
+        await self._request(f"{self._path}/pause", "queue", "")
+
+    async def resume(self) -> None:
+        await self._request(f"{self._path}/resume", "queue", "")
+
+    async def is_paused(self) -> bool:
+        return bool((await self._request(f"{self._path}/options", "paused"))["paused"])
+
+    async def purge(self) -> None:
+        await self._request(f"{self._path}/purge", "queue", "")
+
+    async def remove_waiting(self) -> int:
+        known = await compat.features(self._transport, self._deadline())
+        compat.require(known, "jobCounts", "removing waiting jobs")
+        return int((await self._request(f"{self._path}/remove-waiting", "removed", ""))["removed"])
+
+    async def counts(self) -> QueueCounts:
+        return to_counts(await compat.read_counts(self._request, self._path))
+
+    async def jobs(
+        self, state: State | None, task: str | None, limit: int, with_args: bool
+    ) -> list[ListedJob]:
+        jobs: list[Any] = []
+        async for page in _pages(
+                lambda query: self._request(f"{self._jobs_path}?{urlencode(query)}", "jobs"),
+                state=state, taskName=task, limit=min(limit, _MAX_PAGE)):
+            jobs += page["jobs"][:limit - len(jobs)]
+            if len(jobs) >= limit:
+                break
+        for start in range(0, len(jobs), _PARALLEL_READS) if with_args else ():
+            some = jobs[start:start + _PARALLEL_READS]
+            for job, payload in zip(some, await asyncio.gather(*map(self._payload, some))):
+                job["args"] = payload.get("args") if isinstance(payload, dict) else None
+        return [ListedJob(**vars(to_status(job)), args=job.get("args")) for job in jobs]
+
+    async def workers(self) -> list[WorkerInfo]:
+        reports: list[Any] = []
+        while True:
+            query = urlencode({"queue": self._name, "limit": _MAX_PAGE, "offset": len(reports)})
+            page = (await self._request(f"workers?{query}", "workers"))["workers"]
+            reports += page
+            if len(page) < _MAX_PAGE:
+                return [_to_worker(each) for each in reports if each["state"] == "live"]
+
+    async def retry_failed(self, task: str | None) -> int:
+        return await self._change_all("dlq/replay", "replayed", queue=self._name, taskName=task)
+
+    async def clear_failed(self, task: str | None) -> int:
+        count = await self._change_all("dlq/delete", "deleted", queue=self._name, taskName=task,
+                                       consumerGroup="__QUEUE_MODE__")
+        await self._change_all(self._jobs_path, "changed", action="delete", state="dead",
+                               taskName=task)
+        return count
+
+    async def _payload(self, job: Any) -> Any:
+        """It is in the job's message, or in its timer while the job waits for a time."""
+        if key := job.get("timerKey"):
+            path = f"timers/{quote(self._name, safe='')}/{quote(key, safe='')}"
+            timer = await self._request(path, "found")
+            if not timer["found"] or timer["encrypted"] or timer["payloadZstd"]:
+                return timer.get("data")
+            return json.loads(base64.b64decode(timer["payload"]))
+        path = f"messages/{job['partitionId']}/{quote(job['transactionId'], safe='')}"
+        try:
+            message = await self._request(f"{path}?offset={job['offset']}", "transactionId")
+        except BrokerError as error:
+            if error.status != 404:
+                raise
+            return None
+        return message.get("data")
+
+    async def _change_all(self, path: str, count: str, **filters: object) -> int:
+        pages = _pages(lambda body: self._request(path, count, to_json(body)), **filters)
+        return sum([page[count] async for page in pages])
+
+    async def _request(self, path: str, expect: str, body: str | None = None) -> Any:
+        try:
+            return await self._transport.request(path, body, expect=expect,
+                                                 deadline=self._deadline())
+        except BrokerError as error:
+            if error.status != 404 or error.unknown_route or not self._declared:
+                raise
+            return _UNUSED
+
+    def _deadline(self) -> float:
+        return monotonic() + self._timeout
+
+
+def _to_worker(report: Any) -> WorkerInfo:
+    get = report.get
+    tasks = [task for queue in report["queues"] for task in queue.get("tasks") or ()]
+    return WorkerInfo(report["id"], get("app"), get("host"), get("pid"), get("slots"),
+                      get("running"), tasks, parse_time(report["seenAt"]))
+
+
+async def _pages(read: Callable[[Any], Awaitable[Any]], **filters: object) -> AsyncIterator[Any]:
+    fields = {name: value for name, value in filters.items() if value is not None}
+    while True:
+        yield (page := await read(fields))
+        if not page.get("next"):
+            return
+        fields["after"] = page["next"]

@@ -1,0 +1,85 @@
+"""The results of a Queue's methods, and what a broker or the test mode does for them."""
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any, Literal, NamedTuple, Protocol
+
+from .handle import JobState, JobStatus
+
+State = JobState | Literal["suspended"]
+
+
+class _Backlog(NamedTuple):
+    waiting: int
+    running: int
+    ready: int
+    """The waiting jobs that can start now."""
+    limited: int
+    """The waiting jobs that a limit holds back."""
+
+
+class QueueCounts(_Backlog):
+    """The jobs in each state. As a tuple, it is (waiting, running, ready, limited).
+
+    The other counts are None with a broker before 0.3.0.
+    """
+
+    retrying: int | None = None
+    """The waiting jobs whose back-off or postponement has not ended."""
+    scheduled: int | None = None
+    suspended: int | None = None
+    dead: int | None = None
+    completed: int | None = None
+    """This and the following count only tracked jobs, for as long as those are kept."""
+    cancelled: int | None = None
+    removed: int | None = None
+
+    def __repr__(self) -> str:
+        counts = self._asdict() | vars(self)
+        return f"QueueCounts({', '.join(f'{name}={count}' for name, count in counts.items())})"
+
+
+NO_JOBS: Mapping[str, int] = dict.fromkeys([*_Backlog._fields, *QueueCounts.__annotations__], 0)
+
+
+def to_counts(reported: Mapping[str, int]) -> QueueCounts:
+    counts = QueueCounts(*(reported[name] for name in _Backlog._fields))
+    vars(counts).update((name, reported.get(name)) for name in QueueCounts.__annotations__)
+    return counts
+
+
+@dataclass(frozen=True)
+class ListedJob(JobStatus):
+    args: Any = None
+    """As JSON. None without `with_args`, or if the broker can no longer read them."""
+
+
+@dataclass(frozen=True)
+class WorkerInfo:
+    """From a worker's last report. `slots` and `running` cover all its queues."""
+
+    id: str
+    app: str | None
+    host: str | None
+    pid: int | None
+    slots: int | None
+    running: int | None
+    tasks: Sequence[str]
+    """Those that it runs in this queue."""
+    seen_at: datetime
+
+
+class QueueBackend(Protocol):
+    async def pause(self) -> None: ...
+    async def resume(self) -> None: ...
+    async def is_paused(self) -> bool: ...
+    async def purge(self) -> None: ...
+    async def remove_waiting(self) -> int: ...
+    async def counts(self) -> QueueCounts: ...
+    async def workers(self) -> list[WorkerInfo]: ...
+    async def retry_failed(self, task: str | None) -> int: ...
+    async def clear_failed(self, task: str | None) -> int: ...
+
+    async def jobs(
+        self, state: State | None, task: str | None, limit: int, with_args: bool
+    ) -> list[ListedJob]: ...

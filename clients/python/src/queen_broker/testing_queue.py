@@ -1,0 +1,77 @@
+"""A Queue's methods in the test mode, where they act on the recorded jobs."""
+from collections import Counter
+from typing import TYPE_CHECKING
+
+from .queue_state import NO_JOBS, ListedJob, QueueCounts, State, WorkerInfo, to_counts
+
+if TYPE_CHECKING:
+    from .testing import RecordedJob, Recorder
+
+
+class RecordedQueue:
+    def __init__(self, recorder: "Recorder", name: str) -> None:
+        self._recorder = recorder
+        self._name = name
+
+    async def pause(self) -> None:
+        self._recorder._paused.add(self._name)
+
+    async def resume(self) -> None:
+        self._recorder._paused.discard(self._name)
+
+    async def is_paused(self) -> bool:
+        return self._name in self._recorder._paused
+
+    async def purge(self) -> None:
+        _remove([job for job in self._select()
+                 if job.state in ("waiting", "retrying", "scheduled")])
+
+    async def remove_waiting(self) -> int:
+        return _remove([job for job in self._select("waiting")
+                        if not job.attempts and not job._steps.entries])
+
+    async def counts(self) -> QueueCounts:
+        states = Counter[str](
+            _listed_state(job) for job in self._select()
+            if job.job_id or job.state not in ("completed", "cancelled", "removed"))
+        ready = 0 if await self.is_paused() else states["waiting"]
+        waiting = states["waiting"] + states["retrying"]
+        return to_counts({**NO_JOBS, **states, "waiting": waiting, "ready": ready})
+
+    async def jobs(
+        self, state: State | None, task: str | None, limit: int, with_args: bool
+    ) -> list[ListedJob]:
+        newest = {job.job_id: job for job in self._select() if job.job_id}
+        jobs = [job for job in reversed(self._select(state, task))
+                if job.job_id and newest[job.job_id] is job]
+        return [ListedJob(**vars(self._recorder.handle(self._name, job.job_id).status()),
+                          args=job.args if with_args and job.task else None)
+                for job in jobs[:limit]]
+
+    async def workers(self) -> list[WorkerInfo]:
+        return []
+
+    async def retry_failed(self, task: str | None) -> int:
+        for job in (dead := self._select("dead", task)):
+            job._revive(self._recorder._now)
+        return len(dead)
+
+    async def clear_failed(self, task: str | None) -> int:
+        for job in (dead := self._select("dead", task)):
+            job._exists = lambda: False
+        return len(dead)
+
+    def _select(self, state: State | None = None, task: str | None = None) -> list["RecordedJob"]:
+        return [job for job in self._recorder.enqueued
+                if job.queue == self._name and task in (None, job.task)
+                and state in (None, job.state, _listed_state(job))]
+
+
+def _listed_state(job: "RecordedJob") -> State:
+    return "suspended" if job.waits_for else job.state
+
+
+def _remove(jobs: list["RecordedJob"]) -> int:
+    for job in jobs:
+        job.state, job.waits_for = "removed", None
+    return len(jobs)

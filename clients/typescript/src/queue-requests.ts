@@ -1,0 +1,158 @@
+// The requests behind a Queue's methods.
+import { featuresOf, isUnknownRoute, readCounts, requireFeature } from './compat.js';
+import { hasStatus } from './errors.js';
+import { toStatus, type JobReport } from './handle.js';
+import { objectWith } from './http/response.js';
+import type { Internals } from './internals.js';
+import type { Producer } from './producer.js';
+import type { JobFilter, ListedJob, QueueBackend, QueueCounts, WorkerInfo } from './queue.js';
+import { queuePath } from './queues.js';
+import { isEnvelope } from './task-queue.js';
+
+const MAX_PAGE = 1000; // the broker's limit
+const PARALLEL_READS = 4; // a broker runs only two browsing queries at a time
+/** How long a broker may take for a purge or a page of retries. A guess. */
+const WORK_MS = 60_000;
+
+export const NO_JOBS: Required<QueueCounts> = { running: 0, waiting: 0, ready: 0, limited: 0, retrying: 0, scheduled: 0, suspended: 0, dead: 0, completed: 0, cancelled: 0, removed: 0 };
+/** Stands in for every response about a declared queue that does not exist yet. */
+const UNUSED = { ...NO_JOBS, pending: 0, processing: 0, paused: false, jobs: [], replayed: 0, deleted: 0, changed: 0 };
+
+type StoredJob = JobReport & { jobId: string; taskName?: string | null; transactionId: string; timerKey: string | null; partitionId: string | null; offset: number | null };
+type WorkerReport = Omit<WorkerInfo, 'tasks' | 'seenAt'> & { state: string; seenAt: string; queues: { tasks?: string[] }[] };
+
+export class QueueRequests implements QueueBackend {
+  readonly #producer: Producer;
+  readonly #name: string;
+  readonly #isDeclared: boolean;
+  readonly #path: string;
+  readonly #jobsPath: string;
+
+  constructor({ producer, registry }: Internals, name: string) {
+    this.#producer = producer;
+    this.#name = name;
+    this.#isDeclared = registry.declarationOf(name) !== undefined;
+    this.#path = queuePath(name);
+    this.#jobsPath = `jobs/${encodeURIComponent(name)}`;
+  }
+
+  async setPaused(paused: boolean): Promise<void> {
+    if (paused) {
+      // The pause must hold for the first job too.
+      await this.#producer.createQueue(this.#name, this.#producer.requestOptions());
+      await this.#send(`${this.#path}/pause`, 'paused', {});
+    } else { await this.#request(`${this.#path}/resume`, 'paused', {}); }
+  }
+
+  async isPaused(): Promise<boolean> {
+    return (await this.#request<{ paused: boolean }>(`${this.#path}/options`, 'paused')).paused;
+  }
+
+  async purge(): Promise<void> {
+    await this.#request(`${this.#path}/purge`, 'queue', {});
+  }
+
+  async removeWaiting(): Promise<number> {
+    const features = await featuresOf(this.#producer.transport, this.#producer.requestOptions());
+    requireFeature(features, 'jobCounts', 'removing waiting jobs');
+    return (await this.#request<{ removed: number }>(`${this.#path}/remove-waiting`, 'removed', {})).removed;
+  }
+
+  async counts(): Promise<QueueCounts> {
+    const counts = { ...(await readCounts((suffix, field) => this.#request(this.#path + suffix, field))) };
+    for (const name of Object.keys(counts)) if (!(name in NO_JOBS)) Reflect.deleteProperty(counts, name);
+    return counts;
+  }
+
+  async jobs({ state, task, withArgs }: JobFilter, limit: number): Promise<ListedJob[]> {
+    type Page = { jobs: StoredJob[]; next?: string | null };
+    const query = new URLSearchParams({ ...(state && { state }), ...(task !== undefined && { taskName: task }) });
+    const listed: ListedJob[] = [];
+    for (;;) {
+      query.set('limit', `${Math.min(limit - listed.length, MAX_PAGE)}`);
+      const { jobs, next } = await this.#request<Page>(`${this.#jobsPath}?${query.toString()}`, 'jobs');
+      for (let start = 0; start < jobs.length; start += PARALLEL_READS) {
+        const some = jobs.slice(start, start + PARALLEL_READS);
+        listed.push(...(await Promise.all(some.map((job) => this.#toListed(job, withArgs)))));
+      }
+      if (!next || listed.length >= limit) return listed;
+      query.set('after', next);
+    }
+  }
+
+  async workers(): Promise<WorkerInfo[]> {
+    const reports: WorkerReport[] = [];
+    for (;;) {
+      const path = `workers?queue=${encodeURIComponent(this.#name)}&limit=${MAX_PAGE}&offset=${reports.length}`;
+      const { workers } = await this.#send<{ workers: WorkerReport[] }>(path, 'workers');
+      reports.push(...workers);
+      if (workers.length < MAX_PAGE) return reports.filter(({ state }) => state === 'live').map(toWorker);
+    }
+  }
+
+  retryFailed(taskName?: string): Promise<number> {
+    return this.#changeAll('dlq/replay', 'replayed', { queue: this.#name, taskName });
+  }
+
+  async clearFailed(taskName?: string): Promise<number> {
+    const filter = { queue: this.#name, taskName, consumerGroup: '__QUEUE_MODE__' };
+    const count = await this.#changeAll('dlq/delete', 'deleted', filter);
+    await this.#changeAll(this.#jobsPath, 'changed', { action: 'delete', state: 'dead', taskName });
+    return count;
+  }
+
+  async #toListed(job: StoredJob, withArgs?: boolean): Promise<ListedJob> {
+    const listed = { ...toStatus(job), jobId: job.jobId, task: job.taskName ?? undefined };
+    const payload = withArgs && (await this.#payloadOf(job));
+    return isEnvelope(payload) ? { ...listed, args: payload.args } : listed;
+  }
+
+  /** It is in the job's message, or in its timer while the job waits for a time. */
+  async #payloadOf({ timerKey, partitionId, transactionId, offset }: StoredJob): Promise<unknown> {
+    type Timer = { found: boolean; encrypted: boolean; payloadZstd: boolean; payload: string; data?: unknown };
+    if (timerKey) {
+      const path = `timers/${encodeURIComponent(this.#name)}/${encodeURIComponent(timerKey)}`;
+      const timer = await this.#send<Timer>(path, 'found');
+      if (!timer.found || timer.encrypted || timer.payloadZstd) return timer.data;
+      return JSON.parse(Buffer.from(timer.payload, 'base64').toString());
+    }
+    try {
+      const path = `messages/${partitionId}/${encodeURIComponent(transactionId)}?offset=${offset}`;
+      return (await this.#send<{ data?: unknown }>(path, 'transactionId')).data;
+    } catch (error) {
+      if (hasStatus(error, 404)) return undefined;
+      throw error;
+    }
+  }
+
+  async #changeAll<Field extends string>(path: string, field: Field, filter: object): Promise<number> {
+    type Page = Record<Field, number> & { next?: string | null };
+    let count = 0;
+    let after: Page['next'] | undefined;
+    do {
+      const page: Page = await this.#request<Page>(path, field, { ...filter, after });
+      count += page[field];
+      after = page.next;
+    } while (after);
+    return count;
+  }
+
+  async #request<Body>(path: string, field: string, body?: object): Promise<Body> {
+    try {
+      return await this.#send(path, field, body);
+    } catch (error) {
+      if (this.#isDeclared && hasStatus(error, 404) && !isUnknownRoute(error)) return UNUSED as Body;
+      throw error;
+    }
+  }
+
+  #send<Body>(path: string, field: string, body?: object): Promise<Body> {
+    const change = body && { body: JSON.stringify(body), waitMs: WORK_MS };
+    return this.#producer.request(path, { ...this.#producer.requestOptions(), ...change, expect: objectWith(field) });
+  }
+}
+
+function toWorker({ id, app, host, pid, slots, running, queues, seenAt }: WorkerReport): WorkerInfo {
+  const tasks = queues.flatMap((queue) => queue.tasks ?? []);
+  return { id, app: app ?? undefined, host, pid, slots, running, tasks, seenAt: new Date(seenAt) };
+}

@@ -1,0 +1,98 @@
+// A Queue's methods in the test mode, where they act on the captured jobs.
+import { toStatus, type JobReport } from './handle.js';
+import { NO_JOBS } from './queue-requests.js';
+import type { JobFilter, ListedJob, QueueBackend, QueueCounts, WorkerInfo } from './queue.js';
+import type { CapturedJob } from './testing.js';
+
+/** The parts of a capture that its queues use. */
+export interface CaptureAccess {
+  readonly enqueued: CapturedJob[];
+  readonly paused: Set<string>;
+  hasRun(job: CapturedJob): boolean;
+  retry(job: CapturedJob): void;
+  report(jobId: string): Promise<JobReport | undefined>;
+}
+
+export class CapturedQueue implements QueueBackend {
+  readonly #name: string;
+  readonly #capture: CaptureAccess;
+
+  constructor(name: string, capture: CaptureAccess) {
+    this.#name = name;
+    this.#capture = capture;
+  }
+
+  setPaused(paused: boolean): void {
+    if (paused) this.#capture.paused.add(this.#name);
+    else this.#capture.paused.delete(this.#name);
+  }
+
+  isPaused(): boolean {
+    return this.#capture.paused.has(this.#name);
+  }
+
+  purge(): void {
+    remove(this.#select().filter(({ state }) => state === 'waiting' || state === 'scheduled'));
+  }
+
+  removeWaiting(): number {
+    return remove(this.#select('waiting').filter((job) => !this.#capture.hasRun(job)));
+  }
+
+  counts(): QueueCounts {
+    const counts = { ...NO_JOBS };
+    for (const job of this.#select()) {
+      const isForgotten = job.jobId === undefined && ['completed', 'cancelled', 'removed'].includes(job.state);
+      if (!isForgotten) counts[this.#stateOf(job)]++;
+    }
+    return { ...counts, ready: this.isPaused() ? 0 : counts.waiting };
+  }
+
+  async jobs({ state, task, withArgs }: JobFilter, limit: number): Promise<ListedJob[]> {
+    const newest = new Map(this.#select().map((job) => [job.jobId, job]));
+    const listed: ListedJob[] = [];
+    for (const job of this.#select(state, task).reverse()) {
+      const { jobId, args } = job;
+      if (jobId === undefined || newest.get(jobId) !== job) continue;
+      const status = toStatus((await this.#capture.report(jobId))!);
+      const shown = this.#stateOf(job) === 'scheduled' ? 'scheduled' : status.state;
+      if (listed.push({ ...status, state: shown, jobId, task: job.task, ...(withArgs && { args }) }) === limit) break;
+    }
+    return listed;
+  }
+
+  workers(): WorkerInfo[] {
+    return [];
+  }
+
+  retryFailed(task?: string): number {
+    const dead = this.#select('dead', task);
+    for (const job of dead) this.#capture.retry(job);
+    return dead.length;
+  }
+
+  clearFailed(task?: string): number {
+    const { enqueued } = this.#capture;
+    const dead = this.#select('dead', task);
+    for (const job of dead) enqueued.splice(enqueued.indexOf(job), 1);
+    return dead.length;
+  }
+
+  #select(state?: JobFilter['state'], task?: string): CapturedJob[] {
+    const states = state === 'scheduled' ? [state, 'suspended'] : [state];
+    return this.#capture.enqueued
+      .filter((job) => job.queue === this.#name && (task === undefined || job.task === task))
+      .filter((job) => !state || states.includes(this.#stateOf(job)));
+  }
+
+  /** The state as a broker would list it. A capture calls a delayed job `waiting`. */
+  #stateOf(job: CapturedJob): NonNullable<JobFilter['state']> {
+    if (job.state === 'scheduled') return 'suspended';
+    return job.state === 'waiting' && job.delayMs > 0 && !this.#capture.hasRun(job) ? 'scheduled' : job.state;
+  }
+}
+
+function remove(jobs: CapturedJob[]): number {
+  for (const job of jobs) Object.assign(job, { state: 'removed', waitsFor: undefined });
+  return jobs.length;
+}

@@ -1,0 +1,105 @@
+// Declares the App's queue options and schedules, at the start and for as long as the worker runs.
+// The broker decides which version counts while workers with different code are running.
+import { declareVersion, type Features } from '../compat.js';
+import { describe } from '../errors.js';
+import { objectWith } from '../http/response.js';
+import type { Internals } from '../internals.js';
+import type { Declaration } from '../queues.js';
+import { Scheduler } from '../schedules.js';
+import { now, pause } from '../time.js';
+
+const DECLARATIONS_PER_RETENTION = 5;
+
+export class Declarations {
+  readonly #app: Internals;
+  readonly #features: () => Features;
+  readonly #signal: AbortSignal;
+  readonly #scheduler: Scheduler;
+  readonly #queues: Declaration[] = [];
+  /** The last problem of each queue. */
+  readonly #problems = new Map<string, string | undefined>();
+
+  constructor(app: Internals, features: () => Features, signal: AbortSignal) {
+    this.#app = app;
+    this.#features = features;
+    this.#signal = signal;
+    this.#scheduler = new Scheduler(app, features, signal);
+  }
+
+  async startQueue(queue: string): Promise<void> {
+    const { registry, producer } = this.#app;
+    const request = { signal: this.#signal };
+    const declaration = registry.declarationOf(queue);
+    if (declaration) {
+      this.#queues.push(declaration);
+      // The second call also decides whether the worker may run with the options as they are.
+      if (!(await this.#declare(declaration, true))) await producer.queues.applyOnce(declaration, request);
+    }
+    if (registry.hasHooks(queue)) await producer.queues.subscribe(queue, request);
+  }
+
+  startSchedules(consumed: readonly string[]): Promise<void> {
+    return this.#scheduler.start(consumed);
+  }
+
+  /** Removes what has left the code only after a whole retention period without a gap. */
+  async maintain(): Promise<void> {
+    const { ownership, log } = this.#app;
+    const intervalMs = ownership.retentionMs / DECLARATIONS_PER_RETENTION;
+    let unbrokenSince = now();
+    let declaredAt = now();
+    for (;;) {
+      await pause(intervalMs, this.#signal);
+      this.#signal.throwIfAborted();
+      await Promise.all(this.#queues.map((each) => this.#reportFailure(each.queue, this.#declare(each, false))));
+      // After a gap, the other workers may not have had their turn either.
+      if (now() - declaredAt > 2 * intervalMs) unbrokenSince = now();
+      declaredAt = now();
+      try {
+        const stale = await this.#scheduler.repeat(now() - unbrokenSince >= ownership.retentionMs);
+        for (const queue of stale) await this.#reportFailure(queue, this.#withdraw(queue));
+      } catch (error) {
+        this.#signal.throwIfAborted();
+        declaredAt = -Infinity;
+        log.warn(`cannot declare the schedules: ${describe(error)}`);
+      }
+    }
+  }
+
+  /** Returns false if the broker has no versions, or if the worker's role is too low. */
+  async #declare({ queue, defaults, options }: Declaration, isFirst: boolean): Promise<boolean> {
+    const { producer, ownership, log } = this.#app;
+    const body = JSON.stringify({ queue, ...ownership, defaults, options });
+    const request = { signal: this.#signal, deadline: isFirst ? undefined : now() };
+    const response = await declareVersion(producer.transport, this.#features(), body, request);
+    if (!response || (isFirst && response.status === 'forbidden')) return false;
+    if (response.applied.length > 0) log.info(`applied the options ${response.applied.join(', ')} to queue ${queue}`);
+    this.#report(queue, response.detail);
+    return true;
+  }
+
+  async #withdraw(queue: string): Promise<void> {
+    const { registry, producer, ownership, log } = this.#app;
+    if (registry.declarationOf(queue)?.options) return; // only the queue's workers are down
+    const path = `declarations/${encodeURIComponent(queue)}/${encodeURIComponent(ownership.owner!)}`;
+    const request = { signal: this.#signal, deadline: now(), expect: objectWith('applied') };
+    await producer.transport.request(path, { ...request, method: 'DELETE' });
+    log.warn(`removed the options of queue ${queue}, which no worker declares`);
+  }
+
+  async #reportFailure(queue: string, request: Promise<unknown>): Promise<void> {
+    try {
+      await request;
+    } catch (error) {
+      this.#signal.throwIfAborted();
+      this.#report(queue, describe(error));
+    }
+  }
+
+  #report(queue: string, problem?: string): void {
+    if (problem && problem !== this.#problems.get(queue)) {
+      this.#app.log.warn(`cannot apply the declaration of queue ${queue}: ${problem}`);
+    }
+    this.#problems.set(queue, problem);
+  }
+}

@@ -1,0 +1,152 @@
+"""Options and schedules follow the workers that are running."""
+import os
+import random
+import runpy
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+from producing_scenarios import SECRET, token
+from support.broker import KEY, Broker, eventually
+from support.scenario import Driver, Scenario, slow, steps
+
+QUICK = {"QUEEN_SCHEDULE_RETENTION": "2"}
+LIMITS = [{"running": 20, "rate": "9/s"}, {"running": 2}, {"rate": "5/s"}]
+RELEASED_WORKER = """
+import sys
+from queen_broker import App, Limit
+app = App(sys.argv[1], name=sys.argv[2])
+app.queue(sys.argv[2], limit=Limit(running=77))
+@app.task(queue=sys.argv[2])
+def step(): pass
+step.schedule(name="bill", cron="@yearly")
+app.work(drain=True)
+"""
+
+
+def cron(version: int) -> str:
+    return f"{version} 0 29 2 *"
+
+
+class Versions(Scenario):
+    def start(self, version: int, **settings: Any) -> Driver:
+        options = {"limit": LIMITS[version], "leaseTime": 45, "encryptionEnabled": True}
+        return self.worker(name=self.queue, queues={self.queue: options}, **settings,
+                           schedules=[{"name": "bill", "args": {"n": 0}, "cron": cron(version)}])
+
+    def counts(self, version: int, lease: int = 45) -> bool:
+        """Whether the broker has this version's schedule and options."""
+        if [each["cron"] for each in self.broker.timers(self.queue)] != [cron(version)]:
+            return False
+        options, limit = self.broker.options(self.queue), LIMITS[version]
+        self.assertTrue(options["encryptionEnabled"])
+        return (options["maxRunning"], options["rate"], options["leaseTime"]) == (
+            limit.get("running", 0), limit.get("rate", ""), lease)
+
+    def deploy_at_random(self, rounds: int, operator: Broker,
+                         disturb: Callable[[], object] = lambda: None) -> None:
+        choose = random.Random(int(os.environ.get("QUEEN_SEED", 1)))
+        running, lease = {}, None
+        for version in [0, 1, 2, 2, *choose.choices(range(3), k=rounds)]:
+            if version not in running:
+                running[version] = self.start(version, env=QUICK)
+            elif len(running) > 1:
+                running.pop(version).kill()
+            eventually(lambda: self.counts(max(running), lease or 45))
+            lease = choose.choice([None, 60, 90])
+            operator.configure(self.queue, leaseTime=lease)
+            disturb()
+            eventually(lambda: self.counts(max(running), lease or 45))
+
+    def test_three_versions_and_an_operator(self) -> None:
+        self.deploy_at_random(3, self.broker)
+
+    @slow
+    def test_three_versions_beside_the_previous_release(self) -> None:
+        previous = runpy.run_path(str(Path(__file__).parents[1] / "packaging/previous.py"))
+        source = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        previous["export"](source, "clients/python")
+        with mock.patch.dict(os.environ, QUEEND=previous["broker"]()):
+            old = self.broker = Broker(KEY)
+        self.addCleanup(old.close)
+        first = self.start(1)  # the current library, before the database is upgraded
+        eventually(lambda: self.counts(1))
+        first.stop()
+        before = old.options(self.queue)
+        self.broker = self.second_broker(KEY)
+        self.assertLessEqual(before.items(), self.broker.options(self.queue).items())
+
+        urls = [old.url, self.broker.url]
+
+        def run_released_worker() -> None:
+            urls.reverse()
+            subprocess.run([sys.executable, "-c", RELEASED_WORKER, urls[0], self.queue], check=True,
+                           env={**os.environ, "PYTHONPATH": str(source / "clients/python/src")})
+
+        self.deploy_at_random(8, old, run_released_worker)
+        self.assertEqual(old.ignored_fields(), [])
+
+    def test_an_old_worker_that_restarts_changes_nothing_and_works(self) -> None:
+        for version in 0, 1:
+            self.assertEqual(self.start(version, work={"drain": True}).exit_status(), 0)
+        self.broker.enqueue(self.queue, steps([0]))
+        self.assertEqual(self.start(0, work={"drain": True}).exit_status(), 0)
+        self.events.wait_for_log("older version", 2)
+        self.assert_each_ran_once([0])
+        self.assertTrue(self.counts(1))
+
+    def test_a_limit_leaves_with_its_line_also_if_the_queue_leaves_the_code(self) -> None:
+        queues = self.queue, f"{self.queue} gone", f"{self.queue} idle"
+        limited = {"limit": {"rate": "1/s"}}
+        old = self.worker(name=self.queue, tasks=queues, queues=dict.fromkeys(queues, limited))
+        self.events.wait_for_log("consuming", 3)
+        old.kill()
+        self.worker(name=self.queue, env=QUICK, queues={queues[2]: limited},
+                    work={"queues": [self.queue]})
+        self.events.wait_for_log("removed the options")
+        self.assertEqual([self.broker.options(each)["rate"] for each in queues], ["", "", "1/s"])
+
+    def test_a_worker_adopts_a_pushed_queue(self) -> None:
+        self.broker.enqueue(self.queue, steps([0]))
+        self.worker(onFailure=True)
+        self.assert_each_ran_once([0])
+        options = self.broker.options(self.queue)
+        self.assertEqual((options["ordering"], options["retryDelay"]), ("none", 5000))
+
+    @slow
+    def test_a_rate_that_the_role_cannot_lower_is_a_condition(self) -> None:
+        self.create_queue(rate="9/s")
+        secure = self.second_broker(f"auth: {{enabled: true, algorithm: HS256, secret: {SECRET}}}")
+        self.worker(via=secure, env={"QUEEN_TOKEN": token(role="produce-consume")},
+                    queues={self.queue: {"limit": {"rate": "1/s"}}})
+        self.events.wait_for_log("consuming")
+        report = self.broker.call(f"resources/queues/{self.escaped_queue}/conditions")
+        self.assertIn("rate needs the role read-write", report["conditions"][0]["message"])
+
+
+class ScheduleOptions(Scenario):
+    def test_the_error_of_a_bad_cron_names_the_schedule_and_the_cause(self) -> None:
+        for text, cause in [("30 2 * * * America/New_York", "time zone America/New_York"),
+                            ("30 2 * * * *", "seconds"), ("61 * * * *", "not a valid minute")]:
+            worker = self.worker(schedules=[{"name": "nightly", "args": {"n": 0}, "cron": text}],
+                                 stderr=subprocess.PIPE)
+            self.assertEqual(worker.exit_status(), 1)
+            self.assertRegex(worker.process.stderr.read(), f"schedule nightly.*{cause}")
+
+    def test_an_occurrence_expires_counting_from_its_time(self) -> None:
+        self.worker(schedules=[
+            {"name": "s", "args": {"n": 0}, "cron": cron(0), "expiresInMs": 3_600_000}])
+        eventually(lambda: self.broker.timers(self.queue))
+        self.broker.call(f"schedules/{self.escaped_queue}/run/schedule:s", b"{}")
+        self.events.wait("end")
+        timer = self.broker.call(f"timers/{self.escaped_queue}/schedule:s")
+        self.broker.call("timers", [{  # an occurrence that fires after an outage
+            "op": "schedule", "queue": self.queue, "timerKey": "late", "delayMs": 0,
+            "txn": "s@2020-01-01T00:00:00.000Z", "payload": timer["payload"]}])
+        [dead] = eventually(lambda: self.broker.dead_letters(self.queue))
+        self.assertEqual(dead["errorType"], "Expired")
+        self.assert_each_ran_once([0])

@@ -1,0 +1,80 @@
+"""Counting a queue's jobs, removing the waiting ones, and jobs that are still on their way."""
+import json
+
+from harness import HOUR, Broker, Case, Queue, column, fence, unique
+from support import eventually
+
+
+def setUpModule() -> None:
+    global broker
+    broker = Broker()
+
+
+def remove_waiting(queue: Queue) -> int:
+    return broker.post(queue.path + "/remove-waiting")["removed"]
+
+
+class Backlog(Case):
+    def test_each_state_is_counted_and_only_jobs_that_never_started_are_removed(self) -> None:
+        queue = Queue(broker)
+        broker.ack(queue.start("completed"))
+        broker.ack(queue.start(None), "dlq")
+        broker.ack(queue.start("backs off"), "failed", delayMs=HOUR)
+        broker.ack(queue.start("postponed"), "postponed", delayMs=HOUR)
+        for job in "suspended", "woken":
+            broker.wait(queue.start(job), "go")
+        running, due = queue.start("running"), queue.start("due")
+        broker.ack(due, "failed", delayMs=0)
+        queue.push("waiting")
+        queue.signal("go", job="woken")
+        queue.await_state("waiting", "woken")
+        for fields in {}, {"priority": 3}, {"partition": "other"}, {"delayMs": HOUR}:
+            queue.push(None, **fields)
+        queue.push("cancelled")
+        queue.cancel("cancelled")
+        others = dict(running=1, retrying=2, scheduled=1, suspended=1, dead=1, completed=1, cancelled=1)
+        self.assert_has(broker.get(queue.path + "/counts"), **others, waiting=8, ready=6, removed=0)
+        self.assertEqual(remove_waiting(queue), 4)
+        self.assert_has(broker.get(queue.path + "/counts"), **others, waiting=4, ready=2, removed=1)
+        self.assertCountEqual(column([queue.take(), queue.take()], "jobId"), ["due", "woken"])
+        self.assertTrue(broker.ack(running)["success"])
+        self.assertEqual(queue.start("waiting")["jobId"], "waiting")
+
+    def test_a_removal_takes_several_steps_in_either_ordering(self) -> None:
+        for ordering in "none", "partition":
+            queue = Queue(broker, ordering=ordering, ackMode="individual")
+            running = queue.start()
+            for _ in range(3):
+                broker.push(queue.name, 2000)
+            broker.post("/push", items=[queue.item(None, partition=str(n)) for n in range(120)])
+            self.assertEqual(remove_waiting(queue), 6120)
+            broker.ack(running)
+            self.assertEqual((queue.state(), queue.start("next")["jobId"], queue.pending()), ("completed", "next", 0))
+
+    def test_a_parent_learns_that_its_child_was_removed(self) -> None:
+        parents, children = Queue(broker), Queue(broker)
+        parent = parents.start()
+        broker.post("/steps/children", **fence(parent), name="all", items=[children.item()], last=True)
+        self.assertEqual(remove_waiting(children), 1)
+        eventually(lambda: parents.job()["children"]["removed"] == 1)
+
+    def test_rejected_removals(self) -> None:
+        for caller, queue, status in [
+                (broker, Queue(broker, ordering="partition"), 409), (broker, Queue(broker, unique()), 404),
+                (broker.using("produce-consume"), Queue(broker), 403)]:
+            self.assertEqual(caller.status("POST", queue.path + "/remove-waiting"), status)
+
+
+class Arrivals(Case):
+    def test_a_staged_job_is_not_mistaken_for_the_previous_one(self) -> None:
+        queue = Queue(broker)
+        broker.ack(queue.start())
+        with broker.session("select pg_advisory_lock(778120030, 0);"):  # the relay's lock
+            broker.sql(f"select queen.enqueue_batch('{json.dumps([queue.item()])}')")
+            for method in "GET", "DELETE":
+                self.assert_has(broker.call(method, queue.job_path())[1], error="Job not found: it is still staged")
+        self.assertEqual(eventually(lambda: broker.call("GET", queue.job_path())[1].get("state")), "waiting")
+
+    def test_a_push_with_the_time_field_of_a_timer_is_warned(self) -> None:
+        Queue(broker).push(at="2999-01-01T00:00:00Z")
+        eventually(lambda: "unknown field items[].at is ignored; did you mean deliverAt?" in broker.log())
