@@ -74,15 +74,21 @@ LANGUAGE sql IMMUTABLE AS $$
      'Read their errors, and replay or delete them.'),
     (20, 'weights_ignored', true, '2 minutes', 'The queue has weights, and its candidate source ignores them.',
      'Give its tasks a key and let fairshare serve it, or remove the weights.'),
-    (21, 'leased', false, NULL, 'Consumers are working on messages. With ordering, the rest of their partitions '
+    (21, 'declaration_failed', true, NULL, 'The queue does not have the options that a worker declares.',
+     'Correct the code or the worker''s role, or set the values with queenctl configure.'),
+    (22, 'declaration_conflict', true, NULL, 'Two applications declare different values, so the stored one stays.',
+     'Declare the option in only one of them.'),
+    (23, 'declaration_waiting', false, NULL, 'A worker declares options or a schedule that newer code has replaced.',
+     NULL),
+    (24, 'leased', false, NULL, 'Consumers are working on messages. With ordering, the rest of their partitions '
                                 'waits for them.', NULL),
-    (22, 'backing_off', false, NULL, 'Messages are waiting for a retry.', NULL),
-    (23, 'in_flight_limit', false, NULL, 'Partitions have reached maxInFlight.', NULL),
-    (24, 'limited', false, NULL, 'Messages are waiting for a limit of the queue or of their keys.', NULL),
-    (25, 'throttled', false, '1 minute', 'The candidate source is holding messages back, for example to keep a '
+    (25, 'backing_off', false, NULL, 'Messages are waiting for a retry.', NULL),
+    (26, 'in_flight_limit', false, NULL, 'Partitions have reached maxInFlight.', NULL),
+    (27, 'limited', false, NULL, 'Messages are waiting for a limit of the queue or of their keys.', NULL),
+    (28, 'throttled', false, '1 minute', 'The candidate source is holding messages back, for example to keep a '
                                          'rate limit.', NULL),
-    (26, 'delayed', false, NULL, 'delayedProcessing or windowBuffer is holding recent messages back.', NULL),
-    (27, 'scheduled', false, NULL, 'Timers or delayed messages have not fired yet.', NULL)
+    (29, 'delayed', false, NULL, 'delayedProcessing or windowBuffer is holding recent messages back.', NULL),
+    (30, 'scheduled', false, NULL, 'Timers or delayed messages have not fired yet.', NULL)
 $$;
 
 -- The queues in which a slow or idle transaction has locked a partition or a cursor. Without such a
@@ -196,6 +202,9 @@ LANGUAGE sql STABLE AS $$
     UNION ALL
     SELECT l.queue_id, 'locked', NULL, NULL, NULL, format(' Its process id is %s.', l.pid), NULL, NULL
     FROM queen._locked_queues(p_qids) l
+    UNION ALL
+    SELECT d.queue_id, d.reason, NULL, NULL, d.at, d.detail, NULL, NULL
+    FROM queen._declaration_conditions(p_qids, p_now) d
     UNION ALL
     SELECT q.id, 'failing', NULL, f.failed, NULL,
            concat(' The task ' || f.task || ' fails most' || coalesce(', usually with ' || f.error_type, '') || '.'),
