@@ -14,12 +14,35 @@ const PARALLEL_READS = 4; // a broker runs only two browsing queries at a time
 /** How long a broker may take for a purge or a page of retries. A guess. */
 const WORK_MS = 60_000;
 
-export const NO_JOBS: Required<QueueCounts> = { running: 0, waiting: 0, ready: 0, limited: 0, retrying: 0, scheduled: 0, suspended: 0, dead: 0, completed: 0, cancelled: 0, removed: 0 };
+export const NO_JOBS: Required<QueueCounts> = {
+  running: 0,
+  waiting: 0,
+  ready: 0,
+  limited: 0,
+  retrying: 0,
+  scheduled: 0,
+  suspended: 0,
+  dead: 0,
+  completed: 0,
+  cancelled: 0,
+  removed: 0,
+};
 /** Stands in for every response about a declared queue that does not exist yet. */
 const UNUSED = { ...NO_JOBS, pending: 0, processing: 0, paused: false, jobs: [], replayed: 0, deleted: 0, changed: 0 };
 
-type StoredJob = JobReport & { jobId: string; taskName?: string | null; transactionId: string; timerKey: string | null; partitionId: string | null; offset: number | null };
-type WorkerReport = Omit<WorkerInfo, 'tasks' | 'seenAt'> & { state: string; seenAt: string; queues: { tasks?: string[] }[] };
+type StoredJob = JobReport & {
+  jobId: string;
+  taskName?: string | null;
+  transactionId: string;
+  timerKey: string | null;
+  partitionId: string | null;
+  offset: number | null;
+};
+type WorkerReport = Omit<WorkerInfo, 'tasks' | 'seenAt'> & {
+  state: string;
+  seenAt: string;
+  queues: { tasks?: string[] }[];
+};
 
 export class QueueRequests implements QueueBackend {
   readonly #producer: Producer;
@@ -41,7 +64,9 @@ export class QueueRequests implements QueueBackend {
       // The pause must hold for the first job too.
       await this.#producer.createQueue(this.#name, this.#producer.requestOptions());
       await this.#send(`${this.#path}/pause`, 'paused', {});
-    } else { await this.#request(`${this.#path}/resume`, 'paused', {}); }
+    } else {
+      await this.#request(`${this.#path}/resume`, 'paused', {});
+    }
   }
 
   async isPaused(): Promise<boolean> {
@@ -128,7 +153,7 @@ export class QueueRequests implements QueueBackend {
   async #changeAll<Field extends string>(path: string, field: Field, filter: object): Promise<number> {
     type Page = Record<Field, number> & { next?: string | null };
     let count = 0;
-    let after: Page['next'] | undefined;
+    let after: string | null | undefined;
     do {
       const page: Page = await this.#request<Page>(path, field, { ...filter, after });
       count += page[field];

@@ -65,7 +65,9 @@ export function toCron(schedule: string, cron: string): string {
   if (zone) throw new RangeError(`${subject} has the time zone ${zone}; pass that as timezone`);
   if (fields.length !== 6) return cron;
   if (fields[0] === '0') return fields.slice(1).join(' ');
-  throw new RangeError(`${subject} has six fields, so the first is the seconds, which can only be 0; use everyMs for a shorter interval`);
+  throw new RangeError(
+    `${subject} has six fields, so the first is the seconds, which can only be 0; use everyMs for a shorter interval`,
+  );
 }
 
 export class Scheduler {

@@ -79,7 +79,7 @@ export class CapturedQueue implements QueueBackend {
   }
 
   #select(state?: JobFilter['state'], task?: string): CapturedJob[] {
-    const states = state === 'scheduled' ? [state, 'suspended'] : [state];
+    const states: JobFilter['state'][] = state === 'scheduled' ? [state, 'suspended'] : [state];
     return this.#capture.enqueued
       .filter((job) => job.queue === this.#name && (task === undefined || job.task === task))
       .filter((job) => !state || states.includes(this.#stateOf(job)));

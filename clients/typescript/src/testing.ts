@@ -298,7 +298,8 @@ class Capture {
     if (waitMs) {
       await this.#advance(job);
       if (job.state === 'scheduled') throw new QueenError(`job ${jobId} waits for ${job.waitsFor}`);
-      if (job.state === 'waiting') throw new QueenError(`job ${jobId} has postponed itself, or has no handler, or its queue is paused`);
+      if (job.state === 'waiting')
+        throw new QueenError(`job ${jobId} has postponed itself, or has no handler, or its queue is paused`);
     }
     const { state, attempts, result, progress, waitsFor } = job;
     const errors = job.errors.map((error, index) => ({ at: new Date().toISOString(), attempt: index + 1, error }));

@@ -117,7 +117,10 @@ function EditOptions({ queue, options }: { queue: string; options: QueueOptions 
   }
   return (
     <Action label="Change options" run={run}>
-      <p>An empty field restores the declared value or the default. Retention and age limits also delete messages that are already stored.</p>
+      <p>
+        An empty field restores the declared value or the default. Retention and age limits also delete messages that
+        are already stored.
+      </p>
       <div class="pairs">
         {OPTIONS.map(([name, { label, help, choices, text, fractional }]) =>
           choices ? (
@@ -168,15 +171,22 @@ function Sources({ queue, options, sources }: { queue: string; options: QueueOpt
   const items = Object.entries(sources)
     .filter(([name, { source }]) => source !== 'default' && name in options)
     .sort(([a], [b]) => a.localeCompare(b))
-    .map(([name, { source, resetsTo }]) => [
-      name,
-      <>
-        {plain(options[name])}{' '}
-        {source === 'declaration' ? <Badge>Declared</Badge> : (<>
-            <Badge tone="info">Operator</Badge> <ResetOption queue={queue} name={name} to={resetsTo} />
-          </>)}
-      </>,
-    ] as const);
+    .map(
+      ([name, { source, resetsTo }]) =>
+        [
+          name,
+          <>
+            {plain(options[name])}{' '}
+            {source === 'declaration' ? (
+              <Badge>Declared</Badge>
+            ) : (
+              <>
+                <Badge tone="info">Operator</Badge> <ResetOption queue={queue} name={name} to={resetsTo} />
+              </>
+            )}
+          </>,
+        ] as const,
+    );
   return (
     <Card title="Where values come from">
       <p>An operator’s value overrides the one that the application declares. Unlisted options have their defaults.</p>
@@ -200,13 +210,16 @@ export function Options({ queue, reported, unset, sources }: Props) {
     deadLetterQueue: Boolean(reported.deadLetterQueue || reported.dlqAfterMaxRetries),
   };
   return (
-<><Card title="Options" actions={<EditOptions queue={queue} options={options} />}>
-      <div class="dense">
-        <Facts
-          items={Object.fromEntries(OPTIONS.map(([name, option]) => [option.label, show(options, name, option)]))}
-          help={Object.fromEntries(OPTIONS.map(([name, { label, help }]) => [label, `${name}: ${help}`]))}
-        />
-      </div>
-    </Card>{sources && <Sources queue={queue} options={options} sources={sources} />}</>
+    <>
+      <Card title="Options" actions={<EditOptions queue={queue} options={options} />}>
+        <div class="dense">
+          <Facts
+            items={Object.fromEntries(OPTIONS.map(([name, option]) => [option.label, show(options, name, option)]))}
+            help={Object.fromEntries(OPTIONS.map(([name, { label, help }]) => [label, `${name}: ${help}`]))}
+          />
+        </div>
+      </Card>
+      {sources && <Sources queue={queue} options={options} sources={sources} />}
+    </>
   );
 }

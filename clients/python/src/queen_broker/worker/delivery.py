@@ -76,7 +76,7 @@ class Delivery(Job):
     def _due_at(self) -> float:
         """The id of an occurrence ends with its time. After an outage, its message is younger."""
         try:
-            return _timestamp(self.id.rpartition("@")[2])
+            return _timestamp((self._message_id or "").rpartition("@")[2])
         except ValueError:
             return _timestamp(self._created_at)
 
