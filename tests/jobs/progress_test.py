@@ -256,6 +256,14 @@ class Quiet(Progress):
                 queue.add(1)
             self.assert_quiet(queue)
 
+    def test_a_job_that_postpones_itself_while_the_first_one_runs(self) -> None:
+        queue = self.queue()
+        queue.add(2)
+        queue.report(queue.run(1))
+        for _ in minutes(7):
+            end(queue.run(1), "postponed", delayMs=30_000)
+        self.assert_quiet(queue)
+
     def test_a_backlog_at_10_an_hour(self) -> None:
         queues = [self.queue(rate="10/h"), self.queue(rate="10/h", rateWindow="sliding"),
                   self.queue(partitionRate="10/h")]

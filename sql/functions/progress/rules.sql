@@ -37,7 +37,8 @@ LANGUAGE sql STABLE AS $$
              WHERE d.hold IS NOT NULL OR d.busy IS NULL
              UNION ALL
              SELECT CASE WHEN d.hold IS NULL THEN 'postponed' ELSE 'hold' END, nullif(p.key, ''), p.value::timestamptz,
-                    NULL
+                    (SELECT max(r.timeout) FROM unnest(p_running) r  -- they may be waiting for a long job
+                     WHERE r.task = p.key AND r.started_at < g.checked_at - interval '1 minute')
              FROM jsonb_each_text(g.postponed) p) w (cause, task, since, timeout)
     WHERE w.since IS NOT NULL
     UNION ALL
