@@ -292,7 +292,7 @@ class Jobs(Scenario):
         worker = self.worker(schedules=schedules)
         self.events.wait("start", n="held", jobId=JOB_ID)
         self.worker(via=proxy, schedules=schedules)  # registers them again
-        eventually(lambda: len(proxy.bodies("timers")) >= 2)
+        eventually(lambda: len(proxy.bodies("timers")) >= 4)  # declared, both set, and confirmed
         self.events.wait("end", len(self.events.find("end")) + 3, n="clock")
         self.assertEqual(len(self.events.find("start", n="held")), 1)
         self.assertEqual(self.broker.job(self.queue, JOB_ID)["priority"], 2)
