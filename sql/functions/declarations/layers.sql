@@ -100,7 +100,8 @@ BEGIN
     RETURN v_result || queen._option_sources(v_queue);
 END $$;
 
--- {queue, options, unsetOptions, paused, failureHooks, optionSources}, without any statistics. Null for an unknown queue.
+-- {queue, options, unsetOptions, paused, failureHooks, optionSources}, without any statistics.
+-- Null for an unknown queue.
 CREATE OR REPLACE FUNCTION queen.queue_options_v1(p_tenant uuid, p_name text) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
 BEGIN

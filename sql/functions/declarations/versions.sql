@@ -56,7 +56,8 @@ BEGIN
     -- A subject without a current version is new, or newer code has removed it.
     RETURN coalesce(v.rank >= v_current, NOT v.accepted)
            OR v.seen_at - v.since >= v.retention AND NOT EXISTS (
-               SELECT FROM queen._versions_like(v) o WHERE o.accepted AND o.rank > v.rank AND NOT queen._outlives(v, o));
+               SELECT FROM queen._versions_like(v) o
+               WHERE o.accepted AND o.rank > v.rank AND NOT queen._outlives(v, o));
 END $$;
 
 -- A takeover also ends the conditions of the other versions. Those that are still declared report theirs again.

@@ -95,7 +95,8 @@ $$;
 CREATE OR REPLACE FUNCTION queen.is_job_staged_v1(p_tenant uuid, p_queue text, p_id text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
-    RETURN EXISTS (SELECT FROM queen.log_staged s WHERE s.job_id = p_id AND s.tenant_id = p_tenant AND s.queue = p_queue)
+    RETURN EXISTS (SELECT FROM queen.log_staged s
+                   WHERE s.job_id = p_id AND s.tenant_id = p_tenant AND s.queue = p_queue)
            AND NOT EXISTS (SELECT FROM queen._find_job(p_tenant, p_queue, p_id) j
                            WHERE queen._is_unfinished((queen._job_status(j)).state));
 END $$;

@@ -69,8 +69,8 @@ BEGIN
     WHERE r.attempts = 0 AND NOT queen._is_live(r.visible_at, v_now);
     -- A workflow that has woken has a new message.
     v_offsets := v_offsets - coalesce(queen._set_of(ARRAY(
-        SELECT a."offset" FROM queen._jobs_among(p_pid, v_offsets) a
-        WHERE (SELECT j.started_at FROM queen.jobs j WHERE j.ctid = a.tid) IS NOT NULL)), '{}');
+        SELECT j."offset" FROM queen.jobs j
+        WHERE j.partition_id = p_pid AND j."offset" BETWEEN p_first AND v_last AND j.started_at IS NOT NULL)), '{}');
     IF isempty(v_offsets) THEN
         RETURN;
     END IF;
