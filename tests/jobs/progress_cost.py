@@ -6,7 +6,7 @@ from clock import Clock
 from harness import DAY, Broker, Queue, fence
 
 QUEUES, WORKERS, SUSPENDED = 1000, 100, 10_000
-INTERVAL_MS, REFRESHES = 10_000, 24
+INTERVAL_MS, REFRESHES = 10_000, 25
 
 
 def measure(clock: Clock, title: str) -> None:

@@ -12,9 +12,6 @@ from support import eventually
 MINUTE = 60_000
 Json = dict[str, Any]
 
-broker: Broker
-clock: Clock
-
 
 def setUpModule() -> None:
     global broker, clock
@@ -196,6 +193,14 @@ class Stalled(Progress):
         self.assert_has(evidence["schedule"], timerKey="sync", jobId="j")
         self.assertEqual(column(evidence["jobs"], "jobId"), ["j"])
         self.assert_quiet(slow)
+
+    def test_groups_take_turns_if_one_refresh_cannot_check_all(self) -> None:
+        queue = self.queue(toleratedWaitSeconds=30)
+        queue.add(2)
+        for group in range(60):
+            queue.pop(batch=1, consumerGroup=f"g{group}")
+        wait(2)
+        self.assertEqual(column(queue.found(), "reason"), ["stalled"] * 60)
 
     def test_a_declared_wait_replaces_the_estimate(self) -> None:
         strict, lenient = self.queue(toleratedWaitSeconds=90), self.queue(toleratedWaitSeconds=3600)

@@ -4,8 +4,6 @@ from typing import Any
 from harness import HOUR, Broker, Case, Queue
 from support import eventually
 
-broker: Broker
-
 
 def setUpModule() -> None:
     global broker

@@ -134,7 +134,7 @@ BEGIN
         WHERE w.queue_id IS NULL OR NOT queen._is_within(g.checked_at, greatest(
                   CASE WHEN g.conditions = '{}' THEN queen._check_interval() END,
                   ((w.of_queue).behind - 1) * c_per_partition), v_now)
-        ORDER BY coalesce(g.checked_at, v_now - queen._check_interval()) LIMIT c_groups
+        ORDER BY coalesce(g.checked_at, (w.of_queue).waits_oldest) LIMIT c_groups
     LOOP
         SELECT * INTO v_queue FROM queen.queues q WHERE q.id = v_at.queue_id FOR KEY SHARE SKIP LOCKED;
         CONTINUE WHEN NOT FOUND;
