@@ -1,7 +1,7 @@
 import type { Json, Saved, Schema } from './arguments.js';
 import type { Duration } from './durations.js';
 import { checkRange, QueenError, report } from './errors.js';
-import type { FailureHook } from './failures.js';
+import type { FailureHook, HookOptions } from './failures.js';
 import { JobHandle } from './handle.js';
 import { toSettings, type TransportOptions } from './http/settings.js';
 import { Tokens } from './http/tokens.js';
@@ -11,7 +11,7 @@ import { toPolicy, type HandlerOptions, type Job } from './job.js';
 import { defaultLogger, reject, warnOnce, type Logger } from './logger.js';
 import type { PushOptions, Receipt } from './message.js';
 import type { EnqueueMiddleware, RunMiddleware } from './middleware.js';
-import { APP, CONSUMER, PUSH, QUEUE, TASK, TASK_DEFAULTS, WORK, WORKFLOW } from './option-tables.js';
+import { APP, CONSUMER, HOOK, PUSH, QUEUE, TASK, TASK_DEFAULTS, WORK, WORKFLOW } from './option-tables.js';
 import { checkOptions, type Checked } from './options.js';
 import { Producer, type ProducerOptions } from './producer.js';
 import { Queue } from './queue.js';
@@ -178,8 +178,9 @@ export class App<Track extends boolean = false> {
   }
 
   /** Adds a function that runs at least once for each job of any task that ends as dead or cancelled. */
-  onFailure(hook: FailureHook): void {
-    this.#parts.registry.addHook(hook);
+  onFailure(hook: FailureHook, options: HookOptions = {}): void {
+    const { compensates } = checkOptions('onFailure', options, HOOK, reject);
+    this.#parts.registry.addHook({ call: hook, compensates });
   }
 
   /** Adds middleware around every `enqueue` and `push`. The first one added is the outermost. */

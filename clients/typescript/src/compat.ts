@@ -15,6 +15,7 @@ const FEATURES = {
   limits: ['keyed', 'maxRunning', 'rate', 'rateBurst', 'partitionRate', 'partitionRateBurst'],
   notices: [],
   refunds: [],
+  sagas: [],
   slidingWindows: ['rateWindow', 'partitionRateWindow'],
   weights: ['weights'],
   workers: [],

@@ -1,9 +1,12 @@
 // Follows and controls a tracked job.
+import { randomUUID } from 'node:crypto';
+import { tooOldFor } from './compat.js';
 import type { Duration } from './durations.js';
-import { checkRange, JobFailedError, JobNotFoundError, WaitTimeoutError } from './errors.js';
+import { checkRange, JobFailedError, JobNotFoundError, QueenError, WaitTimeoutError } from './errors.js';
 import type { RequestOptions } from './http/transport.js';
+import { reject } from './logger.js';
 import { checkJobId, checkName, toStored, type Receipt } from './message.js';
-import { RESULT, RETRY } from './option-tables.js';
+import { RESULT, RETRY, SEND } from './option-tables.js';
 import { checkOptions } from './options.js';
 import type { Producer } from './producer.js';
 import type { ChildCounts } from './steps/api.js';
@@ -33,6 +36,10 @@ export interface JobStatus<Result = unknown> {
   readonly suspended: boolean;
   /** The step or wait at which an attempt has last failed. */
   readonly failedStep?: string;
+  /** Whether the failure hook for the job's end has started. */
+  readonly hookRan: boolean;
+  /** Whether a hook is undoing the steps of a dead job, or has done so. */
+  readonly compensation?: 'compensating' | 'compensated';
   /** The counts of all its children, if it has any. */
   readonly children?: ChildCounts & { readonly unfinished: number };
   readonly parent?: { readonly queue: string; readonly jobId: string };
@@ -55,11 +62,30 @@ export interface ResultOptions {
 
 /** These options need a dead job. */
 export interface RetryOptions {
-  /** The saved steps that run again. */
+  /** The steps that run again, with new idempotency keys. */
   forget?: readonly string[];
   /** Whether the job's dead children are retried too. */
   children?: boolean;
+  /** The job forgets all its steps, signals and messages. */
+  restart?: boolean;
+  /** The job keeps its steps, although a hook has undone them. */
+  force?: boolean;
 }
+
+export interface SendOptions {
+  /** The job stores one message for each id. The default is random. */
+  id?: string;
+}
+
+/** A message that its job has not received. */
+export interface UnreadMessage {
+  readonly id: string;
+  readonly topic: string;
+  readonly value: unknown;
+}
+
+/** A signal or a message, with its name or topic and the body of its request. */
+export type JobPost = [route: 'signals' | 'messages', name: string, body: string];
 
 export type JobRequest = RequestOptions & { repair?: RetryOptions };
 
@@ -71,7 +97,7 @@ export type JobReport<Result = unknown> = Pick<JobStatus, 'state'> &
 
 export type JobAction = 'read' | 'cancel' | 'retry';
 
-const STAGED = { state: 'staged', held: false, suspended: false, attempts: 0, errors: [] } as const;
+const STAGED = { state: 'staged', held: false, suspended: false, hookRan: false, attempts: 0, errors: [] } as const;
 
 /** A tracked job. Its methods throw a `JobNotFoundError` if the broker does not know the job. */
 export class JobHandle<Result = unknown> {
@@ -129,10 +155,18 @@ export class JobHandle<Result = unknown> {
 
   /** Runs a scheduled, retrying or dead job now. Throws a `BrokerError` with status 409 if it cannot. */
   async retry(options: RetryOptions = {}): Promise<JobStatus<Result>> {
-    const { forget = [], children = false } = checkOptions('retry', options, RETRY, this.#producer.warn);
+    const {
+      forget = [],
+      children = false,
+      restart,
+      force,
+    } = checkOptions('retry', options, RETRY, this.#producer.warn);
     if (typeof forget === 'string') throw new TypeError('forget must be a list of names');
     for (const name of forget) checkName('the name of a step', name);
-    return this.#change('retry', forget.length > 0 || children ? { forget, children } : undefined);
+    const repairs = forget.length > 0 || children || force;
+    if (restart && repairs) throw new TypeError('restart cannot be combined with forget, children or force');
+    const repair = { forget, children, ...(restart && { restart }), ...(force && { force }) };
+    return this.#change('retry', repairs || restart ? repair : undefined);
   }
 
   /**
@@ -142,10 +176,27 @@ export class JobHandle<Result = unknown> {
    */
   async signal(name: string, value?: unknown): Promise<boolean> {
     checkName('the name of a signal', name);
-    const json = toStored(value);
+    return this.#post('signals', name, `{"value":${toStored(value)}}`);
+  }
+
+  /**
+   * Appends a message for the job's `receive`. Returns false if the job has one with this id, possibly from a resend.
+   * Throws a `BrokerError` with status 409 if the job has finished, or has 1,000 signals and messages.
+   */
+  async send(topic: string, value?: unknown, options: SendOptions = {}): Promise<boolean> {
+    const { id = randomUUID() } = checkOptions('send', options, SEND, reject);
+    checkName('a topic', topic);
+    checkName('the id of a message', id);
+    return this.#post('messages', topic, `{"id":${JSON.stringify(id)},"value":${toStored(value)}}`);
+  }
+
+  /** Returns the messages that the job has not received, oldest first. */
+  async unread(): Promise<UnreadMessage[]> {
     const options = this.#producer.requestOptions();
     await this.#untilQueued(options.deadline, options);
-    return (await this.#producer.signal(this.queue, this.jobId, name, json, options)) ?? this.#notFound();
+    const { messages } = (await this.#producer.steps(this.queue, this.jobId)) ?? this.#notFound();
+    if (!messages) throw new QueenError(tooOldFor('messages'));
+    return messages.map(({ id, topic, value }) => ({ id, topic, value }));
   }
 
   toString(): string {
@@ -154,6 +205,12 @@ export class JobHandle<Result = unknown> {
 
   #notFound(): never {
     throw new JobNotFoundError(`${this.toString()} is not tracked, or has been forgotten`);
+  }
+
+  async #post(...post: JobPost): Promise<boolean> {
+    const options = this.#producer.requestOptions();
+    await this.#untilQueued(options.deadline, options);
+    return (await this.#producer.post(this.queue, this.jobId, post, options)) ?? this.#notFound();
   }
 
   async #change(action: JobAction, repair?: RetryOptions): Promise<JobStatus<Result>> {
@@ -216,6 +273,8 @@ export function toStatus<Result>(job: JobReport<Result>): JobStatus<Result> {
     waitsFor: job.waitsFor ?? undefined,
     suspended: job.suspended ?? job.waitsFor != null,
     failedStep: job.failedStep ?? undefined,
+    hookRan: job.hookRan ?? false,
+    compensation: job.compensation ?? undefined,
     children: job.children ?? undefined,
     parent: job.parent ?? undefined,
     lastError,

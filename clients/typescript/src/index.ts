@@ -18,8 +18,16 @@ export {
   UnavailableError,
   WaitTimeoutError,
 } from './errors.js';
-export type { FailedJob, FailureHook } from './failures.js';
-export type { JobHandle, JobState, JobStatus, ResultOptions, RetryOptions } from './handle.js';
+export type { FailedJob, FailureHook, HookOptions } from './failures.js';
+export type {
+  JobHandle,
+  JobState,
+  JobStatus,
+  ResultOptions,
+  RetryOptions,
+  SendOptions,
+  UnreadMessage,
+} from './handle.js';
 export { Interrupted, type HandlerOptions, type Interruption, type Job } from './job.js';
 export type { Logger } from './logger.js';
 export type { Debounce, OutgoingJob, PushOptions, Receipt } from './message.js';

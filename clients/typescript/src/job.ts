@@ -20,7 +20,7 @@ export class Interrupted extends Error {
 
 /** One delivery of a message. */
 export interface Job<Payload = unknown> extends JobSteps {
-  /** The id that the producer chose. It is the same in every attempt. */
+  /** The id that the producer chose. It is the same in every attempt, retry and replay. */
   readonly id: string;
   /** The id under which the broker tracks the job, if it does. */
   readonly jobId?: string;
@@ -40,6 +40,11 @@ export interface Job<Payload = unknown> extends JobSteps {
   readonly lastAttempt: boolean;
   /** Aborted with an {@link Interrupted} when the handler should stop. */
   readonly signal: AbortSignal;
+  /**
+   * Returns a UUID by which another service recognizes a repeated request of step `name`. It is the same in every
+   * attempt and in the failure hook, and differs for every other job. Only a retry with `forget` or `restart` changes it.
+   */
+  idempotencyKey(name: string): string;
 }
 
 export interface HandlerOptions {
@@ -98,6 +103,8 @@ export interface Subscription {
   readonly aliases?: ReadonlyMap<string, string>;
   /** Set if the messages are the notices of that queue's failed jobs. */
   readonly noticesOf?: string;
+  /** Whether one of their hooks undoes steps. */
+  readonly compensates?: boolean;
   /** Returns the name of a payload's task. Throws if it should have one and does not. */
   taskOf?(payload: unknown): string;
   /** Returns `undefined` for an unknown task. */

@@ -1,6 +1,7 @@
 // The options of each call, for `checkOptions`.
 import type { AppOptions } from './app.js';
-import type { ResultOptions, RetryOptions } from './handle.js';
+import type { HookOptions } from './failures.js';
+import type { ResultOptions, RetryOptions, SendOptions } from './handle.js';
 import type { HandlerOptions } from './job.js';
 import type { Debounce, PushOptions } from './message.js';
 import type { Table } from './options.js';
@@ -94,7 +95,9 @@ export const WORK: Table<WorkOptions> = {
 
 export const RESULT: Table<ResultOptions> = { timeoutMs: 'ms', signal: 'object' };
 
-export const RETRY: Table<RetryOptions> = { forget: 'list', children: 'boolean' };
+export const RETRY: Table<RetryOptions> = { forget: 'list', children: 'boolean', restart: 'boolean', force: 'boolean' };
+export const SEND: Table<SendOptions> = { id: 'string' };
+export const HOOK: Table<HookOptions> = { compensates: 'boolean' };
 
 export const FAILED_FILTER: Table<Pick<JobFilter, 'task'>> = { task: 'string' };
 

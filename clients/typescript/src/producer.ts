@@ -3,7 +3,7 @@ import { setMaxListeners } from 'node:events';
 import { featuresOf, isUnknownRoute, lacksRoute, requireFeature } from './compat.js';
 import { toTime, type Duration } from './durations.js';
 import { BufferFullError, describe, hasStatus, QueenError } from './errors.js';
-import type { JobAction, JobReport, JobRequest } from './handle.js';
+import type { JobAction, JobPost, JobReport, JobRequest } from './handle.js';
 import { objectWith } from './http/response.js';
 import { MAX_CONNECTIONS, type Request, type RequestOptions, type Transport } from './http/transport.js';
 import type { Logger, Warn } from './logger.js';
@@ -14,7 +14,7 @@ import type { QueueBackend } from './queue.js';
 import { Queues } from './queues.js';
 import type { Registry } from './registry.js';
 import { checkTransactional, stage, toFunction, type SqlConnection } from './sql.js';
-import type { Entry } from './steps/protocol.js';
+import type { StepResponse } from './steps/protocol.js';
 import { Tenant } from './tenant.js';
 import { now } from './time.js';
 
@@ -32,9 +32,9 @@ export interface ProducerOptions {
 export interface Interceptor {
   store(message: Message, job: OutgoingJob): Receipt | Promise<Receipt>;
   queue(name: string): QueueBackend;
-  steps(queue: string, uid: string): readonly Entry[];
+  steps(queue: string, jobId: string, uid?: string): StepResponse | undefined;
   job(queue: string, jobId: string, action: JobAction, options: JobRequest): Promise<JobReport | undefined>;
-  signal(queue: string, jobId: string, name: string, json: string): boolean | undefined;
+  post(queue: string, jobId: string, post: JobPost): boolean | undefined;
 }
 
 /** Sends messages. Each queue has its own outbox, because a full queue makes the broker reject a whole request. */
@@ -122,25 +122,20 @@ export class Producer {
     return message;
   }
 
-  /** Returns what a job has saved, also after its id has been used again. A forgotten job has nothing. */
-  async steps(queue: string, jobId: string, uid: string): Promise<readonly Entry[]> {
-    if (this.interceptor) return this.interceptor.steps(queue, uid);
-    const path = `${jobPath(queue, jobId)}/steps?version=2&uid=${encodeURIComponent(uid)}`;
+  /** Lists the records of a job, unless it is forgotten. `uid` names it also after its id has been used again. */
+  async steps(queue: string, jobId: string, uid?: string): Promise<StepResponse | undefined> {
+    if (this.interceptor) return this.interceptor.steps(queue, jobId, uid);
+    const path = `${jobPath(queue, jobId)}/steps?version=2&sagas=true${uid ? `&uid=${encodeURIComponent(uid)}` : ''}`;
     const request = { ...this.requestOptions(), expect: objectWith('steps') };
-    return (await this.request<{ steps: Entry[] }>(path, request).catch(ignoreUnknownJob))?.steps ?? [];
+    return this.request<StepResponse>(path, request).catch(ignoreUnknownJob);
   }
 
-  /** Returns whether the broker has stored the signal, or `undefined` if the broker does not know the job. */
-  async signal(
-    queue: string,
-    jobId: string,
-    name: string,
-    json: string,
-    options: RequestOptions,
-  ): Promise<boolean | undefined> {
-    if (this.interceptor) return this.interceptor.signal(queue, jobId, name, json);
-    const path = `${jobPath(queue, jobId)}/signals/${encodeURIComponent(name)}`;
-    const request = { ...options, body: `{"value":${json}}`, expect: objectWith('stored') };
+  /** Returns whether the broker has stored the signal or message, or `undefined` if it does not know the job. */
+  async post(queue: string, jobId: string, post: JobPost, options: RequestOptions): Promise<boolean | undefined> {
+    if (this.interceptor) return this.interceptor.post(queue, jobId, post);
+    const [route, name, body] = post;
+    const path = `${jobPath(queue, jobId)}/${route}/${encodeURIComponent(name)}`;
+    const request = { ...options, body, expect: objectWith('stored') };
     return (await this.request<{ stored: boolean }>(path, request).catch(ignoreUnknownJob))?.stored;
   }
 
@@ -148,8 +143,9 @@ export class Producer {
   async job(queue: string, jobId: string, action: JobAction, options: JobRequest): Promise<JobReport | undefined> {
     if (this.interceptor) return this.interceptor.job(queue, jobId, action, options);
     const body = options.repair && JSON.stringify(options.repair);
+    const feature = options.repair?.restart || options.repair?.force ? 'sagas' : 'workflows';
     // An older broker would ignore the body, and retry the job as it is.
-    if (body) requireFeature(await featuresOf(this.transport, options), 'workflows', 'the options of retry');
+    if (body) requireFeature(await featuresOf(this.transport, options), feature, 'the options of retry');
     let { waitMs = 0 } = options;
     if (++this.#waits > MAX_CONNECTIONS / 2) waitMs = Math.min(waitMs, CROWDED_WAIT_MS);
     const method = ({ read: 'GET', cancel: 'DELETE', retry: 'POST' } as const)[action];

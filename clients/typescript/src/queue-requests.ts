@@ -4,6 +4,7 @@ import { hasStatus } from './errors.js';
 import { toStatus, type JobReport } from './handle.js';
 import { objectWith } from './http/response.js';
 import type { Internals } from './internals.js';
+import type { Logger } from './logger.js';
 import type { Producer } from './producer.js';
 import type { JobFilter, ListedJob, QueueBackend, QueueCounts, WorkerInfo } from './queue.js';
 import { queuePath } from './queues.js';
@@ -46,13 +47,15 @@ type WorkerReport = Omit<WorkerInfo, 'tasks' | 'seenAt'> & {
 
 export class QueueRequests implements QueueBackend {
   readonly #producer: Producer;
+  readonly #log: Logger;
   readonly #name: string;
   readonly #isDeclared: boolean;
   readonly #path: string;
   readonly #jobsPath: string;
 
-  constructor({ producer, registry }: Internals, name: string) {
+  constructor({ producer, registry, log }: Internals, name: string) {
     this.#producer = producer;
+    this.#log = log;
     this.#name = name;
     this.#isDeclared = registry.declarationOf(name) !== undefined;
     this.#path = queuePath(name);
@@ -151,12 +154,15 @@ export class QueueRequests implements QueueBackend {
   }
 
   async #changeAll<Field extends string>(path: string, field: Field, filter: object): Promise<number> {
-    type Page = Record<Field, number> & { next?: string | null };
+    type Page = Record<Field, number> & { next?: string | null; skipped?: { id: string; reason: string }[] };
     let count = 0;
     let after: string | null | undefined;
     do {
       const page: Page = await this.#request<Page>(path, field, { ...filter, after });
       count += page[field];
+      for (const { id, reason } of page.skipped ?? []) {
+        this.#log.warn(`skipped dead letter ${id} of queue ${this.#name}: ${reason}`);
+      }
       after = page.next;
     } while (after);
     return count;

@@ -122,7 +122,7 @@ export class Queue {
     return this.#backend.workers();
   }
 
-  /** Runs the dead jobs again, tracked or not, and returns their number. */
+  /** Runs the dead jobs again, tracked or not, and returns their number. It logs each one that it skips. */
   async retryFailed(filter: Pick<JobFilter, 'task'> = {}): Promise<number> {
     const { task } = checkOptions('retryFailed', filter, FAILED_FILTER, this.#app.producer.warn);
     return this.#backend.retryFailed(task);

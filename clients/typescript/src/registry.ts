@@ -1,5 +1,5 @@
 import { checkInteger } from './errors.js';
-import { Notices, type FailureHook } from './failures.js';
+import { Notices, type DeclaredHook } from './failures.js';
 import type { Job, Subscription } from './job.js';
 import type { OutgoingJob, Receipt } from './message.js';
 import { Chain } from './middleware.js';
@@ -37,7 +37,7 @@ export class Registry {
 
   readonly #producer: () => Producer;
   readonly #consumers: Subscription[] = [];
-  readonly #hooks: FailureHook[] = [];
+  readonly #hooks: DeclaredHook[] = [];
   readonly #taskQueues = new Map<string, TaskQueue>();
   readonly #options = new Map<string, QueueOptions>();
 
@@ -72,8 +72,8 @@ export class Registry {
   }
 
   /** Without `list` and `queues`, the hook is the App's. */
-  addHook(hook: FailureHook, list = this.#hooks, queues: readonly (string | undefined)[] = [undefined]): void {
-    if (typeof hook !== 'function') throw new TypeError('a failure hook must be a function');
+  addHook(hook: DeclaredHook, list = this.#hooks, queues: readonly (string | undefined)[] = [undefined]): void {
+    if (typeof hook.call !== 'function') throw new TypeError('a failure hook must be a function');
     for (const queue of queues) this.#checkNotWorking('a failure hook', queue);
     list.push(hook);
   }

@@ -1,7 +1,7 @@
 // A task's message is {"task": NAME, "args": OBJECT} in every language.
 import type { Schema } from './arguments.js';
 import { PermanentError } from './errors.js';
-import type { FailureHook } from './failures.js';
+import type { DeclaredHook } from './failures.js';
 import type { Handler, Subscription } from './job.js';
 
 /** The times are milliseconds since the epoch. */
@@ -21,7 +21,7 @@ export interface DeclaredTask {
   /** Missing if another program runs the task. */
   readonly handler?: Handler;
   readonly schema?: Schema;
-  readonly hooks: FailureHook[];
+  readonly hooks: DeclaredHook[];
 }
 
 /** The tasks of one queue. */
@@ -37,6 +37,10 @@ export class TaskQueue implements Subscription {
 
   get hasHandlers(): boolean {
     return this.#all.some(({ handler }) => handler);
+  }
+
+  get hooks(): DeclaredHook[] {
+    return this.#all.flatMap(({ hooks }) => hooks);
   }
 
   get hasHooks(): boolean {

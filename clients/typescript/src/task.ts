@@ -1,11 +1,12 @@
 import { checkArguments, convert, toJson, type Schema } from './arguments.js';
 import { toTime, type Duration, type Time } from './durations.js';
 import { checkRange } from './errors.js';
-import type { FailureHook } from './failures.js';
+import type { DeclaredHook, FailureHook, HookOptions } from './failures.js';
 import { JobHandle } from './handle.js';
 import { toPolicy, type Handler, type HandlerOptions, type Job, type Workflow } from './job.js';
+import { reject } from './logger.js';
 import { checkJobId, checkPriority, toName, type PushOptions, type Receipt } from './message.js';
-import { ENQUEUE, SCHEDULE } from './option-tables.js';
+import { ENQUEUE, HOOK, SCHEDULE } from './option-tables.js';
 import { checkOptions, type Checked } from './options.js';
 import type { Producer } from './producer.js';
 import type { Registry } from './registry.js';
@@ -71,7 +72,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
   readonly #registry: Registry;
   readonly #producer: Producer;
   readonly #queues: readonly string[];
-  readonly #hooks: FailureHook[] = [];
+  readonly #hooks: DeclaredHook[] = [];
 
   constructor(
     readonly name: string,
@@ -144,8 +145,12 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
   }
 
   /** Adds a function that a worker runs at least once for each job of this task that ends as dead or cancelled. */
-  onFailure(hook: FailureHook<Received>): void {
-    this.#registry.addHook(hook as FailureHook, this.#hooks, this.#queues);
+  onFailure(hook: FailureHook<Received>, options: HookOptions = {}): void {
+    const { compensates } = checkOptions('onFailure', options, HOOK, reject);
+    if (compensates && !this.#options.track) {
+      throw new TypeError(`task ${this.name} must be tracked to have a hook that compensates`);
+    }
+    this.#registry.addHook({ call: hook as FailureHook, compensates }, this.#hooks, this.#queues);
   }
 
   /** `checked` is the outcome of an asynchronous schema. Any other has thrown already. */

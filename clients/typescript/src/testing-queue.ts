@@ -9,6 +9,7 @@ export interface CaptureAccess {
   readonly enqueued: CapturedJob[];
   readonly paused: Set<string>;
   hasRun(job: CapturedJob): boolean;
+  isCompensated(job: CapturedJob): boolean;
   retry(job: CapturedJob): void;
   report(jobId: string): Promise<JobReport | undefined>;
 }
@@ -66,7 +67,7 @@ export class CapturedQueue implements QueueBackend {
   }
 
   retryFailed(task?: string): number {
-    const dead = this.#select('dead', task);
+    const dead = this.#select('dead', task).filter((job) => !this.#capture.isCompensated(job));
     for (const job of dead) this.#capture.retry(job);
     return dead.length;
   }

@@ -1,8 +1,9 @@
 // Implements the broker's routes for steps in memory, for the test mode.
+import { randomUUID } from 'node:crypto';
 import { BrokerError } from './errors.js';
-import type { JobStatus } from './handle.js';
+import type { JobStatus, UnreadMessage } from './handle.js';
 import type { ChildOutcome } from './steps/api.js';
-import { MAX_NAMES, MAX_WAIT_MS } from './steps/protocol.js';
+import { LONGEST_WAIT_MS, MAX_NAMES, MAX_WAIT_MS } from './steps/protocol.js';
 import type { ChildRow, Entry, Pending, StepRequest, StepResponse, Wait } from './steps/protocol.js';
 import type { CapturedJob } from './testing.js';
 
@@ -13,9 +14,25 @@ export type Item = Pick<CapturedJob, 'queue' | 'payload'> &
   Partial<CapturedJob> & { transactionId: string; taskName?: string; debounceKey?: string };
 
 /** The members of all writes. */
-type Write = Omit<Entry, 'kind'> & { op?: string; kind?: Entry['kind'] | 'attempt'; attempts?: number } & Partial<
-    Record<'renew' | 'forget' | 'suspend' | 'last', boolean>
-  > & { waits: Wait[]; first: number; items: Item[] };
+type Write = Omit<Entry, 'kind'> & {
+  op?: string;
+  kind?: Entry['kind'] | 'attempt' | 'interrupted';
+  attempts?: number;
+} & Partial<Record<'renew' | 'forget' | 'suspend' | 'last' | 'compensates', boolean>> & {
+    waits: Wait[];
+    first: number;
+    items: Item[];
+    timeoutMs?: number;
+  };
+
+/** `order` decides among the events of one millisecond. */
+interface Moment {
+  readonly at: number;
+  readonly order: number;
+}
+
+/** Something that can end a wait. `id` is that of a message. */
+type Event = Moment & Omit<Entry, 'name'> & { wait: Wait; id?: string };
 
 /** What the steps need from the rest of the test mode. */
 export interface Surroundings {
@@ -24,6 +41,8 @@ export interface Surroundings {
   isOrdered(): boolean;
   /** Returns an error, and creates nothing, if the broker would reject a child. */
   create(items: Item[]): CapturedJob[] | string;
+  /** For a notice. */
+  startHooks(compensates: boolean): StepResponse['status'];
 }
 
 export function isFinished({ state }: CapturedJob): boolean {
@@ -36,65 +55,103 @@ export function countChildren(children: CapturedJob[]): NonNullable<JobStatus['c
   return counts;
 }
 
-/** The steps, signals and children of one job. */
+/** The steps, signals, messages and children of one job. */
 export class CapturedSteps {
+  /** The id that a broker would have given the job's message. */
+  readonly origin = randomUUID();
   readonly children = new Map<string, CapturedJob[]>();
   /** The retries that the job has used. */
   failures = 0;
   failedStep?: string;
   readonly #job: CapturedJob;
   readonly #around: Surroundings;
-  readonly #entries = new Map<string, Entry & { seq: number; bytes: number }>();
+  readonly #entries = new Map<string, Entry & { seq: number; bytes: number; sleep?: true }>();
   readonly #pending = new Map<string, Pending & Wait & { deadline?: number }>();
-  /** In the order of their arrival. */
-  readonly #signals = new Map<string, { value: unknown; at: number }>();
+  readonly #signals = new Map<string, { value: unknown } & Moment>();
+  /** By their ids, in the order of their arrival. */
+  readonly #unread = new Map<string, UnreadMessage & Moment>();
+  readonly #messageIds = new Set<string>();
+  readonly #interrupted = new Set<string>();
+  readonly #forgotten = new Map<string, number>();
   /** The lists that are not complete, and the outcomes of those that have been joined. */
   readonly #lists = new Map<string, Item[]>();
   readonly #outcomes = new Map<string, ChildRow[]>();
   #suspendedFor: string[] = [];
   #seq = 0;
+  #arrivals = 0;
+  #restarts = 0;
 
   constructor(job: CapturedJob, around: Surroundings) {
     this.#job = job;
     this.#around = around;
   }
 
-  get entries(): Entry[] {
-    return structuredClone([...this.#entries.values()]);
+  get listing(): StepResponse {
+    const steps = [...this.#entries.values()];
+    const names = (kind: Entry['kind']) =>
+      steps.flatMap((each) => (each.kind === kind && !each.sleep ? [each.name] : []));
+    const cutOff = [...this.#interrupted].filter((name) => this.#entries.get(name)?.kind !== 'step');
+    return {
+      steps,
+      pending: [...this.#pending.values()],
+      children: [],
+      messages: [...this.#unread.values()],
+      uncertain: [...new Set([...cutOff, ...names('unstorable')])].sort(),
+      timedOut: names('timeout').sort(),
+      restarts: this.#restarts,
+      forgotten: Object.fromEntries(this.#forgotten),
+    };
   }
 
   get isEmpty(): boolean {
-    return this.#entries.size + this.#pending.size === 0;
+    return this.#entries.size + this.#pending.size + this.#forgotten.size + this.#restarts === 0;
   }
 
   signal(name: string, value: unknown): boolean {
     const isAwaited = [...this.#pending.values()].some(({ signals }) => signals?.includes(name));
     const isLate = this.#entries.get(name)?.kind === 'timeout' && this.#job.state !== 'dead' && !isAwaited;
     if (isLate || this.#signals.has(name)) return false;
-    if (this.#signals.size === MAX_NAMES) throw new BrokerError(`a job has at most ${MAX_NAMES} signals`, 400);
-    this.#signals.set(name, { value, at: this.#around.time() });
+    this.#signals.set(name, { value, ...this.#admit() });
+    return true;
+  }
+
+  send(message: UnreadMessage): boolean {
+    if (this.#messageIds.has(message.id)) return false;
+    if (isFinished(this.#job)) throw new BrokerError(`a job that is ${this.#job.state} cannot get a message`, 409);
+    this.#unread.set(message.id, { ...message, ...this.#admit() });
+    this.#messageIds.add(message.id);
     return true;
   }
 
   /** Resumes the job if it is suspended and one of its waits can finish. Returns whether it has. */
   wake(): boolean {
-    if (this.#job.state !== 'scheduled' || this.#finish(this.#suspendedFor).length === 0) return false;
+    if (this.#job.state !== 'scheduled' || !this.#finish(this.#suspendedFor)) return false;
     Object.assign(this.#job, { state: 'waiting', waitsFor: undefined });
     return true;
   }
 
+  restart(): void {
+    const received = [this.#signals, this.#unread, this.#messageIds];
+    const records = [this.#entries, this.#pending, this.children, this.#interrupted, this.#forgotten];
+    for (const each of [...received, ...records]) each.clear();
+    this.#job.progress = undefined;
+    this.#restarts++;
+  }
+
   /** Prepares the retry of a dead job. */
   repair(forget: readonly string[] = []): void {
-    const records = [this.#entries, this.#pending, this.children];
-    const unknown = forget.find((name) => ![...records, this.#signals].some((each) => each.has(name)));
+    const records = [this.#entries, this.#pending, this.children, this.#interrupted];
+    const known = [...records, this.#signals, new Set([this.failedStep])];
+    const unknown = forget.find((name) => !known.some((each) => each.has(name)));
     if (unknown !== undefined) throw new BrokerError(`the job has no step ${unknown}`, 400);
-    for (const name of forget) {
+    for (const name of new Set(forget)) {
+      this.#forgotten.set(name, (this.#forgotten.get(name) ?? 0) + 1);
       const signal = records.some((each) => each.has(name)) ? this.#entries.get(name)?.signal : name;
       if (signal !== undefined) this.#signals.delete(signal);
       for (const each of records) each.delete(name);
     }
     for (const { name, kind, parent } of [...this.#entries.values()].reverse()) {
-      if (kind === 'step' || kind === 'failure') break;
+      if (kind === 'step' || kind === 'failure' || kind === 'unstorable') break;
       if (kind !== 'children' && !(kind === 'timeout' && name === this.failedStep)) continue;
       this.#entries.delete(name);
       if (this.children.has(name)) this.#pending.set(name, { name, parent, kind: 'join' });
@@ -106,13 +163,14 @@ export class CapturedSteps {
     if (kind === 'read') {
       const name = new URLSearchParams(text.split('?')[1]).get('name');
       if (name !== null) return { children: this.#outcomes.get(name) };
-      return { steps: [...this.#entries.values()], pending: [...this.#pending.values()], children: [] };
+      return this.listing;
     }
     const write = JSON.parse(`{${text}}`) as Write;
     const { op, name, value, forget } = write;
     if (kind === 'create') return this.#create(write);
     if (op === 'await') return this.#await(write);
     if (op === 'save') return this.#save(write);
+    if (op === 'hook') return { status: this.#around.startHooks(write.compensates!) };
     if (op === 'progress') this.#job.progress = value;
     if (op === 'fail') {
       this.failedStep = name;
@@ -122,13 +180,25 @@ export class CapturedSteps {
     return { status: 'saved' };
   }
 
+  /** Counts a new signal or message. */
+  #admit(): Moment {
+    if (this.#signals.size + this.#messageIds.size === MAX_NAMES) {
+      throw new BrokerError(`a job has at most ${MAX_NAMES} signals and messages`, 409);
+    }
+    return { at: this.#around.time(), order: ++this.#arrivals };
+  }
+
   #save({ name, parent, kind = 'step', value, attempts, renew }: Write): StepResponse {
+    if (kind === 'interrupted') {
+      this.#interrupted.add(name);
+      return { status: 'saved' };
+    }
     if (this.#entries.has(name)) return { status: 'exists', ...this.#entries.get(name) };
     if (kind === 'attempt') {
       this.#pending.set(name, { name, parent, kind, attempts });
       return { status: 'saved', remainingMs: 0 }; // the test mode skips back-off
     }
-    const bytes = Buffer.byteLength(JSON.stringify(value));
+    const bytes = kind === 'unstorable' ? 0 : Buffer.byteLength(JSON.stringify(value));
     if ([...this.#entries.values()].reduce((sum, each) => sum + each.bytes, bytes) > MAX_TOTAL_BYTES) {
       return { status: 'rejected', error: `the steps of a job hold at most ${MAX_TOTAL_BYTES} bytes` };
     }
@@ -136,19 +206,19 @@ export class CapturedSteps {
     return { status: 'saved', seq: this.#store({ name, parent, kind, value }, bytes).seq };
   }
 
-  #store(entry: Entry, bytes = 0): Entry {
+  #store(entry: Entry & Pick<Wait, 'sleep'>, bytes = 0): Entry {
     this.#pending.delete(entry.name);
     return this.#entries.set(entry.name, { ...entry, seq: ++this.#seq, bytes }).get(entry.name)!;
   }
 
-  #create({ name, parent, first, last, items }: Write): StepResponse {
+  #create({ name, parent, first, last, items, timeoutMs = MAX_WAIT_MS }: Write): StepResponse {
     if (this.children.has(name)) return { status: 'exists' };
     this.#lists.set(name, first === 0 ? items : [...this.#lists.get(name)!, ...items]);
     if (!last) return { status: 'saved' };
     const children = this.#around.create(this.#lists.get(name)!);
     if (typeof children === 'string') return { status: 'rejected', error: children };
     this.children.set(name, children);
-    this.#pending.set(name, { name, parent, kind: 'join' });
+    this.#pending.set(name, { name, parent, kind: 'join', deadline: this.#around.time() + timeoutMs });
     return { status: 'saved' };
   }
 
@@ -158,16 +228,17 @@ export class CapturedSteps {
     const records = open.map((wait) => {
       const due = wait.until ? Date.parse(wait.until) - Date.now() : time + (wait.timeoutMs ?? MAX_WAIT_MS);
       const deadline = this.#pending.get(wait.name)?.deadline ?? Math.max(due, time);
-      return { ...wait, kind: wait.join ? 'join' : 'wait', deadline } as const;
+      return { ...wait, kind: wait.join ? 'join' : wait.topics ? 'receive' : 'wait', deadline } as const;
     });
     for (const { name, signals, deadline } of records) {
-      if (deadline > time + MAX_WAIT_MS) return { status: 'rejected', name, error: 'a wait lasts at most 90 days' };
+      if (deadline > time + LONGEST_WAIT_MS)
+        return { status: 'rejected', name, error: 'a wait lasts at most ten years' };
       const taken = signals?.find((signal) => this.#isTaken(signal));
       if (taken !== undefined) return { status: 'rejected', name, error: `another wait has taken the signal ${taken}` };
     }
     for (const record of records) this.#pending.set(record.name, record);
     const names = waits.map(({ name }) => name);
-    this.#finish(open.map(({ name }) => name));
+    this.#finish(names);
     const steps = [...this.#entries.values()].filter(({ name }) => names.includes(name));
     if (steps.length > 0 || !suspend) return { status: 'saved', steps };
     if (this.#around.isOrdered()) return { status: 'rejected', error: 'waiting needs a queue with ordering none' };
@@ -179,35 +250,44 @@ export class CapturedSteps {
     return [...this.#entries.values()].some((entry) => entry.signal === signal);
   }
 
-  /** Finishes the waits that can finish, in the order of their events. */
-  #finish(names: string[]): Entry[] {
+  /** Finishes the waits that can finish, in the order of their events. Returns whether any is finished. */
+  #finish(names: string[]): boolean {
+    for (;;) {
+      const waits = names.flatMap((name) => this.#pending.get(name) ?? []);
+      const hasFinished = waits.length < names.length;
+      const events = waits.flatMap((wait) => this.#eventsOf(wait, waits));
+      const [first] = events.sort((a, b) => a.at - b.at || a.order - b.order);
+      // A receive that is not the first to finish may have lost a race.
+      if (!first || (first.kind === 'message' && hasFinished)) return hasFinished;
+      const { wait, id, kind, value, signal, topic } = first;
+      if (id !== undefined) this.#unread.delete(id);
+      if (kind === 'children') this.#outcomes.set(wait.name, this.children.get(wait.name)!.map(toRow));
+      this.#store({ name: wait.name, parent: wait.parent, sleep: wait.sleep, kind, value, signal, topic });
+    }
+  }
+
+  /** A topic belongs to the last of `waits` that has it. */
+  #eventsOf(wait: Wait & { deadline?: number }, waits: Wait[]): Event[] {
     const time = this.#around.time();
-    const waits = new Set(names.map((name) => this.#pending.get(name)!));
-    const finished: Entry[] = [];
-    const finish = (wait: Pending & Wait, entry: Omit<Entry, 'name'>) => {
-      waits.delete(wait);
-      finished.push(this.#store({ name: wait.name, parent: wait.parent, ...entry }));
-    };
-    // A signal counts even after the deadline, because its sender has been told so.
-    const hasSignal = ({ signals }: Wait) => signals?.some((name) => this.#signals.has(name) && !this.#isTaken(name));
-    const expire = (isDue: (deadline: number) => boolean) => {
-      const due = [...waits].filter((wait) => isDue(wait.deadline!) && !hasSignal(wait));
-      for (const wait of due.sort((a, b) => a.deadline! - b.deadline!)) finish(wait, { kind: 'timeout', value: null });
-    };
-    for (const [signal, { value, at }] of this.#signals) {
-      expire((deadline) => deadline < at);
-      const wait = [...waits].find(({ signals }) => signals?.includes(signal));
-      if (wait && !this.#isTaken(signal)) finish(wait, { kind: 'signal', signal, value });
+    const events: Event[] = [];
+    for (const signal of wait.signals ?? []) {
+      const sent = this.#signals.get(signal);
+      if (sent && !this.#isTaken(signal)) events.push({ ...sent, wait, kind: 'signal', signal });
     }
-    expire((deadline) => deadline <= time);
-    for (const wait of waits) {
-      const children = this.children.get(wait.name);
-      if (!children?.every(isFinished)) continue;
-      const { total, completed, dead, cancelled, removed } = countChildren(children);
-      this.#outcomes.set(wait.name, children.map(toRow));
-      finish(wait, { kind: 'children', value: { total, completed, dead, cancelled, removed } });
+    for (const topic of wait.topics ?? []) {
+      const isNewest = waits.filter(({ topics }) => topics?.includes(topic)).at(-1) === wait;
+      const message = isNewest && [...this.#unread.values()].find((each) => each.topic === topic);
+      if (message) events.push({ ...message, wait, kind: 'message' });
     }
-    return finished;
+    // A signal or a message counts even after the deadline, because its sender has been told so.
+    if (events.length > 0) return events;
+    const order = this.#arrivals + 1;
+    if (wait.deadline! <= time) return [{ at: wait.deadline!, order, wait, kind: 'timeout', value: null }];
+    const children = this.children.get(wait.name);
+    if (!children?.every(isFinished)) return [];
+    const { total, completed, dead, cancelled, removed } = countChildren(children);
+    const value = { total, completed, dead, cancelled, removed };
+    return [{ at: time, order: order + 1, wait, kind: 'children', value }];
   }
 }
 

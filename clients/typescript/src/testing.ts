@@ -3,12 +3,12 @@ import { randomUUID } from 'node:crypto';
 import type { App } from './app.js';
 import { BrokerError, checkRange, JobFailedError, QueenError } from './errors.js';
 import type { Notice } from './failures.js';
-import type { JobAction, JobReport, JobRequest, RetryOptions } from './handle.js';
+import type { JobAction, JobPost, JobReport, JobRequest, JobStatus, RetryOptions, UnreadMessage } from './handle.js';
 import { internalsOf, type Internals } from './internals.js';
 import type { Subscription } from './job.js';
 import type { Message, OutgoingJob, Receipt } from './message.js';
 import { IMPLICIT_QUEUE, TASK_QUEUE } from './queues.js';
-import { MAX_WAIT_MS, members, type StepLink } from './steps/protocol.js';
+import { MAX_WAIT_MS, members, type StepLink, type StepResponse } from './steps/protocol.js';
 import { CapturedQueue } from './testing-queue.js';
 import { CapturedSteps, countChildren, isFinished, type Item } from './testing-steps.js';
 import { within } from './time.js';
@@ -73,8 +73,14 @@ class Capture {
   readonly #steps = new WeakMap<CapturedJob, CapturedSteps>();
   /** The notice of each job that has failed, until its hooks have started. */
   readonly #notices = new Map<CapturedJob, CapturedJob>();
-  /** The steps of the jobs that have failed, by the `uid` of their notices. */
-  readonly #failedSteps = new Map<string, CapturedSteps>();
+  /** The jobs that have failed, by the `uid` of their notices. */
+  readonly #failed = new Map<string, CapturedJob>();
+  /** The notice for the current end of each such job, and whether its hooks have started and compensate. */
+  readonly #endings = new WeakMap<CapturedJob, { notice: CapturedJob; started?: true; compensates?: boolean }>();
+  /** The jobs that have been cancelled. Their ids are free, even while they still run. */
+  readonly #cancelled = new WeakSet<CapturedJob>();
+  /** The job that had the id of each job before. */
+  readonly #predecessors = new WeakMap<CapturedJob, CapturedJob>();
   /** The queues and keys that `Throttled` holds, or that wait for a postponed job. */
   readonly #holds = new Set<string>();
   readonly #paused = new Set<string>();
@@ -88,10 +94,10 @@ class Capture {
     this.#restore = () => (producer.interceptor = previous);
     producer.interceptor = {
       store: (...call) => this.#store(eager, ...call),
-      steps: (_, uid) => this.#failedSteps.get(uid)?.entries ?? [],
+      steps: (...call) => this.#listing(...call),
       queue: (name) => this.#queue(name),
       job: (...call) => this.#report(...call),
-      signal: (...call) => this.#signal(...call),
+      post: (...call) => this.#post(...call),
     };
   }
 
@@ -136,7 +142,7 @@ class Capture {
   clear(): void {
     this.enqueued.length = 0;
     this.#notices.clear();
-    this.#failedSteps.clear();
+    this.#failed.clear();
   }
 
   /** Ends the test mode. */
@@ -149,6 +155,7 @@ class Capture {
       enqueued: this.enqueued,
       paused: this.#paused,
       hasRun: (job) => this.#attempts.has(job),
+      isCompensated: (job) => this.#compensationOf(job) !== undefined,
       retry: (job) => this.#retry(job),
       report: (jobId) => this.#report(name, jobId, 'read', {}),
     });
@@ -175,9 +182,25 @@ class Capture {
       errorType,
       failedStep: steps.failedStep,
     } as const;
-    const payload: Notice = { transactionId, jobId, uid, data, headers, ...ending };
-    this.#failedSteps.set(uid, steps);
-    this.#notices.set(job, this.#create({ queue: `${job.queue}$failures`, transactionId: uid, jobId: uid, payload }));
+    const payload: Notice = { id: steps.origin, transactionId, jobId, uid, data, headers, ...ending };
+    const notice = this.#create({ queue: `${job.queue}$failures`, transactionId: uid, jobId: uid, payload });
+    this.#failed.set(uid, job);
+    this.#notices.set(job, notice);
+    this.#endings.set(job, { notice });
+  }
+
+  #startHooks(notice: CapturedJob, compensates: boolean): StepResponse['status'] {
+    const job = this.#failed.get(notice.id)!;
+    if (this.#endings.get(job)?.notice !== notice) return 'retried';
+    this.#endings.set(job, { notice, started: true, compensates });
+    const newest = this.#find(job.queue, job.jobId!) ?? job;
+    return newest !== job && (this.#attempts.has(newest) || isFinished(newest)) ? 'superseded' : 'saved';
+  }
+
+  #compensationOf(job: CapturedJob): JobStatus['compensation'] {
+    const ending = this.#endings.get(job);
+    if (job.state !== 'dead' || !ending?.compensates) return undefined;
+    return isFinished(ending.notice) ? 'compensated' : 'compensating';
   }
 
   /** Returns the notices that have finished. One that is postponed or suspended stays for the next call. */
@@ -197,8 +220,11 @@ class Capture {
     if (item.delayMs! > MAX_WAIT_MS) throw new BrokerError('a delay is at most 90 days (status 400)', 400);
     const inTransaction = options.connection !== undefined;
     const duplicate = item.debounceKey === undefined && this.#isDuplicate(item);
+    const predecessor = jobId === undefined ? undefined : this.#find(item.queue, jobId);
     const job = duplicate ? undefined : this.#add(item, task, inTransaction);
-    if (eager && job?.delayMs === 0 && !inTransaction) {
+    if (job && predecessor) this.#predecessors.set(job, predecessor);
+    // The caller may be the predecessor's handler, for which the job would wait.
+    if (eager && job?.delayMs === 0 && !inTransaction && predecessor?.state !== 'running') {
       await this.#advance(job);
       this.#throwIfDead([job, ...(await this.#runHooks())]);
     }
@@ -207,7 +233,7 @@ class Capture {
 
   #isDuplicate({ queue, transactionId, jobId, partition }: Item): boolean {
     return this.enqueued.some((job) => {
-      const holdsId = jobId !== undefined && job.jobId === jobId && !isFinished(job);
+      const holdsId = jobId !== undefined && job.jobId === jobId && !isFinished(job) && !this.#cancelled.has(job);
       return job.queue === queue && (holdsId || (job.id === transactionId && job.partition === partition));
     });
   }
@@ -256,7 +282,8 @@ class Capture {
     };
     const isOrdered = () => this.#settingsOf(queue).ordering !== 'none';
     const create = (items: Item[]) => this.#addChildren(items);
-    this.#steps.set(job, new CapturedSteps(job, { time: () => this.#time, isOrdered, create }));
+    const startHooks = (compensates: boolean) => this.#startHooks(job, compensates);
+    this.#steps.set(job, new CapturedSteps(job, { time: () => this.#time, isOrdered, create, startHooks }));
     return job;
   }
 
@@ -283,10 +310,21 @@ class Capture {
   #retry(job: CapturedJob, repair?: RetryOptions): void {
     const { state } = job;
     if (state !== 'dead' && (state !== 'waiting' || repair)) throw new BrokerError(`the job is ${state}`, 409);
+    const compensation = this.#compensationOf(job);
+    if (compensation === 'compensating' || (compensation && !repair?.restart && !repair?.force)) {
+      throw new BrokerError(
+        "a failure hook undoes the job's steps; once it has finished, retry with restart or force",
+        409,
+      );
+    }
+    if (repair?.restart) this.#steps.get(job)!.restart();
     if (state === 'dead') this.#steps.get(job)!.repair(repair?.forget);
     Object.assign(job, { state: 'waiting', attempts: 0 });
     this.#notices.delete(job);
-    for (const child of repair?.children ? this.#childrenOf(job) : []) if (child.state === 'dead') this.#retry(child);
+    this.#endings.delete(job);
+    for (const child of repair?.children ? this.#childrenOf(job) : []) {
+      if (child.state === 'dead' && !this.#compensationOf(child)) this.#retry(child);
+    }
   }
 
   /** Waiting for a job's result runs the job, because nothing else would. */
@@ -307,6 +345,8 @@ class Capture {
     const steps = {
       waitsFor,
       failedStep: this.#steps.get(job)!.failedStep,
+      hookRan: this.#endings.get(job)?.started,
+      compensation: this.#compensationOf(job),
       children: counts.total ? counts : undefined,
     };
     return { state, attempts, result, progress, ...steps, errors, lastError: job.errors.at(-1) } satisfies JobReport;
@@ -321,16 +361,24 @@ class Capture {
   }
 
   #cancel(job: CapturedJob): void {
+    if (!isFinished(job)) this.#cancelled.add(job);
     if (job.state === 'running') this.#attempts.get(job)?.interrupt('cancelled');
     else if (!isFinished(job))
       this.#recordNotice(Object.assign(job, { state: 'cancelled', waitsFor: undefined }), 'cancelled');
     for (const child of this.#childrenOf(job)) this.#cancel(child);
   }
 
-  #signal(queue: string, jobId: string, name: string, json: string): boolean | undefined {
+  #listing(queue: string, jobId: string, uid?: string): StepResponse | undefined {
+    const job = uid ? this.#failed.get(uid) : this.#find(queue, jobId);
+    return job && structuredClone(this.#steps.get(job)!.listing);
+  }
+
+  #post(queue: string, jobId: string, [route, name, body]: JobPost): boolean | undefined {
     const job = this.#find(queue, jobId);
+    const { id, value } = JSON.parse(body) as UnreadMessage;
+    if (route === 'messages') return job && this.#steps.get(job)!.send({ id, topic: name, value });
     if (job && isFinished(job) && job.state !== 'dead') throw new BrokerError(`the job is ${job.state}`, 409);
-    return job && this.#steps.get(job)!.signal(name, JSON.parse(json));
+    return job && this.#steps.get(job)!.signal(name, value);
   }
 
   /** Runs a job and its descendants as far as they get. */
@@ -341,8 +389,21 @@ class Capture {
     } while (this.#steps.get(job)!.wake());
   }
 
-  #runOnce(job: CapturedJob): Promise<void> {
-    if (this.#paused.has(job.queue)) return Promise.resolve();
+  /** A hook that postpones itself or waits counts as too late. */
+  async #awaitPredecessor(job: CapturedJob): Promise<void> {
+    const predecessor = this.#predecessors.get(job);
+    if (!predecessor) return;
+    await this.#awaitPredecessor(predecessor);
+    await this.#runs.get(predecessor);
+    const notice = this.#notices.get(predecessor);
+    if (notice && !this.#runs.has(notice)) await this.#advance(notice);
+    this.#predecessors.delete(job);
+  }
+
+  async #runOnce(job: CapturedJob): Promise<void> {
+    if (this.#paused.has(job.queue)) return;
+    if (this.#predecessors.has(job)) await this.#awaitPredecessor(job);
+    if (job.state !== 'waiting') return this.#runs.get(job);
     const run = async () => {
       const states: CapturedJob['state'][] = [];
       job.state = 'running';
@@ -371,7 +432,16 @@ class Capture {
         Promise.resolve(held ? structuredClone(steps.respond(...request)) : { status: 'lost' });
       const data = JSON.parse(JSON.stringify(payload)) as unknown; // each attempt gets its own copy
       const position = { partition, partitionId: partition, offset: 0, createdAt: new Date().toISOString() };
-      const message = { ...position, transactionId: id, jobId, data, headers, failures, deliveryAttempt: failures + 1 };
+      const message = {
+        ...position,
+        id: steps.origin,
+        transactionId: id,
+        jobId,
+        data,
+        headers,
+        failures,
+        deliveryAttempt: failures + 1,
+      };
       const admission = admit(subscription, { ...message, hasSteps: !steps.isEmpty || undefined }, settings, link);
       const { job, handler } = admission;
       this.#attempts.set(captured, job);

@@ -28,9 +28,10 @@ function typed({ n }, { attempt }) {
 }
 
 function hookOf(owner) {
-  return ({ args, ...failed }, { attempt, headers }) => {
+  return ({ args, idempotencyKey, ...failed }, { attempt, headers }) => {
     const fields = Object.entries({ owner, n: args.n, ...failed, headers }).map(([key, value]) => [key, value ?? null]);
-    emit('hook', Object.fromEntries(fields));
+    emit('hook', { ...Object.fromEntries(fields), key: args.keyOf && idempotencyKey(args.keyOf) });
+    if (args.hookGate && !opened.has(args.hookGate)) throw new Postpone(50);
     if (attempt <= args.hookFailures) throw new Error('hook failed');
   };
 }
@@ -38,7 +39,8 @@ function hookOf(owner) {
 async function run(step, job) {
   const { id, jobId, attempt, failures, queue, partition, headers, signal } = job;
   const enqueuedAt = job.enqueuedAt?.getTime();
-  emit('start', { n: step.n, id, jobId, attempt, failures, queue, partition, headers, enqueuedAt });
+  const key = step.keyOf && job.idempotencyKey(step.keyOf);
+  emit('start', { n: step.n, id, key, jobId, attempt, failures, queue, partition, headers, enqueuedAt });
   while (step.gate && !opened.has(step.gate)) {
     if (signal.aborted && !step.deaf) {
       emit('interrupted', { n: step.n, reason: signal.reason.interruption });
@@ -86,7 +88,7 @@ for (const [name, { kind = 'task', handler, key, onFailure, ...options }] of Obj
   if (handler === 'typed') options.schema = await typedSchema();
   for (const list of ['retryOn', 'noRetryOn']) options[list] &&= options[list].map((each) => ERRORS[each]);
   TASKS[name] = app[kind](name, options, HANDLERS[handler]);
-  if (onFailure) TASKS[name].onFailure(hookOf('task'));
+  if (onFailure) TASKS[name].onFailure(hookOf('task'), { ...onFailure });
 }
 if (settings.onFailure) app.onFailure(hookOf('app'));
 if (settings.middleware) {

@@ -46,6 +46,7 @@ class LogEvents(logging.Handler):
 def begin(job: Job, step: dict[str, Any]) -> None:
     emit("start", n=step["n"], id=job.id, attempt=job.attempt, queue=job.queue,
          partition=job.partition, headers=job.headers, jobId=job.job_id, failures=job.failures,
+         key=job.idempotency_key(step["keyOf"]) if "keyOf" in step else None,
          enqueuedAt=hasattr(job, "enqueued_at") and round(job.enqueued_at.timestamp() * 1000))
 
 
@@ -127,7 +128,10 @@ def failure_hook(owner: str) -> Any:
     def hook(failed: Any) -> None:
         job, fields = current_job(), to_json(failed)
         args = fields.pop("args")
+        fields["key"] = failed.idempotency_key(args["keyOf"]) if "keyOf" in args else None
         emit("hook", owner=owner, n=args.get("n"), headers=job.headers, **fields)
+        if "hookGate" in args and args["hookGate"] not in opened:
+            raise Postpone(0.05)
         if job.attempt <= args.get("hookFailures", 0):
             raise RuntimeError("hook failed")
 
@@ -162,14 +166,14 @@ TASKS["app"] = app
 for name, declared in settings.get("declare", {}).items():
     options = to_python(declared)
     declare, handler = getattr(app, options.pop("kind", "task")), options.pop("handler", None)
-    has_hook = options.pop("on_failure", False)
+    hook = options.pop("on_failure", False)
     if "key" in options:
         options["key"] = lambda _name=options["key"], **args: args.get(_name)
     for option in options.keys() & {"retry_on", "no_retry_on"}:
         options[option] = [ERRORS[each] for each in options[option]]
     TASKS[name] = declare(name=name, remote=not handler, **options)(HANDLERS[handler or "step"])
-    if has_hook:
-        TASKS[name].on_failure(failure_hook("task"))
+    if hook:
+        TASKS[name].on_failure(failure_hook("task"), **({} if hook is True else hook))
 if settings.get("onFailure"):
     app.on_failure(failure_hook("app"))
 if settings.get("middleware"):

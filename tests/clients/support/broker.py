@@ -110,6 +110,9 @@ class Broker:
         assert response.status < 300, text
         return json.loads(text or "{}")
 
+    def sql(self, statement: str) -> None:
+        subprocess.run(["psql", "-qX", self.conninfo, "-c", statement], check=True)
+
     def configure(self, queue, **options):
         self.call("configure", {"queue": queue, "options": options})
 

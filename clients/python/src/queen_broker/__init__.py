@@ -20,7 +20,7 @@ from .errors import (
     ValidationError,
     WaitTimeoutError,
 )
-from .handle import ChildCounts, JobHandle, JobState, JobStatus
+from .handle import ChildCounts, JobHandle, JobState, JobStatus, UnreadMessage
 from .job import Interruption, Job, Signal, current_job
 from .limits import Limit
 from .message import Call, Debounce, NewJob, Receipt
@@ -36,6 +36,6 @@ __all__ = [
     "JobHandle", "JobNotFoundError", "JobState", "JobStatus", "Limit", "ListedJob", "NewJob",
     "PermanentError", "Postpone", "QueenError", "Queue", "QueueCounts", "Receipt", "Retry",
     "Signal", "StepError", "StepTimeoutError", "Task", "TaskDefaults", "Throttled",
-    "UnavailableError", "ValidationError", "WaitTimeoutError", "Worker", "WorkerInfo",
-    "__version__", "current_job",
+    "UnavailableError", "UnreadMessage", "ValidationError", "WaitTimeoutError", "Worker",
+    "WorkerInfo", "__version__", "current_job",
 ]

@@ -82,7 +82,7 @@ class Queue:
         return await self._run_async(lambda queue: queue.workers())
 
     def retry_failed(self, *, task: str | None = None) -> int:
-        """Replays the dead letters, and returns their number."""
+        """Replays the dead letters, and returns their number. It logs each one that it skips."""
         return self._run(lambda queue: queue.retry_failed(task))
 
     async def retry_failed_async(self, *, task: str | None = None) -> int:

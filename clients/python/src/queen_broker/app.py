@@ -308,11 +308,14 @@ class App(_Parts):
         self._registry.around_run.append(to_hook(hook))
         return hook
 
-    def on_failure(self, hook: OnFailure) -> OnFailure:
+    @overload
+    def on_failure(self, hook: OnFailure, *, compensates: bool = ...) -> OnFailure: ...
+    @overload
+    def on_failure(self, *, compensates: bool = ...) -> Callable[[OnFailure], OnFailure]: ...
+
+    def on_failure(self, hook: FailureHook | None = None, *, compensates: bool = False) -> Any:
         """Like `Task.on_failure`, for every job of the queues whose tasks this App runs."""
-        self._registry.require_no_worker("a hook")
-        self._registry.on_failure.append(hook)
-        return hook
+        return self._registry.add_hook(self._registry.on_failure, hook, compensates)
 
     def on_start(self, hook: OnEvent) -> OnEvent:
         """Declares a function that each process which runs handlers calls before its first job."""

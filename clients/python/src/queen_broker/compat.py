@@ -20,6 +20,7 @@ ALL_FEATURES: Features = frozenset([
     "limits",
     "notices",
     "refunds",
+    "sagas",
     "slidingWindows",
     "weights",
     "workers",
@@ -62,6 +63,11 @@ def too_old_for(purpose: str) -> str:
 def lacks_route(error: Exception) -> bool:
     """A token that is limited to some queues gets 403 for a route that the broker does not have."""
     return isinstance(error, BrokerError) and (error.unknown_route or error.status == 403)
+
+
+def steps_query(known: Features) -> str:
+    """Returns the end of the path that lists a job's steps."""
+    return "steps?version=2&sagas=true" if "sagas" in known else "steps?version=2"
 
 
 def has_option(known: Features, option: str) -> bool:

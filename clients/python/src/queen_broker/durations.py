@@ -17,6 +17,8 @@ Backoff = tuple[Duration, Duration]
 MAX_DELAY = 7 * 24 * 3600
 """The longest delay that the broker accepts in an ack."""
 MAX_WAIT = 90 * 24 * 3600
+"""The longest delay of a job, and the default timeout of a wait."""
+LONGEST_WAIT = 3660 * 24 * 3600
 """The longest time for which the broker suspends a job."""
 _MAX_RETRIES = 1_000_000  # the broker's limit
 _DURATION = re.compile(r"\s*(\d+(?:\.\d+)?) ?(ms|s|m|h|d)?\s*")

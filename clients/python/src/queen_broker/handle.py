@@ -6,9 +6,11 @@ from concurrent.futures import Future
 from contextvars import ContextVar
 from dataclasses import dataclass
 from datetime import datetime
+from functools import partial
 from time import monotonic
 from typing import Any, Generic, Literal, NamedTuple, TypeVar, overload
 from urllib.parse import quote
+from uuid import uuid4
 
 from . import compat
 from .arguments import to_json, to_stored
@@ -52,6 +54,14 @@ class ChildCounts(NamedTuple):
     unfinished: int
 
 
+class UnreadMessage(NamedTuple):
+    """A message that its job has not received."""
+
+    id: str
+    topic: str
+    value: Any
+
+
 @dataclass(frozen=True)
 class JobStatus:
     state: JobState
@@ -78,6 +88,10 @@ class JobStatus:
     children: ChildCounts | None = None
     job_id: str | None = None
     task: str | None = None
+    hook_ran: bool = False
+    """Whether the failure hook for the job's end has started."""
+    compensation: Literal["compensating", "compensated"] | None = None
+    """Whether a hook is undoing the steps of a dead job, or has done so."""
 
 
 def to_status(job: Any) -> JobStatus:
@@ -91,7 +105,13 @@ def to_status(job: Any) -> JobStatus:
                      parent and (parent["queue"], parent["jobId"]),
                      get("suspended", bool(get("waitsFor"))), get("failedStep"),
                      counts and ChildCounts(*map(counts.get, ChildCounts._fields)),
-                     get("jobId"), get("taskName"))
+                     get("jobId"), get("taskName"), get("hookRan", False), get("compensation"))
+
+
+def _unread(listing: Any) -> list[UnreadMessage]:
+    if "messages" not in listing:
+        raise QueenError(compat.too_old_for("messages"))
+    return [UnreadMessage(each["id"], each["topic"], each["value"]) for each in listing["messages"]]
 
 
 class JobHandle(Generic[R]):
@@ -149,18 +169,24 @@ class JobHandle(Generic[R]):
     async def cancel_async(self) -> JobStatus:
         return await asyncio.wrap_future(self._change("DELETE"))
 
-    def retry(self, *, forget: Collection[str] = (), children: bool = False) -> JobStatus:
+    def retry(
+        self, *, forget: Collection[str] = (), children: bool = False, restart: bool = False,
+        force: bool = False,
+    ) -> JobStatus:
         """Runs a scheduled, retrying or dead job now. Raises BrokerError (409) if it cannot.
 
-        forget: The steps that a dead job runs again.
+        forget: The steps that a dead job runs again, with new idempotency keys.
         children: Also retries the dead children of a dead job.
+        restart: A dead job forgets all its steps, signals and messages.
+        force: A dead job keeps its steps, although a hook has undone them.
         """
-        return self._retry(forget, children).result()
+        return self._retry(forget, children, restart, force).result()
 
     async def retry_async(
-        self, *, forget: Collection[str] = (), children: bool = False
+        self, *, forget: Collection[str] = (), children: bool = False, restart: bool = False,
+        force: bool = False,
     ) -> JobStatus:
-        return await asyncio.wrap_future(self._retry(forget, children))
+        return await asyncio.wrap_future(self._retry(forget, children, restart, force))
 
     def signal(self, name: str, value: object = None) -> bool:
         """Stores the value for the job's `wait_for(name)`, which may begin later.
@@ -173,27 +199,62 @@ class JobHandle(Generic[R]):
     async def signal_async(self, name: str, value: object = None) -> bool:
         return await asyncio.wrap_future(self._signal(name, value))
 
+    def send(self, topic: str, value: object = None, *, id: str | None = None) -> bool:
+        """Appends a message for the job's `receive`.
+
+        Returns False if the job has a message with this `id`, possibly from a resend.
+        Raises BrokerError (409) if the job has finished, or has 1,000 signals and messages.
+        """
+        return self._send(topic, value, id).result()
+
+    async def send_async(self, topic: str, value: object = None, *, id: str | None = None) -> bool:
+        return await asyncio.wrap_future(self._send(topic, value, id))
+
+    def unread(self) -> list[UnreadMessage]:
+        """Returns the messages that the job has not received, oldest first."""
+        return _unread(self._listing().result())
+
+    async def unread_async(self) -> list[UnreadMessage]:
+        return _unread(await asyncio.wrap_future(self._listing()))
+
     def _signal(self, name: str, value: object) -> Future[bool]:
         check_name("the name of a signal", name)
-        return self._send_signal(name, to_stored(value))
+        return self._post("signals", name, f'{{"value":{to_stored(value)}}}')
 
-    def _send_signal(self, name: str, value: str) -> Future[bool]:
+    def _send(self, topic: str, value: object, message_id: str | None) -> Future[bool]:
+        message_id = str(uuid4()) if message_id is None else message_id
+        check_name("a topic", topic)
+        check_name("the id of a message", message_id)
+        body = f'{{"id":{to_json(message_id)},"value":{to_stored(value)}}}'
+        return self._post("messages", topic, body)
+
+    def _post(self, route: str, name: str, body: str) -> Future[bool]:
         async def send(transport: Transport, **options: Any) -> bool:
-            return bool((await self._fetch(transport, f"/signals/{quote(name, safe='')}", "stored",
-                                           body=f'{{"value":{value}}}', **options))["stored"])
+            return bool((await self._fetch(transport, f"/{route}/{quote(name, safe='')}", "stored",
+                                           body=body, **options))["stored"])
 
         return self._when_queued(send)
 
-    def _retry(self, forget: Collection[str], children: bool) -> Future[JobStatus]:
+    def _listing(self) -> Future[Any]:
+        suffix = "/" + compat.steps_query(compat.ALL_FEATURES)
+        return self._when_queued(partial(self._fetch, suffix=suffix, expect="steps"))
+
+    def _retry(
+        self, forget: Collection[str], children: bool, restart: bool, force: bool
+    ) -> Future[JobStatus]:
         if isinstance(forget, str):
             raise TypeError("forget must be a list of names, not a string")
-        repair = {"forget": list(forget), "children": children} if forget or children else None
-        return self._change("POST", "/retry", repair)
+        options = {"forget": list(forget), "children": children, "restart": restart, "force": force}
+        repair = {name: value for name, value in options.items() if value}
+        if restart and len(repair) > 1:
+            raise ValueError("restart cannot be combined with forget, children or force")
+        return self._change("POST", "/retry", repair or None)
 
     def _change(self, method: str, suffix: str = "", repair: Any = None) -> Future[JobStatus]:
         async def send(transport: Transport, deadline: float) -> JobStatus:
             if repair:
-                compat.require(await compat.features(transport, deadline), "workflows",
+                feature = "sagas" if repair.keys() & {"restart", "force"} else "workflows"
+                compat.require(await compat.features(transport, deadline), feature,
                                "the options of retry")
             return await self._request(transport, suffix, method=method, deadline=deadline,
                                        body=repair and to_json(repair))

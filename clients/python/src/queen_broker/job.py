@@ -10,6 +10,7 @@ from .background import blocking
 from .children import Children
 from .durations import MAX_WAIT, Backoff, Duration, check_retries, parse_time
 from .errors import ArgumentError, Retry, StepError, leaves
+from .identity import Resets, idempotency_key
 from .message import Call
 from .queues import QueueSettings
 from .replay import Attempt
@@ -41,7 +42,7 @@ class Job:
     """
 
     id: str
-    """The id that the producer chose. It is the same in every attempt."""
+    """The id that the producer chose. It is the same in every attempt, retry and replay."""
     queue: str
     partition: str
     payload: Any = field(repr=False)  # an error tracker stores the jobs in log records
@@ -62,6 +63,9 @@ class Job:
     _created_at: str = field(default="", repr=False)
     _message_id: str | None = field(default=None, repr=False)
     """The broker's `transactionId`. The test mode has none."""
+    _origin: str | None = field(default=None, repr=False)
+    """The broker's id of the job's first message."""
+    _resets: Resets = field(default=Resets(), init=False, repr=False)
     interruption: Interruption | None = field(default=None, init=False)
     """Why the handler should stop."""
     result: Any = field(default=None, init=False, repr=False)
@@ -81,6 +85,14 @@ class Job:
         if (time := self._time_in_payload("enqueuedAt")) is None:
             return parse_time(self._created_at)
         return datetime.fromtimestamp(time, timezone.utc)
+
+    def idempotency_key(self, name: str) -> str:
+        """Returns a UUID by which another service recognizes a repeated request of step `name`.
+
+        It is the same in every attempt and in the failure hook, and differs for every other job.
+        Only a retry with `forget` or `restart` changes it.
+        """
+        return idempotency_key(self._origin, self._resets, name)
 
     def _time_in_payload(self, name: str) -> float | None:
         value = self.payload.get(name) if self.task else None
@@ -229,6 +241,13 @@ def task_name(payload: Any) -> str | None:
     return name if is_task and isinstance(name := payload.get("task"), str) else None
 
 
+class DeclaredHook(NamedTuple):
+    """A failure hook."""
+
+    function: Callable[[Any], object]
+    compensates: bool
+
+
 @dataclass(frozen=True)
 class Handler:
     run: Callable[[Job], object]
@@ -248,7 +267,7 @@ class Handler:
     """Converts a task's arguments."""
     retry_on: tuple[type, ...] = (BaseException,)
     no_retry_on: tuple[type, ...] = ()
-    on_failure: list[Callable[[Any], object]] = field(default_factory=list)
+    on_failure: list[DeclaredHook] = field(default_factory=list)
 
     def __post_init__(self) -> None:
         if not self.timeout > 0:

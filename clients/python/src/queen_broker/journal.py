@@ -6,10 +6,12 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Any, NoReturn
 
+from . import compat
 from .arguments import to_json
 from .background import Mailbox, running_loop
 from .durations import MAX_WAIT
 from .errors import QueenError, StepError, Unwind
+from .identity import Resets
 
 Link = Callable[[Any, str, str], Future[Any]]
 """Makes a request for a job from any thread: "write" or "create" with a JSON object, or "read" with
@@ -54,7 +56,9 @@ class Journal:
         return self._job.interruption
 
     async def load(self) -> None:
-        listing = await self.request("read", "steps?version=2" if self.is_current else "steps")
+        query = compat.steps_query(self._job._settings.features)
+        listing = await self.request("read", query if self.is_current else "steps")
+        self._job._resets = Resets.of(listing)
         self.is_current = "pending" in listing
         self.unreached = {each["name"]: each for each in listing["steps"]}
         for each in () if self._handler.saves_failures else listing["steps"]:

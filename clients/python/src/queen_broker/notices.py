@@ -6,9 +6,12 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
+from . import compat
+from .arguments import to_json
 from .background import complete, result_of
-from .errors import ArgumentError, QueenError, UnknownTask, ValidationError
-from .job import DEFAULT_TIMEOUT, Handler, Job, task_name
+from .errors import ArgumentError, Postpone, QueenError, UnknownTask, ValidationError
+from .identity import Resets, first_ids, idempotency_key
+from .job import DEFAULT_TIMEOUT, DeclaredHook, Handler, Job, task_name
 from .journal import FAILURES, lacks_key
 
 SUFFIX = "$failures"
@@ -18,6 +21,7 @@ NO_HOOK = Handler(lambda _: None, False, DEFAULT_TIMEOUT)
 # About four hours. The TypeScript library has the same values.
 _RETRIES = 15
 _BACKOFF = (1, 3600)
+_RETRY_PAUSE = 0.1  # seconds for which a hook waits for a retry that is in progress; a guess
 
 
 @dataclass(frozen=True)
@@ -39,6 +43,18 @@ class FailedJob:
     failed_step: str | None
     steps: Mapping[str, Any] = field(repr=False)
     """The values of the finished steps and waits by their names, as JSON."""
+    uncertain: Sequence[str] = ()
+    """The steps that may have had their effect: they were cut off, or their value is unstorable."""
+    timed_out: Sequence[str] = ()
+    """The waits that have timed out. Their value in `steps` is None."""
+    superseded: bool = False
+    """Whether the job has been retried, or a newer job with its `job_id` may have started."""
+    _origin: str | None = field(default=None, repr=False)
+    _resets: Resets = field(default=Resets(), repr=False)
+
+    def idempotency_key(self, name: str) -> str:
+        """Returns what `Job.idempotency_key` has returned in the job."""
+        return idempotency_key(self._origin, self._resets, name)
 
     @property
     def error_message(self) -> str | None:
@@ -55,7 +71,7 @@ class FailedJob:
 FailureHook = Callable[[FailedJob], object]
 
 
-def route(notice: Any, tasks: Mapping[str, Handler], of_app: Sequence[FailureHook]) -> Handler:
+def route(notice: Any, tasks: Mapping[str, Handler], of_app: Sequence[DeclaredHook]) -> Handler:
     """Returns a handler that calls the hooks. Raises UnknownTask."""
     name = task_name(notice.get("data")) if isinstance(notice, dict) else None
     task = None if name is None else tasks.get(name)
@@ -64,13 +80,15 @@ def route(notice: Any, tasks: Mapping[str, Handler], of_app: Sequence[FailureHoo
         raise UnknownTask(name)
     if not hooks or not isinstance(notice, dict):
         return NO_HOOK
-    is_async = all(map(inspect.iscoroutinefunction, hooks))
+    is_async = all(inspect.iscoroutinefunction(each.function) for each in hooks)
 
     async def call(job: Job) -> Any:
         """A plain handler leaves the async hooks to the worker's event loop."""
-        failed = _to_job(notice, name, task, await _read_steps(job, is_async))
-        later = [hook for hook in hooks if inspect.iscoroutinefunction(hook)]
-        results = [hook(failed) for hook in hooks if hook not in later]
+        status = await _start(job, any(each.compensates for each in hooks), is_async)
+        failed = _to_job(notice, name, task, await _read_steps(job, is_async), status != "saved")
+        due = [each.function for each in hooks if not (each.compensates and status == "retried")]
+        later = [hook for hook in due if inspect.iscoroutinefunction(hook)]
+        results = [hook(failed) for hook in due if hook not in later]
 
         async def finish() -> None:
             for result in filter(inspect.isawaitable, results):  # of a plain decorator
@@ -86,24 +104,45 @@ def route(notice: Any, tasks: Mapping[str, Handler], of_app: Sequence[FailureHoo
                    DEFAULT_TIMEOUT, retries=_RETRIES, backoff=_BACKOFF, is_hook=True)
 
 
-async def _read_steps(job: Job, is_async: bool) -> dict[str, Any]:
+async def _start(job: Job, compensates: bool, is_async: bool) -> str:
+    """Reports the start of the hooks to the broker. Returns "saved", "superseded" or "retried"."""
+    job_id = job.payload.get("jobId")
+    if not (job_id and job._attempt and (compensates or "sagas" in job._settings.features)):
+        return "saved"
+    write = to_json({"op": "hook", "name": job_id, "compensates": compensates})
+    response = await result_of(job._attempt.link(job, "write", write), is_async)
+    if (status := response["status"]) == "again":
+        raise Postpone(_RETRY_PAUSE)
+    if status not in ("saved", "superseded", "retried"):
+        raise QueenError(f"cannot start the failure hooks: {response.get('error', status)}")
+    return str(status)
+
+
+async def _read_steps(job: Job, is_async: bool) -> Any:
     if not (job.payload.get("uid") and job._attempt):
         return {}
-    listing = await result_of(job._attempt.link(job, "notice", ""), is_async)
+    query = compat.steps_query(job._settings.features)
+    listing = await result_of(job._attempt.link(job, "notice", query), is_async)
     if lacks_key(listing):
         job._tracked().journal.wait_for_key()
     if "steps" not in listing and not listing.get("notFound"):
         raise QueenError(f"cannot read the job's steps: {listing.get('error', listing['status'])}")
-    return {each["name"]: each["value"] for each in listing.get("steps", ())
-            if each["kind"] not in FAILURES}
+    return listing
 
 
-def _to_job(notice: Any, name: str | None, task: Handler | None, steps: Any) -> FailedJob:
+def _to_job(
+    notice: Any, name: str | None, task: Handler | None, listing: Any, superseded: bool
+) -> FailedJob:
+    steps = {each["name"]: each["value"] for each in listing.get("steps", ())
+             if each["kind"] not in (*FAILURES, "unstorable")}
+    chosen_id, origin = first_ids(notice)
     args = {} if name is None else notice["data"]["args"]
     with suppress(ArgumentError, ValidationError):
         args = task.decode(args) if task else args
     get = notice.get
     has_expired = get("errorType") == "Expired" and get("state") == "dead"
-    return FailedJob(get("transactionId"), get("jobId"), task.task if task else name, get("queue"),
+    return FailedJob(chosen_id, get("jobId"), task.task if task else name, get("queue"),
                      args, get("state"), "expired" if has_expired else get("cause"), get("error"),
-                     get("errorType"), get("attempts") or 0, get("failedStep"), steps)
+                     get("errorType"), get("attempts") or 0, get("failedStep"), steps,
+                     listing.get("uncertain", []), listing.get("timedOut", []), superseded, origin,
+                     Resets.of(listing))

@@ -2,6 +2,7 @@
 import asyncio
 import base64
 import json
+import logging
 from collections.abc import AsyncIterator, Awaitable, Callable
 from time import monotonic
 from typing import Any
@@ -15,6 +16,8 @@ from .handle import to_status
 from .queue_state import NO_JOBS, ListedJob, QueueCounts, State, WorkerInfo, to_counts
 from .queues import Declaration, load_settings, queue_path
 from .transport import Transport
+
+log = logging.getLogger(__name__)
 
 _MAX_PAGE = 1000  # the broker's limit
 _PARALLEL_READS = 4  # a broker runs only two browsing queries at a time
@@ -110,7 +113,13 @@ class QueueRequests:
 
     async def _change_all(self, path: str, count: str, **filters: object) -> int:
         pages = _pages(lambda body: self._request(path, count, to_json(body)), **filters)
-        return sum([page[count] async for page in pages])
+        total = 0
+        async for page in pages:
+            total += page[count]
+            for each in page.get("skipped", ()):
+                log.warning("skipped dead letter %s of queue %s: %s",
+                            each["id"], self._name, each["reason"])
+        return total
 
     async def _request(self, path: str, expect: str, body: str | None = None) -> Any:
         try:

@@ -7,7 +7,7 @@ from typing import Any
 
 from . import notices
 from .errors import PermanentError, UnknownTask
-from .job import Handler, task_name
+from .job import DeclaredHook, Handler, task_name
 from .message import check_name, check_priority
 from .middleware import Hook
 from .options import Mistakes
@@ -64,7 +64,12 @@ class Subscription:
     handlers: dict[str, Handler] = field(default_factory=dict)
     source: str | None = None
     """If this queue has failure notices, the queue of their jobs."""
-    on_failure: list[notices.FailureHook] = field(default_factory=list)
+    on_failure: list[DeclaredHook] = field(default_factory=list)
+
+    @property
+    def compensates(self) -> bool:
+        of_tasks = (hook for each in self.handlers.values() for hook in each.on_failure)
+        return any(hook.compensates for hook in (*self.on_failure, *of_tasks))
 
     def route(self, payload: object) -> Handler:
         """Raises UnknownTask or PermanentError if the payload has no handler."""
@@ -93,7 +98,7 @@ class Registry:
     around_run: list[Hook] = field(default_factory=list)
     on_start: list[Callable[[], object]] = field(default_factory=list)
     on_stop: list[Callable[[], object]] = field(default_factory=list)
-    on_failure: list[notices.FailureHook] = field(default_factory=list)
+    on_failure: list[DeclaredHook] = field(default_factory=list)
     remote_tasks: dict[str, list[tuple[str, Handler]]] = field(default_factory=dict)
     """By queue, each with its name or an alias."""
     modules: dict[str, None] = field(default_factory=dict)
@@ -135,6 +140,16 @@ class Registry:
             if name in handlers:
                 raise ValueError(f"queue {queue} already has a task named {name}")
             handlers[name] = handler
+
+    def add_hook(
+        self, hooks: list[DeclaredHook], hook: Callable[[Any], object] | None, compensates: bool
+    ) -> Any:
+        """Returns the hook or, without one, a decorator."""
+        if hook is None:
+            return lambda function: self.add_hook(hooks, function, compensates)
+        self.require_no_worker("a hook")
+        hooks.append(DeclaredHook(hook, bool(compensates)))
+        return hook
 
     def add_schedule(self, schedule: Schedule) -> None:
         self.require_no_worker(f"schedule {schedule.name}")

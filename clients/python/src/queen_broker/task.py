@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import tzinfo
 from functools import update_wrapper
 from time import time
-from typing import Any, Generic, ParamSpec, TypeVar
+from typing import Any, Generic, ParamSpec, TypeVar, overload
 from uuid import UUID
 
 from .arguments import Signature, to_json
@@ -105,14 +105,21 @@ class Task(Generic[P, R, E]):
         return Call(lambda *options: self._producer.encode_child(
             unused.pop() if unused else self._job(args, kwargs), *options))
 
-    def on_failure(self, hook: OnFailure) -> OnFailure:
+    @overload
+    def on_failure(self, hook: OnFailure, *, compensates: bool = ...) -> OnFailure: ...
+    @overload
+    def on_failure(self, *, compensates: bool = ...) -> Callable[[OnFailure], OnFailure]: ...
+
+    def on_failure(self, hook: FailureHook | None = None, *, compensates: bool = False) -> Any:
         """Declares a function that receives each job of this task that dies or is cancelled.
 
         It runs at least once, as a job of its own with retries, whatever has ended the job.
+
+        compensates: It undoes steps. Once it has started, a retry needs `restart` or `force`.
         """
-        self._registry.require_no_worker("a hook")
-        self._handler.on_failure.append(hook)
-        return hook
+        if compensates and not self._handler.stores_result:
+            raise ValueError(f"task {self.name} must be tracked to have a hook that compensates")
+        return self._registry.add_hook(self._handler.on_failure, hook, compensates)
 
     def options(
         self, *,

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from functools import partial
 from threading import RLock
-from typing import Any
+from typing import Any, Literal
 from urllib.parse import parse_qs
 from uuid import uuid4
 
@@ -86,6 +86,11 @@ class RecordedJob:
 
     def __post_init__(self) -> None:
         self._steps = StoredSteps(self._join)
+        self._origin = str(uuid4())
+        self._failed = self
+        """Of a notice: the job that has ended."""
+        self._compensates = False
+        """Of a notice: a hook that compensates has started."""
         self._created_at = datetime.now(timezone.utc).isoformat()
 
     @property
@@ -117,10 +122,11 @@ class RecordedJob:
                 "queue": self.queue, "transactionId": self.id, "jobId": self.job_id, "uid": self.id,
                 "state": self.state, "cause": "failed" if self.state == "dead" else "cancelled",
                 "attempts": self.attempts, "error": self.last_error, "errorType": self._error_type,
-                "failedStep": self._steps.failed_step, "data": self.payload}
+                "failedStep": self._steps.failed_step, "data": self.payload, "id": self._origin}
             name = f"notice:{self.id}"
             self._notice = RecordedJob(self.queue + SUFFIX, None, payload, name, name, None, 0, 0,
                                        self.headers, None, "waiting")
+            self._notice._failed = self
         return self._notice
 
     def _cancel(self) -> None:
@@ -129,13 +135,26 @@ class RecordedJob:
         for child in self._all_children() if self.state != "completed" else ():
             child._cancel()
 
-    def _revive(self, now: int, forget: Sequence[str] = (), children: bool = False) -> None:
+    @property
+    def _compensation(self) -> Literal["compensating", "compensated"] | None:
+        if not (self.state == "dead" and self._notice and self._notice._compensates):
+            return None
+        return "compensating" if self._notice.state in _UNFINISHED else "compensated"
+
+    def _revive(self, now: int, forget: Sequence[str] = (), children: bool = False,
+                restart: bool = False, force: bool = False) -> None:
+        if self._compensation == "compensating" or self._compensation and not (restart or force):
+            raise BrokerError("a failure hook undoes the job's steps; once it has finished, retry "
+                              "with restart or force (status 409)", 409, "conflict")
+        if restart:
+            self._steps = StoredSteps(self._join, self._steps.restarts + 1)
+            self.children, self.progress = {}, None
         self._steps.repair(list(forget), now)
         self.state, self.failures, self._notice = "waiting", 0, None
         for name in forget:
             self.children.pop(name, None)
         for child in self._all_children() if children else ():
-            if child.state == "dead":
+            if child.state == "dead" and not child._compensation:
                 child._revive(now)
 
 
@@ -295,24 +314,47 @@ class Recorder:
     def _respond(self, job: RecordedJob, kind: str, text: str) -> Any:
         """Stands in for the broker's routes of steps."""
         if kind == "notice":
-            return next(one for one in self._jobs if one._notice is job)._steps.listing(self._now)
+            return job._failed._steps.listing(self._now)
         if kind == "read":
             name = parse_qs(text.partition("?")[2]).get("name")
             return ({"next": None, "children": job._outcomes.get(name[0], [])} if name
                     else job._steps.listing(self._now))
+        write = json.loads(text)
+        if job.state == "cancelled" and write.get("op") == "save":
+            return self._save_late(job, write)
         if job.state != "running":
             return {"status": "cancelled" if job.state == "cancelled" else "lost"}
-        write = json.loads(text)
         if (kind == "create" or write.get("suspend")) and self._settings(job).ordered:
             raise StepError("waiting needs a queue with ordering none")
         if kind == "create":
             return self._create(job, write)
+        if write["op"] == "hook":
+            return self._start_hook(job, write["compensates"])
         if write["op"] == "progress":
             job.progress = write["value"]
             return {"status": "saved"}
         response = job._steps.write(write, self._now)
         job.failures = 0 if write.get("renew") else job.failures
         return response
+
+    def _save_late(self, job: RecordedJob, write: Any) -> Any:
+        try:
+            response = job._steps.write(write, self._now)
+        except StepError as error:
+            return {"status": "cancelled", "error": str(error)}
+        if response["status"] == "saved":
+            job._notice = None  # the hooks run again
+        return {**response, "status": "cancelled"}
+
+    def _start_hook(self, notice: RecordedJob, compensates: bool) -> Any:
+        ended = notice._failed
+        if ended._notice is not notice:
+            return {"status": "retried"}
+        notice._compensates |= compensates
+        is_late = any((each.queue, each.job_id) == (ended.queue, ended.job_id)
+                      and (each.attempts or each.waits_for or each.state not in _UNFINISHED)
+                      for each in self._jobs[self._jobs.index(ended) + 1:])
+        return {"status": "superseded" if is_late else "saved"}
 
     def _create(self, job: RecordedJob, chunk: Any) -> Any:
         job._list[chunk["first"]:] = chunk["items"]
@@ -326,7 +368,9 @@ class Recorder:
                     raise StepError(f"the job id {item['jobId']} is in use")
             job.children[chunk["name"]] = [
                 self._add(item, item.get("taskName"), None, job._depth + 1) for item in job._list]
-            job._steps.add_wait({"name": chunk["name"], "join": True}, self._now)
+            timeout = chunk.get("timeoutMs", MAX_WAIT * 1000)
+            job._steps.add_wait({"name": chunk["name"], "join": True, "timeoutMs": timeout},
+                                self._now)
         return {"status": "saved", "created": len(job._list)}
 
     def _wake(self) -> None:
@@ -386,8 +430,10 @@ class Recorder:
                         len(self._jobs), self._error):
                     yield job
 
-    def _rank(self, job: RecordedJob) -> int:
-        return -job.priority if job.priority and not self._settings(job).ordered else 0
+    def _rank(self, job: RecordedJob) -> tuple[bool, int]:
+        """Hooks come first, because a job that reuses an id waits for them."""
+        has_priority = job.priority and not self._settings(job).ordered
+        return not job.queue.endswith(SUFFIX), -job.priority if has_priority else 0
 
     def _executions(self) -> Iterator[tuple[RecordedJob, Execution]]:
         self._holds = self._holds if self._only_due else set()
@@ -427,11 +473,10 @@ class Recorder:
                     break
 
     def _delivery(self, job: RecordedJob, handler: Handler, payload: Any) -> Job:
-        steps = job._steps
         delivery = Job(
             job.id, job.queue, job.partition or "Default", payload, job.headers, job.attempts,
             job.job_id, handler.task,
-            has_steps=bool(steps.entries or steps.pending or steps.signals),
+            has_steps=not job._steps.is_empty, _origin=job._origin,
             _settings=self._settings(job), _created_at=job._created_at)
         delivery._count(handler, job.failures, job.attempts)
         return delivery
@@ -467,12 +512,20 @@ class _RecordedHandle(JobHandle[Any]):
             waits_for=job.waits_for, suspended=bool(job.waits_for),
             failed_step=job._steps.failed_step,
             children=_count(job._all_children()) if job.children else None,
-            job_id=job.job_id, task=job.task))
+            job_id=job.job_id, task=job.task, compensation=job._compensation,
+            hook_ran=bool(job._notice and job._notice.state != "waiting")))
 
-    def _send_signal(self, name: str, value: str) -> Future[bool]:
-        if (job := self._job()).state in ("completed", "cancelled", "removed"):
+    def _listing(self) -> Future[Any]:
+        return resolved(json.loads(json.dumps(self._job()._steps.listing(self.recorder._now))))
+
+    def _post(self, route: str, name: str, body: str) -> Future[bool]:
+        job, sent, now = self._job(), json.loads(body), self.recorder._now
+        if route == "messages":
+            stored = job._steps.send(name, sent, now, job.state not in _UNFINISHED)
+        elif job.state in ("completed", "cancelled", "removed"):
             raise BrokerError(f"{self} is {job.state} (status 409)", 409, "conflict")
-        stored = job._steps.signal(name, json.loads(value), self.recorder._now, job.state == "dead")
+        else:
+            stored = job._steps.signal(name, sent["value"], now, job.state == "dead")
         self.recorder._wake()
         return resolved(stored)
 

@@ -52,7 +52,8 @@ class RecordedQueue:
         return []
 
     async def retry_failed(self, task: str | None) -> int:
-        for job in (dead := self._select("dead", task)):
+        dead = [job for job in self._select("dead", task) if not job._compensation]
+        for job in dead:
             job._revive(self._recorder._now)
         return len(dead)
 

@@ -1,8 +1,11 @@
 // The broker's routes for steps. They are reached through a link, so steps work alike in any process and in tests.
+import type { UnreadMessage } from '../handle.js';
+import type { Resets } from '../identity.js';
 import type { ChildOutcome } from './api.js';
 
 // The broker's limits.
 export const MAX_WAIT_MS = 90 * 24 * 3600 * 1000;
+export const LONGEST_WAIT_MS = 3660 * 24 * 3600 * 1000;
 export const MAX_STEP_BYTES = 2 ** 20;
 export const MAX_NAMES = 1000;
 export const MAX_SIGNALS_OF_WAIT = 100;
@@ -21,6 +24,7 @@ interface Named {
 
 export interface Wait extends Named {
   readonly signals?: readonly string[];
+  readonly topics?: readonly string[];
   readonly sleep?: true;
   readonly join?: true;
   readonly timeoutMs?: number;
@@ -32,24 +36,27 @@ export type Suspension = { op: 'await'; waits: Wait[]; suspend: true; timeoutMs?
 
 /** A finished step or wait. `seq` numbers them in the order in which they were written. */
 export interface Entry extends Named {
-  readonly kind: 'step' | 'failure' | 'abandoned' | 'signal' | 'timeout' | 'children';
+  readonly kind: 'step' | 'failure' | 'abandoned' | 'unstorable' | 'signal' | 'message' | 'timeout' | 'children';
   readonly value: unknown;
   readonly seq?: number | null;
   readonly signal?: string;
+  readonly topic?: string;
 }
 
 /** A wait that has begun, children that have been stored, or a step between two of its own attempts. */
 export interface Pending extends Named {
-  readonly kind?: 'wait' | 'join' | 'attempt';
+  readonly kind?: 'wait' | 'receive' | 'join' | 'attempt';
   readonly remainingMs?: number;
   readonly attempts?: number;
   readonly value?: unknown;
 }
 
+type HookStatus = 'superseded' | 'retried' | 'again';
+
 /** The fields of the responses of all routes. */
-export interface StepResponse extends Partial<Entry> {
+export interface StepResponse extends Partial<Entry>, Resets {
   /** `failed` is a request that may succeed in a later attempt. */
-  status?: 'saved' | 'exists' | 'suspended' | 'ready' | 'lost' | 'cancelled' | 'rejected' | 'failed';
+  status?: 'saved' | 'exists' | 'suspended' | 'ready' | 'lost' | 'cancelled' | 'rejected' | 'failed' | HookStatus;
   error?: string;
   /** The broker's error code. */
   code?: string;
@@ -61,6 +68,9 @@ export interface StepResponse extends Partial<Entry> {
   encrypted?: boolean;
   steps?: Entry[];
   pending?: Pending[];
+  messages?: UnreadMessage[];
+  uncertain?: string[];
+  timedOut?: string[];
   /** The lists of children in a listing of steps, and otherwise a page of one list. */
   children?: { name: string }[] | ChildRow[];
   next?: number | null;

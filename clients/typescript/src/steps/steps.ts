@@ -320,7 +320,7 @@ export class Steps {
   async #read(): Promise<void> {
     const job = this.#job;
     const { scheduler } = this;
-    const listing = await scheduler.send('read', job.oldBroker ? '/steps' : '/steps?version=2');
+    const listing = await scheduler.send('read', job.oldBroker ? '/steps' : '/steps?version=2&sagas=true');
     if (!listing) return;
     if (listing.status === 'rejected') return scheduler.halt(new StepError(listing.error));
     job.oldBroker = listing.pending === undefined; // the brokers may have changed since the worker asked

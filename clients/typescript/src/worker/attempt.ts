@@ -1,5 +1,6 @@
 import type { Saved } from '../arguments.js';
 import { describe, lacksKey } from '../errors.js';
+import { idempotencyKey, type MessageIds, type Resets } from '../identity.js';
 import { Interrupted, type Handler, type Interruption, type Job } from '../job.js';
 import type { Logger } from '../logger.js';
 import type { Calls, Children, JobSteps, Signal, StepOptions, WaitOptions } from '../steps/api.js';
@@ -10,8 +11,7 @@ import { Steps } from '../steps/steps.js';
 export const INTERRUPT_MS = 3000;
 
 /** A message in the response to a pop. */
-export interface PoppedMessage {
-  transactionId: string;
+export interface PoppedMessage extends MessageIds {
   partition: string;
   partitionId: string;
   offset: number;
@@ -33,12 +33,14 @@ export function isFirstStart({ deliveryAttempt, hasSteps }: PoppedMessage): bool
 }
 
 /** A job as plain data, which another process can receive. */
-export type JobData = Omit<Job, 'signal' | 'enqueuedAt' | keyof JobSteps> &
-  Pick<Attempt, 'messageId' | 'enqueued' | 'hasSteps' | 'hasRetries' | 'oldBroker'>;
+export type JobData = Omit<Job, 'signal' | 'enqueuedAt' | 'idempotencyKey' | keyof JobSteps> &
+  Pick<Attempt, 'messageId' | 'origin' | 'enqueued' | 'hasSteps' | 'hasRetries' | 'oldBroker'>;
 
 /** One attempt to run a job. Handlers see it as a `Job`. */
 export class Attempt implements Job {
   readonly id: string;
+  /** The broker's id of the job's first message. */
+  readonly origin?: string;
   readonly jobId?: string;
   /** The broker's `transactionId`. */
   readonly messageId: string;
@@ -63,12 +65,14 @@ export class Attempt implements Job {
   readonly #link: StepLink;
   #log!: Logger;
   #handler!: Handler;
+  #resets?: Resets;
   #steps?: Steps;
   /** Created on first use, because it costs more than the rest of an empty job. */
   #controller?: AbortController;
 
   constructor(data: JobData, link: StepLink) {
     this.id = data.id;
+    this.origin = data.origin;
     this.jobId = data.jobId;
     this.messageId = data.messageId;
     this.queue = data.queue;
@@ -99,6 +103,10 @@ export class Attempt implements Job {
     return (this.#controller ??= new AbortController()).signal;
   }
 
+  idempotencyKey(name: string): string {
+    return idempotencyKey(this.origin, this.#resets, name);
+  }
+
   /** Must be called in the handler's process before the handler is. */
   prepare(log: Logger, handler: Handler): void {
     this.#log = log;
@@ -110,7 +118,8 @@ export class Attempt implements Job {
   async link(...request: StepRequest): Promise<StepResponse> {
     const response = await this.#link(...request);
     if (lacksKey(response)) return response; // its status is `lost` for older libraries, but the lease is live
-    const { status } = response;
+    const { status, restarts, forgotten } = response;
+    if (forgotten) this.#resets = { restarts, forgotten };
     if (status === 'lost' || status === 'cancelled') this.interrupt(status === 'lost' ? 'lease_lost' : status);
     if ((status === 'saved' || status === 'exists') && request[1].endsWith(RENEW)) {
       this.failures = 0;

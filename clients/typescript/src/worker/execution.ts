@@ -1,6 +1,7 @@
 // The path of a message to its handler, which a worker, its child processes and the test mode share.
 import { describe } from '../errors.js';
 import type { Notice } from '../failures.js';
+import { originOf } from '../identity.js';
 import type { Internals } from '../internals.js';
 import type { Handler, Interruption, Subscription } from '../job.js';
 import type { QueueSettings } from '../queues.js';
@@ -47,7 +48,8 @@ export function admit(
   const failures = message.failures ?? (counted ? 0 : attempt - 1);
   const outOfDeliveries = retries === undefined && settings.maxDeliveries > 0 && attempt >= settings.maxDeliveries;
   const data = {
-    id: message.transactionId,
+    id: message.originalTransactionId ?? message.transactionId,
+    origin: originOf(message),
     jobId: message.jobId,
     messageId: message.transactionId,
     queue: subscription.queue,

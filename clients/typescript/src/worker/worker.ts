@@ -164,9 +164,10 @@ export class Worker {
     };
     use(await featuresOf(transport, { signal }));
     for (const { subscription } of this.#pools) {
-      const { queue, noticesOf, hasWorkflows, hasAtMostOnce } = subscription;
+      const { queue, noticesOf, hasWorkflows, hasAtMostOnce, compensates } = subscription;
       if (noticesOf) requireFeature(this.#features, 'notices', `failure hooks, which queue ${noticesOf} has`);
       if (hasAtMostOnce) requireFeature(this.#features, 'workflows', `atMostOnce, which queue ${queue} has`);
+      if (compensates) requireFeature(this.#features, 'sagas', `hooks that compensate, which queue ${noticesOf} has`);
       if (hasWorkflows) requireFeature(this.#features, 'workflows', `workflows, which queue ${queue} has`);
     }
     void watchUpgrade(transport, this.#features, signal, (features) => {

@@ -4,6 +4,7 @@ from time import monotonic, time
 from typing import Any
 
 from ..durations import parse_time
+from ..identity import first_ids
 from ..job import Handler, Job
 from ..queues import QueueSettings
 from .lease import Lease
@@ -16,12 +17,13 @@ class Delivery(Job):
         self, queue: str, message: dict[str, Any], lease: Lease, settings: QueueSettings
     ) -> None:
         attempt = message["deliveryAttempt"]
+        chosen_id, origin = first_ids(message)
         super().__init__(
-            message["transactionId"], queue, message["partition"], message["data"],
+            chosen_id, queue, message["partition"], message["data"],
             message.get("headers", {}), attempt, message.get("jobId"), None,
             message.get("failures", 0) if settings.counts_failures else attempt - 1,
             has_steps=message.get("hasSteps", False), _settings=settings,
-            _created_at=message["createdAt"], _message_id=message["transactionId"],
+            _created_at=message["createdAt"], _origin=origin, _message_id=message["transactionId"],
         )
         self.partition_id: str = message["partitionId"]
         self.offset: int = message["offset"]

@@ -159,7 +159,10 @@ class Fetcher:
             self._subscribed_at = monotonic()
         if source:
             settings = await load_settings(transport, Declaration(self._queue))
-        return replace(settings, features=await compat.features(transport))
+        features = await compat.features(transport)
+        if self._pool.subscription.compensates:
+            compat.require(features, "sagas", "hooks that compensate")
+        return replace(settings, features=features)
 
     async def _watch_settings(self) -> None:
         """Notices above all when the queue becomes ordered, which a pop does not report.

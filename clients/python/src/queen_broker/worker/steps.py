@@ -66,7 +66,7 @@ class StepRequests:
             self._state.spawn(send(path, None, "children"))
         elif kind == "notice":  # the steps of the job that has ended
             queue, job_id, uid = (str(job.payload.get(key)) for key in ("queue", "jobId", "uid"))
-            path = f"{job_path(queue, job_id)}/steps?version=2&uid={quote(uid)}"
+            path = f"{job_path(queue, job_id)}/{text}&uid={quote(uid)}"
             self._state.spawn(send(path, None, "steps"))
         elif kind == "create":
             self._state.spawn(send("steps/children", f"{{{job.fence},{text[1:]}", "status"))
