@@ -109,6 +109,25 @@ describe('steps in the console', () => {
     assert.equal((await api.pop(queue))[0].jobId, 'loan');
   });
 
+  it('shows interrupted steps and unread messages, and restarts a compensated job', async () => {
+    const [queue, jobId] = ['sagas', 'order-1'];
+    const held = await start(queue, jobId);
+    const notices = await api.post(path('resources', 'queues', queue, 'notices'), {});
+    await api.steps(held, { op: 'save', kind: 'interrupted', name: 'charge' });
+    await api.post(path('jobs', queue, jobId, 'messages', 'coupon'), { value: 1 });
+    await api.ack(held, { status: 'dlq', error: 'Timeout' });
+    const [notice] = await api.pop(notices.queue);
+    await api.steps(notice, { op: 'hook', name: jobId, compensates: true });
+    await api.ack(notice, { status: 'completed' });
+
+    await tab.open('job', { queue, jobId });
+    await tab.sees('Interrupted', tab.row('charge'));
+    await tab.sees('Unread message', tab.row('coupon'));
+    await tab.act('Retry now', { Restart: true });
+    await tab.sees('The job forgot everything, and is due now.');
+    assert.equal((await api.pop(queue))[0].jobId, jobId);
+  });
+
   it('marks the failed step, forgets chosen steps, and retries dead children', async () => {
     const [queue, jobId] = ['trips', 'trip-1'];
     const first = await start(queue, jobId);

@@ -61,12 +61,15 @@ export function SendSignal({ job }: { job: JobName & { state: State } }) {
 }
 
 function Retry({ job }: { job: JobDetail }) {
-  const { queue, jobId, children } = job;
+  const { queue, jobId, children, compensation } = job;
   const state = stateOf(job);
+  const undoing = compensation === 'compensating' ? 'A failure hook is undoing its steps' : undefined;
   async function run(values: Values) {
     const forget = Object.entries(values).flatMap(([field, name]) => (field.startsWith('forget') ? [name] : []));
-    const repair = forget.length > 0 || values.children ? { forget, children: !!values.children } : undefined;
+    const flags = ['children', 'restart', 'force'].filter((name) => values[name]);
+    const repair = { forget, ...Object.fromEntries(flags.map((name) => [name, true])) };
     await send('POST', v1`jobs/${queue}/${jobId}/retry`, repair);
+    if (values.restart) return 'The job forgot everything, and is due now.';
     return forget.length > 0
       ? `The job forgot ${plural(forget.length, 'step')}, and is due now.`
       : 'The job is due now.';
@@ -74,18 +77,25 @@ function Retry({ job }: { job: JobDetail }) {
   return (
     <Action
       label={state === 'scheduled' ? 'Run now' : 'Retry now'}
-      unavailable={['scheduled', 'retrying', 'dead'].includes(state) ? undefined : `The job is ${state}`}
+      unavailable={['scheduled', 'retrying', 'dead'].includes(state) ? undoing : `The job is ${state}`}
       run={run}
     >
       <p>
         The job <b>{jobId}</b> {state === 'dead' ? 'leaves the dead letters' : 'stops waiting'} and goes to the next
         free worker, under the same id.
       </p>
-      {job.hookRan && <p class="warning">The failure hook of this job has run. A retry does not undo what it did.</p>}
+      {compensation && <p class="warning">A failure hook has undone steps of this job. Choose how it goes on.</p>}
+      {job.hookRan && !compensation && (
+        <p class="warning">The failure hook of this job has run. A retry does not undo what it did.</p>
+      )}
+      {state === 'dead' && (job.hasSteps || compensation) && (
+        <Check name="restart">Restart: forget all steps, signals and messages</Check>
+      )}
+      {compensation && <Check name="force">Force: keep the steps that the hook has undone</Check>}
       {state === 'dead' && !!children?.dead && (
         <Check name="children">Also retry its dead children ({children.dead})</Check>
       )}
-      {state === 'dead' && job.hasSteps && <StepsToForget job={job} />}
+      {state === 'dead' && <StepsToForget job={job} />}
     </Action>
   );
 }

@@ -73,6 +73,8 @@ export interface JobStatus extends JobName, Record<'createdAt' | 'runAt' | 'star
 export interface JobDetail extends JobStatus {
   hasSteps?: boolean;
   hookRan?: boolean;
+  compensation?: 'compensating' | 'compensated' | null;
+  waitsForPredecessor?: boolean;
   timerKey?: string | null;
   progress?: unknown;
   /** `jobId` is null once another job has taken the parent's id. */
@@ -142,6 +144,7 @@ function Properties({ job }: { job: JobDetail }) {
         items={{
           State: <StateBadge job={job} />,
           ...(waitsFor && { 'Waits for': waitsFor, 'Waits until': time(job.runAt) }),
+          ...(job.waitsForPredecessor && { 'Waits for': 'The worker or the hook of an earlier job with this id' }),
           ...('progress' in job && { Progress: <Preview value={job.progress} /> }),
           ...(taskName && { Task: <TaskLink queue={queue} taskName={taskName} /> }),
           ...(worker && { Worker: <WorkerLink worker={worker} queue={queue} /> }),

@@ -25,17 +25,21 @@ interface Step {
   signal?: string | null;
   /** The signals that end a pending wait, unless its deadline comes first. */
   signals?: string[];
+  topic?: string;
+  topics?: string[];
   deadline?: string | null;
 }
 
 interface Listing extends Record<'steps' | 'pending' | 'signals', Step[]> {
   failedStep: string | null;
   children: FanOut[];
+  messages?: { topic: string; value: unknown; at: string }[];
+  uncertain?: string[];
 }
 
 /** Steps can have megabytes in total. */
 export const useSteps = ({ queue, jobId }: JobName, atLeast = Infinity) =>
-  usePoll<Listing>(v1`jobs/${queue}/${jobId}/steps?version=2`, { parse: parseExact, atLeast });
+  usePoll<Listing>(v1`jobs/${queue}/${jobId}/steps?version=2&sagas=true`, { parse: parseExact, atLeast });
 
 const KINDS: Record<string, [label: string, tone?: Tone]> = {
   step: ['Step', 'good'],
@@ -48,6 +52,11 @@ const KINDS: Record<string, [label: string, tone?: Tone]> = {
   join: ['Waiting for children', 'info'],
   attempt: ['Retrying', 'warn'],
   unused: ['Signal not taken'],
+  message: ['Message', 'good'],
+  receive: ['Waiting', 'info'],
+  unread: ['Unread message'],
+  unstorable: ['Value not stored', 'warn'],
+  interrupted: ['Interrupted', 'warn'],
 };
 
 interface Row extends Step {
@@ -58,17 +67,25 @@ interface Row extends Step {
   end: number;
 }
 
+/** The failed step and the interrupted ones, unless they have a record. A failure that ends the attempt is not saved. */
+function unsaved(records: Step[], failedStep: string | null, uncertain: string[] = []): Step[] {
+  return [...new Set(failedStep ? [failedStep, ...uncertain] : uncertain)]
+    .filter((name) => !records.some((step) => step.name === name))
+    .map((name) => ({ name, kind: name === failedStep ? 'failure' : 'interrupted' }));
+}
+
 function timeline({ steps, pending, signals, ...listing }: Listing, job: JobStatus): Row[] {
   // The broker names the step of the last error, even if the job has passed it since.
   const failedStep = job.state === 'dead' || job.state === 'retrying' ? listing.failedStep : null;
   const until = job.finishedAt ?? new Date().toISOString();
   const records = [...steps, ...pending.map((step) => ({ ...step, at: undefined }))];
-  // A failure that ends the attempt is not saved.
-  if (failedStep && !records.some(({ name }) => name === failedStep))
-    records.push({ name: failedStep, kind: 'failure', at: job.errors?.at(-1)?.at });
+  const failedAt = job.errors?.at(-1)?.at;
+  for (const step of unsaved(records, failedStep, listing.uncertain))
+    records.push({ ...step, at: step.kind === 'failure' ? failedAt : undefined });
+  for (const { topic, value, at } of listing.messages ?? []) records.push({ name: topic, kind: 'unread', value, at });
   const unused = signals.filter(({ name }) => !steps.some(({ signal }) => signal === name));
   const rows = [...records, ...unused.map((signal): Step => ({ ...signal, kind: 'unused' }))].map((step): Row => {
-    const failed = step.name === failedStep && step.kind !== 'unused';
+    const failed = step.name === failedStep && step.kind !== 'unused' && step.kind !== 'unread';
     const [label, tone] = failed ? (['Failed', 'bad'] as const) : (KINDS[step.kind] ?? [step.kind]);
     const end = step.at ?? until;
     return { ...step, label, tone, start: Date.parse(step.startedAt ?? end), end: Date.parse(end) };
@@ -76,11 +93,16 @@ function timeline({ steps, pending, signals, ...listing }: Listing, job: JobStat
   return rows.sort((a, b) => a.start - b.start);
 }
 
-function Summary({ row: { kind, tone, value, signals, signal, deadline }, job }: { row: Row; job: JobStatus }) {
+function Summary({ row, job }: { row: Row; job: JobStatus }) {
+  const { kind, tone, value, deadline } = row;
+  const [signal, signals] = [row.topic ?? row.signal, row.topics ?? row.signals];
   if (tone === 'bad') return <ErrorSummary error={job.lastError} />;
-  if (kind === 'wait') return <p class="wrap">{`For ${signals?.join(' or ')}, until ${time(deadline)}`}</p>;
+  if (kind === 'wait' || kind === 'receive')
+    return <p class="wrap">{`For ${signals?.join(' or ')}, until ${time(deadline)}`}</p>;
   if (kind === 'attempt') return <>Next attempt at {time(deadline)}</>;
-  if (kind === 'failure') return <ErrorSummary error={(value as { message?: string } | null)?.message?.toString()} />;
+  if (kind === 'interrupted') return <>It may have had its effect.</>;
+  if (kind === 'failure' || kind === 'unstorable')
+    return <ErrorSummary error={(value as { message?: string } | null)?.message?.toString()} />;
   if (kind === 'children') return <>{describeChildren(value as ChildCounts)}</>;
   if (['join', 'timeout', 'abandoned'].includes(kind)) return null;
   return (
@@ -148,25 +170,28 @@ export function Steps({ job }: { job: JobStatus }) {
   );
 }
 
-/** A checkbox for each saved step. Its value is the step's name, and its own name starts with "forget". */
+/** A checkbox for each step. Its value is the step's name, and its own name starts with "forget". */
 export function StepsToForget({ job }: { job: JobName }) {
   return (
     <Loaded from={useSteps(job)}>
-      {({ steps, failedStep }) =>
-        steps.length > 0 && (
-          <fieldset>
-            <legend>
-              The job keeps its saved steps, failures included. Choose any that it must forget and run again, with their
-              side effects:
-            </legend>
-            {steps.map(({ name, kind }, index) => (
-              <Check name={`forget${index}`} value={name}>
-                {name} <small>{name === failedStep ? 'Failed' : KINDS[kind]?.[0]}</small>
-              </Check>
-            ))}
-          </fieldset>
-        )
-      }
+      {({ steps: saved, failedStep, uncertain }) => {
+        const steps = [...saved, ...unsaved(saved, failedStep, uncertain)];
+        return (
+          steps.length > 0 && (
+            <fieldset>
+              <legend>
+                The job keeps its saved steps, failures included. Choose any that it must forget and run again, with
+                their side effects and new idempotency keys:
+              </legend>
+              {steps.map(({ name, kind }, index) => (
+                <Check name={`forget${index}`} value={name}>
+                  {name} <small>{name === failedStep ? 'Failed' : KINDS[kind]?.[0]}</small>
+                </Check>
+              ))}
+            </fieldset>
+          )
+        );
+      }}
     </Loaded>
   );
 }
