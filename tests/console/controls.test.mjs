@@ -91,7 +91,7 @@ describe('controls in the console', () => {
     await api.run(queue, [{ jobId: 'doc-1', taskName: 'convert', ack: { status: 'dlq', error: 'no' } }]);
     await api.work(notices, () => ({ status: 'completed' }));
     await tab.open('job', { queue, jobId: 'doc-1' });
-    await tab.sees('Has run', tab.fact('Failure hook'));
+    await tab.sees('Completed', tab.fact('Failure hook'));
     await tab.button('Retry now').click();
     await tab.sees(/^The failure hook of this job has run/, tab.dialog);
     for (const [view, button] of [

@@ -244,6 +244,7 @@ describe('jobs in the console', () => {
   });
 
   it('keeps long names and errors inside the page, on a laptop and on a phone', async () => {
+    await page.reload(); // the notices of earlier tests would cover a phone's page
     const [queue, partition, consumerGroup, jobId] = ['q', 'p', 'g', 'j'].map((letter) => letter.repeat(150));
     await api.unordered(queue);
     await api.push(queue, [1], { partition, jobId });

@@ -337,7 +337,7 @@ describe('the console', () => {
     await tab.open('messages', { queue: 'ordered' });
     await tab.follow(first.transactionId);
     await tab.act('Redeliver');
-    await tab.sees('The message will be delivered to (queue mode) again.');
+    await tab.sees('The message will be delivered to (default) again.');
     await tab.act('Dead-letter');
     await tab.sees('Finished');
     assert.deepEqual(payloads((await api.get('pop/queue/ordered?batch=2')).messages), [1]);
@@ -403,8 +403,9 @@ describe('the console', () => {
     const traffic = () => api.push('busy', range(10));
     await tab.open('overview');
     await tab.sees('Connected');
+    assert.equal(await tab.button('1 h').getAttribute('aria-pressed'), 'true');
     await charted('Throughput', 'Pushed', traffic);
-    await tab.button('1 h').click();
+    await tab.button('Live').click();
     await charted('Throughput', 'Pushed', traffic);
   });
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, it } from 'node:test';
 import { Broker } from '../sdk/broker.mjs';
 import { launch, rejectGarbage, Tab } from './browser.mjs';
-import { python } from './failures.mjs';
+import { node, python } from './failures.mjs';
 import { Api, HOUR_MS, MARKUP, range } from './support.mjs';
 
 const completed = { status: 'completed', durationMs: 200 };
@@ -88,7 +88,7 @@ describe('tasks in the console', () => {
     await fill('video', jobs(3, 'encode', completed), jobs(1, 'encode', dead('OSError')), jobs(9, 'scan', completed));
     await tab.open('tasks', { queue: 'video' });
     await tab.sees('OSError', page.locator('tbody tr').first());
-    assert.deepEqual(await cells(tab.row('encode')), ['25%', '1', '3', '200 ms', '–']);
+    assert.deepEqual(await cells(tab.row('encode')), ['25%', '1', '3', '175 ms', '198 ms', '–', '–']);
     await tab.sees(/^scan [\d.]+\/s$/, page.getByRole('figure', { name: 'Throughput' }));
     await tab.sees('encode 25%', page.getByRole('figure', { name: 'Failure rate' }));
     await tab.sees('scan 200 ms', page.getByRole('figure', { name: 'Mean duration' }));
@@ -104,6 +104,19 @@ describe('tasks in the console', () => {
     await tab.act('Retry all', {}, tab.row('plain'));
     await tab.sees('Retried 2 jobs.');
     assert.equal((await api.totals(queue)).deadLetter, 3);
+  });
+
+  it('retries one of three causes of a plain Error', async () => {
+    const queue = 'causes';
+    const cause = (line) => jobs(line, 'bill', dead('Error', node('Error: no').replace(':48:', `:${line}:`)));
+    await fill(queue, cause(2), cause(3), cause(4));
+    await tab.open('task', { queue, taskName: 'bill' });
+    await tab.row('invoices.js:4:11').getByRole('link', { name: '4' }).click();
+    await tab.sees('4 dead letters');
+    await page.goBack();
+    await tab.act('Retry all', {}, tab.row('invoices.js:3:11'));
+    await tab.sees('Retried 3 jobs.');
+    assert.equal((await api.totals(queue)).deadLetter, 6);
   });
 
   it('says "at least" where the broker has stopped counting, and still acts on everything', async () => {
@@ -125,7 +138,11 @@ describe('tasks in the console', () => {
     const queue = 'orders';
     await fill(queue, jobs(30, 'ship', completed, 'acme'), jobs(2, 'bill', dead('CardError'), 'zeta'));
     await tab.open('jobs');
+    await tab.sees('zeta-0', tab.card('Recent jobs'));
     await tab.follow(queue);
+    await tab.card('Tracked jobs').waitFor();
+    assert.ok(await page.getByLabel('Id starts with').isHidden());
+    await page.getByText('More filters').click();
     await page.getByLabel('Id starts with').fill('acme-');
     await page.getByLabel('State').selectOption('completed');
     await tab.button('Filter').click();

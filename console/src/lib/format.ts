@@ -17,6 +17,8 @@ function scaled(units: [size: number, name: string][], zero: string) {
 
 export const count = orNone((value: number) => whole.format(value));
 export const compact = orNone((value: number) => short.format(value));
+/** For whole numbers, whose axes have no fractions. */
+export const compactCount: typeof compact = (value) => compact(value);
 export const perSecond = orNone((value: number) => `${short.format(value)}/s`);
 export const percent = orNone((value: number) => `${short.format(value)}%`);
 export const bytes = scaled(
@@ -41,6 +43,7 @@ export const seconds = scaled(
   ],
   '0 s',
 );
+export const duration = orNone((milliseconds: number) => seconds(milliseconds / 1000));
 
 /** Local time as "2026-01-31 14:05:09", which is the Swedish format. */
 export const time = orNone((iso: string) => new Date(iso).toLocaleString('sv'));
@@ -65,7 +68,7 @@ export function recurrence({ everyMs, cron, timezone }: Recurrence) {
 export const QUEUE_MODE = '__QUEUE_MODE__';
 
 export const plural = (n: number, noun: string) => `${count(n)} ${noun}${n === 1 ? '' : 's'}`;
-export const groupName = (name: string) => (name === QUEUE_MODE ? '(queue mode)' : name);
+export const groupName = (name: string) => (name === QUEUE_MODE ? '(default)' : name);
 export const clip = (text: string, length: number) => (text.length > length ? `${text.slice(0, length)}…` : text);
 
 /** Converts the value of a datetime-local input. The API reports an invalid one. */

@@ -4,7 +4,7 @@ import { send } from './api';
 import { count } from './format';
 import type { Params } from './url';
 
-/** Stands for a missing task or error type in pages and filters. The API selects those with an empty string. */
+/** Stands for a missing task, error type or place in pages and filters. The API selects those with an empty string. */
 export const UNNAMED = '(none)';
 
 export type Selection = Record<string, string>;
@@ -12,7 +12,8 @@ export type Selection = Record<string, string>;
 /** Converts the values of a filter form, in which an empty field selects everything. */
 export function select(fields: Params): Selection {
   const given = Object.entries(fields).filter(([, value]) => value);
-  const unnamed = (name: string, value: unknown) => value === UNNAMED && ['taskName', 'errorType'].includes(name);
+  const unnamed = (name: string, value: unknown) =>
+    value === UNNAMED && ['taskName', 'errorType', 'errorPlace'].includes(name);
   return Object.fromEntries(given.map(([name, value]) => [name, unnamed(name, value) ? '' : String(value)]));
 }
 

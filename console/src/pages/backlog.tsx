@@ -1,4 +1,4 @@
-import { compact } from '../lib/format';
+import { compactCount } from '../lib/format';
 import { bucketTimes, useHistory, type History } from '../lib/history';
 import { useSamples } from '../lib/poll';
 import { Chart } from '../ui/chart';
@@ -11,7 +11,7 @@ export function BacklogChart({ counts }: { counts: { pending: number; processing
     <Chart
       title="Backlog, live"
       times={samples.map(({ time }) => time)}
-      format={compact}
+      format={compactCount}
       series={{
         Pending: samples.map(({ value }) => value.pending),
         Processing: samples.map(({ value }) => value.processing),
@@ -41,7 +41,7 @@ export function BacklogHistory({ queue, hours, current }: { queue: string; hours
       {(history) => {
         const times = bucketTimes(history);
         const values = [...backlogs(times.slice(0, -1), history), current];
-        return <Chart title="Backlog" times={times} format={compact} series={{ Unfinished: values }} />;
+        return <Chart title="Backlog" times={times} format={compactCount} series={{ Unfinished: values }} />;
       }}
     </Loaded>
   );

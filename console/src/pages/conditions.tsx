@@ -1,9 +1,11 @@
 import type { ComponentChildren } from 'preact';
-import { plural, time } from '../lib/format';
+import { plural, QUEUE_MODE, time } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href } from '../lib/router';
 import { v1 } from '../lib/url';
 import { Badge, Card, GroupLink, Loaded, QueueLink, TaskLink } from '../ui/layout';
+import { Evidence, type Findings } from './evidence';
+import { SuspendedJobs, type Wait } from './suspended';
 
 interface Condition {
   reason: string;
@@ -14,6 +16,7 @@ interface Condition {
   message: string;
   nextStep: string | null;
   taskName?: string;
+  evidence?: Findings;
 }
 
 /** A reason that is missing here is shown as the broker names it. */
@@ -24,8 +27,13 @@ const LABELS: Record<string, string> = {
   no_consumer: 'No consumer',
   no_worker: 'No worker',
   unknown_task: 'Unknown task',
+  declaration_failed: 'Options rejected',
+  declaration_conflict: 'Options conflict',
+  declaration_waiting: 'Options pending',
   weights_ignored: 'Weights ignored',
   crashing: 'Task crashing',
+  stalled: 'Stalled',
+  falling_behind: 'Falling behind',
   jobs_unread: 'Jobs not read',
   failing: 'Jobs failing',
   locked: 'Locked',
@@ -50,6 +58,7 @@ const PAGES: Record<string, [page: string, text: string]> = {
   no_worker: ['workers', 'Show workers'],
   no_consumer: ['workers', 'Show workers'],
   unknown_task: ['workers', 'Show workers'],
+  falling_behind: ['tasks', 'Show tasks'],
   crashing: ['jobs', 'Show jobs'],
   dead_letters: ['dead-letters', 'Show dead letters'],
   scheduled: ['timers', 'Show timers'],
@@ -60,12 +69,12 @@ export const ReasonBadge = ({ reason, needsAction }: Condition) => (
 );
 
 function Row({ queue, condition, namesQueue }: { queue: string; condition: Condition; namesQueue?: boolean }) {
-  const { reason, needsAction, group, messages, at, message, nextStep, taskName } = condition;
+  const { reason, needsAction, group, messages, at, message, nextStep, taskName, evidence } = condition;
   const [page, text] = PAGES[reason] ?? [];
   const details: ComponentChildren[] = [
     taskName && <TaskLink queue={queue} taskName={taskName} />,
     namesQueue && ['Queue ', <QueueLink queue={queue} />],
-    group !== null && <GroupLink group={group} queue={queue} />,
+    group !== null && group !== QUEUE_MODE && <GroupLink group={group} queue={queue} />,
     messages !== null && plural(messages, ['failing', 'crashing'].includes(reason) ? 'failure' : 'message'),
     at !== null && `Last at ${time(at)}`,
   ].filter(Boolean);
@@ -74,6 +83,7 @@ function Row({ queue, condition, namesQueue }: { queue: string; condition: Condi
       <ReasonBadge {...condition} />
       <div>
         <p>{message}</p>
+        {evidence && <Evidence queue={queue} findings={evidence} />}
         <span class="muted">
           {nextStep} {page && <a href={href(page, { queue, taskName: page === 'jobs' ? taskName : null })}>{text}</a>}
         </span>
@@ -111,22 +121,27 @@ export function UrgentConditions() {
 
 /** Why the messages of a queue are not being delivered. The broker lists those that need action first. */
 export function Conditions({ queue }: { queue: string }) {
-  const report = usePoll<{ conditions: Condition[] }>(v1`resources/queues/${queue}/conditions`, { atLeast: 10_000 });
+  const report = usePoll<{ conditions: Condition[]; suspended?: Wait[] }>(v1`resources/queues/${queue}/conditions`, {
+    atLeast: 10_000,
+  });
   if (!report.data && !report.error) return <p class="muted">Checking delivery…</p>;
   return (
     <Loaded from={report}>
-      {({ conditions }) => {
+      {({ conditions, suspended }) => {
         if (conditions.length === 0) return <p class="muted">Nothing is holding messages back.</p>;
         const urgent = conditions.filter(({ needsAction }) => needsAction).length;
         const note = urgent > 0 ? `${plural(urgent, 'condition')} to act on` : 'No action is needed';
         return (
-          <Card title="Why messages are not delivered" note={note}>
-            <ul class="conditions">
-              {conditions.map((condition) => (
-                <Row queue={queue} condition={condition} />
-              ))}
-            </ul>
-          </Card>
+          <>
+            <Card title="Why messages are not delivered" note={note}>
+              <ul class="conditions">
+                {conditions.map((condition) => (
+                  <Row queue={queue} condition={condition} />
+                ))}
+              </ul>
+            </Card>
+            <SuspendedJobs waits={suspended} />
+          </>
         );
       }}
     </Loaded>

@@ -1,4 +1,4 @@
-import { count, seconds } from '../lib/format';
+import { count, QUEUE_MODE, seconds } from '../lib/format';
 import { Badge, GroupLink, QueueLink } from '../ui/layout';
 import { SearchTable } from '../ui/search-table';
 import { numeric, type Column } from '../ui/table';
@@ -20,6 +20,7 @@ const idColumn: Column<Consumer> = {
 };
 const groupColumn: Column<Consumer> = {
   title: 'Group',
+  neededFor: ({ group }) => group !== QUEUE_MODE,
   kind: 'name',
   cell: ({ group, queue }) => <GroupLink group={group} queue={queue} />,
 };

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { send } from '../lib/api';
-import { count, groupName, plural, time } from '../lib/format';
+import { count, groupName, plural, QUEUE_MODE, time } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href, useParams } from '../lib/router';
 import { bounded, runBulk, select, selectionQuery, type Selection } from '../lib/selection';
@@ -149,9 +149,11 @@ function Source({ letter: { queue, partition, consumerGroup }, oneQueue }: { let
       <small>
         Partition <a href={href('dead-letters', { queue, partition })}>{partition}</a>
       </small>
-      <small>
-        Group <a href={href('dead-letters', { queue, consumerGroup })}>{groupName(consumerGroup)}</a>
-      </small>
+      {consumerGroup !== QUEUE_MODE && (
+        <small>
+          Group <a href={href('dead-letters', { queue, consumerGroup })}>{groupName(consumerGroup)}</a>
+        </small>
+      )}
     </div>
   );
 }
@@ -196,13 +198,13 @@ function useSelection(letters: DeadLetter[]): [DeadLetter[], Column<DeadLetter>]
 }
 
 export function DeadLetters() {
-  const { queue, consumerGroup, partition, taskName, errorType, error } = useParams();
-  const filter = select({ queue, consumerGroup, partition, ...(queue && { taskName, errorType, error }) });
+  const { queue, consumerGroup, partition, taskName, errorType, errorPlace, error } = useParams();
+  const filter = select({ queue, consumerGroup, partition, ...(queue && { taskName, errorType, errorPlace, error }) });
   const { after, pager } = useCursor(selectionQuery(filter));
   const page = usePoll<Listing>(v1`dlq` + selectionQuery(filter, { after, limit: PAGE_SIZE }), BROWSING);
   const total = page.data?.total ?? 0;
   // With a filter by task or error, the broker does not count the earlier pages.
-  const atLeast = page.data?.atLeast || !!(after && (taskName || errorType || error));
+  const atLeast = page.data?.atLeast || !!(after && (taskName || errorType || errorPlace || error));
   const amount = bounded(plural(total, 'dead letter'), atLeast);
   const [selected, checkboxes] = useSelection(page.data?.messages ?? []);
   return (
@@ -214,7 +216,12 @@ export function DeadLetters() {
         <Field label="Queue" name="queue" defaultValue={queue} />
         <Field label="Partition" name="partition" defaultValue={partition} />
         <Field label="Consumer group" name="consumerGroup" defaultValue={consumerGroup} />
-        {queue && <FailureFields />}
+        {queue && (
+          <>
+            <Field label="Task" name="taskName" defaultValue={taskName} />
+            <FailureFields />
+          </>
+        )}
       </Filters>
       <Card
         title="Newest first"

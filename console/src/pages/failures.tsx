@@ -1,5 +1,5 @@
-// The retrying messages and dead letters of a queue, grouped by task and error type.
-import { count, plural } from '../lib/format';
+// The retrying messages and dead letters of a queue, grouped by task, error type and place.
+import { count, NONE, plural } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href } from '../lib/router';
 import { bounded, runBulk, UNNAMED } from '../lib/selection';
@@ -12,13 +12,14 @@ import { Table, type Column } from '../ui/table';
 interface Group {
   taskName: string | null;
   errorType: string | null;
+  errorPlace: string | null;
   retrying: number;
   deadLetters: number;
   example: string | null;
 }
 
 function RetryGroup({ queue, group, atLeast }: { queue: string; group: Group; atLeast: boolean }) {
-  const body = { taskName: group.taskName ?? '', errorType: group.errorType ?? '' };
+  const body = { taskName: group.taskName ?? '', errorType: group.errorType ?? '', errorPlace: group.errorPlace ?? '' };
   const commands = [
     { url: v1`resources/queues/${queue}/retrying/run`, body },
     { url: v1`dlq/replay`, body: { ...body, queue, toGroup: true } },
@@ -31,11 +32,18 @@ function RetryGroup({ queue, group, atLeast }: { queue: string; group: Group; at
       wide
       run={run}
     >
-      <Facts items={{ Queue: queue, Task: group.taskName ?? UNNAMED, 'Error type': group.errorType ?? UNNAMED }} />
+      <Facts
+        items={{
+          Queue: queue,
+          Task: group.taskName ?? UNNAMED,
+          'Error type': group.errorType ?? UNNAMED,
+          'Raised at': group.errorPlace,
+        }}
+      />
       <ErrorText error={group.example} />
       <p>
-        Waiting retries with this task and error type become due now. Dead letters return to the consumer group in which
-        they failed.
+        Waiting retries with this task, error type and place become due now. Dead letters return to the consumer group
+        in which they failed.
       </p>
       {group.deadLetters > 0 && <HookWarning queue={queue} />}
     </Action>
@@ -52,13 +60,30 @@ const columns = (queue: string, oneTask: boolean, atLeast: boolean): Column<Grou
       </div>
     ),
   },
-  { title: 'Example', kind: 'fill', cell: (row) => <ErrorSummary error={row.example} /> },
+  { title: 'Raised at', neededFor: (row) => !!row.errorPlace, cell: (row) => <code>{row.errorPlace ?? NONE}</code> },
+  {
+    title: 'Example',
+    kind: 'fill',
+    cell: (row) =>
+      row.example ? (
+        <ErrorSummary error={row.example} />
+      ) : (
+        <span class="muted">Postponed, or no error was reported</span>
+      ),
+  },
   { title: 'Retrying', kind: 'number', cell: (row) => bounded(count(row.retrying), atLeast) },
   {
     title: 'Dead letters',
     kind: 'number',
-    cell: ({ taskName, errorType, deadLetters }) => (
-      <a href={href('dead-letters', { queue, taskName: taskName ?? UNNAMED, errorType: errorType ?? UNNAMED })}>
+    cell: ({ taskName, errorType, errorPlace, deadLetters }) => (
+      <a
+        href={href('dead-letters', {
+          queue,
+          taskName: taskName ?? UNNAMED,
+          errorType: errorType ?? UNNAMED,
+          errorPlace: errorPlace ?? UNNAMED,
+        })}
+      >
         {bounded(count(deadLetters), atLeast)}
       </a>
     ),

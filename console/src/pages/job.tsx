@@ -75,6 +75,7 @@ export interface JobDetail extends JobStatus {
   hookRan?: boolean;
   compensation?: 'compensating' | 'compensated' | null;
   waitsForPredecessor?: boolean;
+  hookState?: State | null;
   timerKey?: string | null;
   progress?: unknown;
   /** `jobId` is null once another job has taken the parent's id. */
@@ -150,7 +151,8 @@ function Properties({ job }: { job: JobDetail }) {
           ...(worker && { Worker: <WorkerLink worker={worker} queue={queue} /> }),
           ...(parent && { Parent: parent.jobId && <JobLink queue={parent.queue} jobId={parent.jobId} /> }),
           ...(children && { Children: describeChildren(children) }),
-          ...(job.hookRan && { 'Failure hook': 'Has run' }),
+          ...(job.hookRan && { 'Failure hook': 'Has started' }),
+          ...(job.hookState && { 'Failure hook': STATES[job.hookState].label }),
           Queue: <QueueLink queue={queue} />,
           Partition: partition && <a href={href('messages', { queue, partition })}>{partition}</a>,
           Message: stored ? <MessageLink to={{ partitionId, transactionId, offset }} /> : transactionId,

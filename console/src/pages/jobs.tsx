@@ -16,6 +16,7 @@ import { numeric, PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
 import { StateBadge, STATES, type JobStatus, type State } from './job';
 import { SendSignal } from './job-actions';
 import { JobsByTask } from './jobs-by-task';
+import { RecentJobs } from './recent-jobs';
 
 interface JobPage {
   jobs: JobStatus[];
@@ -193,24 +194,27 @@ const queueColumns: Column<{ name: string } & Record<'pending' | 'processing' | 
   numeric('Dead letters', 'deadLetter'),
 ];
 
+function RareFields() {
+  const { partition, idPrefix, parent, waitsFor, from, to } = useParams();
+  return (
+    <>
+      <FailureFields />
+      <Field label="Partition" name="partition" defaultValue={partition} />
+      <Field label="Id starts with" name="idPrefix" defaultValue={idPrefix} />
+      <Field label="Parent" name="parent" defaultValue={parent} placeholder="queue/job id" />
+      <Field label="Waits for" name="waitsFor" defaultValue={waitsFor} />
+      <Field label="Created from" name="from" type="datetime-local" defaultValue={from} />
+      <Field label="Created before" name="to" type="datetime-local" defaultValue={to} />
+    </>
+  );
+}
+
 export function Jobs() {
-  const {
-    queue,
-    state = '',
-    taskName,
+  const { queue, state = '', taskName, ...params } = useParams();
+  const { errorType, errorPlace, error, partition, idPrefix, parent, waitsFor, from, to } = params;
+  const rare = select({
     errorType,
-    error,
-    partition,
-    idPrefix,
-    parent,
-    waitsFor,
-    from,
-    to,
-  } = useParams();
-  const selection = select({
-    state,
-    taskName,
-    errorType,
+    errorPlace,
     error,
     partition,
     idPrefix,
@@ -219,20 +223,15 @@ export function Jobs() {
     from: toIso(from),
     to: toIso(to),
   });
+  const selection = { ...select({ state, taskName }), ...rare };
   return (
     <Page title="Jobs" note="A tracked job has an id, and a page of its own.">
       {queue ? (
         <>
-          <Filters>
+          <Filters more={<RareFields />} usesMore={Object.keys(rare).length > 0}>
             <Field label="Queue" name="queue" defaultValue={queue} />
             <Choice label="State" name="state" options={STATE_OPTIONS} initial={state} />
-            <FailureFields />
-            <Field label="Partition" name="partition" defaultValue={partition} />
-            <Field label="Id starts with" name="idPrefix" defaultValue={idPrefix} />
-            <Field label="Parent" name="parent" defaultValue={parent} placeholder="queue/job id" />
-            <Field label="Waits for" name="waitsFor" defaultValue={waitsFor} />
-            <Field label="Created from" name="from" type="datetime-local" defaultValue={from} />
-            <Field label="Created before" name="to" type="datetime-local" defaultValue={to} />
+            <Field label="Task" name="taskName" defaultValue={taskName} />
           </Filters>
           <div class="actions">
             <StateCounts key={queue} queue={queue} selection={selection} />
@@ -241,7 +240,10 @@ export function Jobs() {
           <JobsByTask queue={queue} />
         </>
       ) : (
-        <SearchTable title="Choose a queue" list="queues" columns={queueColumns} empty="There are no queues yet." />
+        <>
+          <RecentJobs />
+          <SearchTable title="Choose a queue" list="queues" columns={queueColumns} empty="There are no queues yet." />
+        </>
       )}
     </Page>
   );

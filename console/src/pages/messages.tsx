@@ -21,7 +21,7 @@ const STATUSES: Record<string, [label: string, tone?: Tone]> = {
 };
 const STATUS_OPTIONS = [['', 'Any'], ...Object.entries(STATUSES).map(([value, [label]]) => [value, label])];
 
-function StatusBadge({ message: { status, deliveries } }: { message: StoredMessage }) {
+export function StatusBadge({ message: { status, deliveries } }: { message: StoredMessage }) {
   if (status === 'pending' && deliveries?.some(isDelayed)) return <Badge tone="warn">Delayed</Badge>;
   const [label, tone] = STATUSES[status] ?? [status];
   return <Badge tone={tone}>{label}</Badge>;

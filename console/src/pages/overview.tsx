@@ -1,4 +1,4 @@
-import { count, plural, seconds } from '../lib/format';
+import { count, QUEUE_MODE, seconds } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href } from '../lib/router';
 import { v1 } from '../lib/url';
@@ -9,6 +9,8 @@ import { UrgentConditions } from './conditions';
 import { groupColumns, type GroupRow } from './groups';
 import { Health } from './health';
 import { PushMessage } from './queue-actions';
+import { SuspendedJobs } from './suspended';
+import { useReport } from './tasks';
 import { Traffic } from './traffic';
 import type { WorkerList } from './workers';
 
@@ -27,32 +29,16 @@ function WorkerCount() {
   );
 }
 
-/** A job that waits for a signal raises no condition, although it may be stuck. */
-function SuspendedJobs() {
-  type Row = { name: string; suspended: number };
-  const list = usePoll<SearchResult<Row>>(v1`resources/search/timers?sort=suspended&limit=10`, { atLeast: 10_000 });
-  const rows = list.data?.rows.filter(({ suspended }) => suspended > 0) ?? [];
-  if (rows.length === 0) return null;
-  return (
-    <Card title="Suspended jobs" note="They wait for a signal, a time or their children">
-      <ul class="links">
-        {rows.map(({ name, suspended }) => (
-          <li>
-            <a href={href('jobs', { queue: name, state: 'suspended' })}>
-              {plural(suspended, 'job')} in {name}
-            </a>
-          </li>
-        ))}
-      </ul>
-    </Card>
-  );
-}
+const backlogColumns = groupColumns.map((column) =>
+  column.title === 'Group' ? { ...column, neededFor: ({ name }: GroupRow) => name !== QUEUE_MODE } : column,
+);
 
 export function Overview() {
   const totals = usePoll<Totals>(v1`resources/overview?stats=cached`);
   // Unlike that of a group, the lag of a queue counts messages that run or are held by a limit.
   const oldest = usePoll<SearchResult<GroupRow>>(v1`resources/search/groups?sort=lagSeconds&limit=1`);
   const groups = usePoll<SearchResult<GroupRow>>(v1`resources/search/groups?sort=lag&limit=5`);
+  const suspended = useReport(1).data?.suspended;
   return (
     <Page title="Overview" note={describeAge(totals.data?.statsAge)} actions={<PushMessage />}>
       <UrgentConditions />
@@ -70,12 +56,14 @@ export function Overview() {
           />
         )}
       </Loaded>
-      <SuspendedJobs />
+      <SuspendedJobs waits={suspended} limit={8} />
       <Traffic />
       <div class="columns wide-first">
-        <Card title="Consumer groups with the most lag">
+        <Card title="Largest backlogs" note="Time under a limit does not count as waiting">
           <Loaded from={groups}>
-            {({ rows }) => <Table rows={rows} columns={groupColumns} empty="Nothing has consumed from a queue yet." />}
+            {({ rows }) => (
+              <Table rows={rows} columns={backlogColumns} empty="Nothing has consumed from a queue yet." />
+            )}
           </Loaded>
         </Card>
         <Health />

@@ -65,6 +65,10 @@ const OPTIONS = Object.entries<Option>({
     choices: ON_OFF,
   },
   maxPending: { label: 'Backlog limit', help: 'Pushes are rejected while this many messages wait. 0 means no limit.' },
+  toleratedWaitSeconds: {
+    label: 'Tolerated wait (s)',
+    help: 'A longer wait needs action. With 0, the broker decides from the history.',
+  },
   delayedProcessing: { label: 'Delivery delay (s)', help: 'Holds back every message for this long after its push.' },
   windowBuffer: { label: 'Window buffer (s)', help: 'Holds back a partition until it has had no push for this long.' },
   minPopWaitTime: { label: 'Minimum pop wait (ms)', help: 'How long a waiting pop may collect a fuller batch.' },

@@ -14,6 +14,7 @@ import { Partitions } from './partitions';
 import { DeleteQueue, PauseQueue, PurgeQueue, PushMessage } from './queue-actions';
 import { Options, type QueueOptions } from './queue-options';
 import { Retrying } from './retrying';
+import { TopKeys } from './top-keys';
 import { Traffic } from './traffic';
 
 interface Detail {
@@ -94,6 +95,7 @@ export function Queue() {
               }}
             />
             <Activity queue={queue} keyed={options.keyed === true} />
+            {options.keyed === true && <TopKeys queue={queue} />}
             {options.ackMode === 'individual' && <Limits queue={queue} />}
             <Traffic queue={queue} backlog={totals.pending + totals.processing} />
             <Retrying key={queue} queue={queue} />

@@ -1,6 +1,6 @@
 // The messages of a queue that have failed and wait for their next delivery.
 import { useState } from 'preact/hooks';
-import { count, plural, time } from '../lib/format';
+import { count, plural, QUEUE_MODE, time } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { runBulk } from '../lib/selection';
 import { query, v1 } from '../lib/url';
@@ -64,7 +64,12 @@ const columns = (queue: string): Column<Retry>[] => [
     ),
   },
   { title: 'Last error', kind: 'fill', cell: (row) => <ErrorSummary error={row.lastError} /> },
-  { title: 'Group', kind: 'name', cell: (row) => <GroupLink group={row.consumerGroup} queue={queue} /> },
+  {
+    title: 'Group',
+    neededFor: (row) => row.consumerGroup !== QUEUE_MODE,
+    kind: 'name',
+    cell: (row) => <GroupLink group={row.consumerGroup} queue={queue} />,
+  },
   { title: 'Attempts', kind: 'number', cell: (row) => count(row.attempts) },
   { title: 'Priority', kind: 'number', cell: (row) => count(row.priority) },
   { title: '', kind: 'controls', cell: (row) => <View queue={queue} retry={row} /> },

@@ -1,5 +1,5 @@
 // What each task has done lately, according to the acks of its workers.
-import { count, percent, perSecond, seconds } from '../lib/format';
+import { count, duration, percent, perSecond } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href, setParams, useParams } from '../lib/router';
 import { query, v1 } from '../lib/url';
@@ -9,11 +9,12 @@ import { Field, Filters } from '../ui/form';
 import { Badge, Card, Empty, Loaded, Page, QueueLink, TaskLink, Tiles } from '../ui/layout';
 import { numeric, Table, type Column } from '../ui/table';
 import { Failures } from './failures';
+import { SuspendedJobs, type Wait } from './suspended';
 
 type Metrics = Record<'completed' | 'failed' | 'deadLettered', number> &
   Record<'durationMs' | 'longestMs' | 'waitMs', number | null>;
 
-interface TaskRow extends Metrics {
+interface TaskRow extends Metrics, Record<`${'duration' | 'wait'}P${50 | 95}Ms`, number | null> {
   queue: string;
   taskName: string;
   /** Most common first. */
@@ -28,12 +29,12 @@ interface Report {
   truncated: boolean;
   /** Most failures first. */
   tasks: TaskRow[];
+  suspended?: Wait[];
 }
 
 export const useReport = (minutes: number, queue?: string) =>
   usePoll<Report>(v1`tasks` + query({ queue, minutes }), { atLeast: 10_000 });
 
-const duration = (ms?: number | null) => seconds(ms && ms / 1000);
 const failureRate = ({ completed, failed }: Metrics) => (failed && (100 * failed) / (completed + failed)) || 0;
 
 /** The threshold of the broker's `failing` condition. */
@@ -92,9 +93,44 @@ function History({ report, tasks }: { report: Report; tasks: TaskRow[] }) {
   );
 }
 
+const NO_ATTEMPTS = {
+  completed: 0,
+  failed: 0,
+  deadLettered: 0,
+  durationMs: null,
+  durationP50Ms: null,
+  durationP95Ms: null,
+  longestMs: null,
+  waitMs: null,
+  waitP50Ms: null,
+  waitP95Ms: null,
+  errorTypes: [],
+  series: [],
+};
+
+/** Adds the workflows whose jobs are all suspended, and so have finished no attempt. */
+function allTasks({ tasks, suspended = [], truncated }: Report): TaskRow[] {
+  if (truncated) return tasks; // a missing task may have attempts
+  const rows = [...tasks];
+  for (const { queue, taskName } of suspended) {
+    if (taskName && !rows.some((row) => row.queue === queue && row.taskName === taskName))
+      rows.push({ ...NO_ATTEMPTS, queue, taskName });
+  }
+  return rows;
+}
+
 const columns: Column<TaskRow>[] = [
-  { title: 'Task', cell: (row) => <TaskLink {...row} /> },
-  { title: 'Queue', kind: 'name', cell: (row) => <QueueLink queue={row.queue} /> },
+  {
+    title: 'Task',
+    cell: (row) => (
+      <div class="lines">
+        <TaskLink {...row} />
+        <small>
+          in <QueueLink queue={row.queue} />
+        </small>
+      </div>
+    ),
+  },
   { title: 'Usual error', kind: 'fill', cell: (row) => <ErrorSummary error={row.errorTypes[0]?.errorType} /> },
   {
     title: 'Failure rate',
@@ -103,8 +139,10 @@ const columns: Column<TaskRow>[] = [
   },
   numeric('Failed', 'failed'),
   numeric('Completed', 'completed'),
-  numeric('Duration', 'durationMs', duration),
-  numeric('Wait', 'waitMs', duration),
+  numeric('Median run', 'durationP50Ms', duration),
+  numeric('p95 run', 'durationP95Ms', duration),
+  numeric('Median wait', 'waitP50Ms', duration),
+  numeric('p95 wait', 'waitP95Ms', duration),
 ];
 
 export function Tasks() {
@@ -112,7 +150,7 @@ export function Tasks() {
   const report = useReport(useMinutes(), queue);
   const { tasks = [], truncated } = report.data ?? {};
   return (
-    <Page title="Tasks" note="Attempts on all brokers, with their mean times." actions={<Ranges />}>
+    <Page title="Tasks" note="Attempts on all brokers. A wait lasts until a job's first attempt." actions={<Ranges />}>
       <Filters>
         <Field label="Queue" name="queue" defaultValue={queue} />
       </Filters>
@@ -123,9 +161,12 @@ export function Tasks() {
       )}
       <Card title="Most failures first" note={truncated && `Only the first ${count(tasks.length)} are listed`}>
         <Loaded from={report}>
-          {() => <Table rows={tasks} columns={columns} empty="No worker has reported a task in this period." />}
+          {(found) => (
+            <Table rows={allTasks(found)} columns={columns} empty="No worker has reported a task in this period." />
+          )}
         </Loaded>
       </Card>
+      <SuspendedJobs waits={report.data?.suspended} />
     </Page>
   );
 }
@@ -151,10 +192,11 @@ export function Task() {
       }
     >
       <Failures queue={queue} taskName={taskName} />
+      <SuspendedJobs waits={recent.data?.suspended?.filter((wait) => wait.taskName === taskName)} />
       <Loaded from={recent}>
         {(report) => {
           const task = report.tasks.find((each) => each.taskName === taskName);
-          if (!task) return <Empty>No worker has reported this task in this period.</Empty>;
+          if (!task) return <Empty>No attempt of this task has finished in this period.</Empty>;
           return (
             <>
               <Tiles
@@ -163,9 +205,15 @@ export function Task() {
                   Failed: count(task.failed),
                   'Dead-lettered': <a href={href('dead-letters', { queue, taskName })}>{count(task.deadLettered)}</a>,
                   Completed: count(task.completed),
-                  'Mean duration': duration(task.durationMs),
-                  Longest: duration(task.longestMs),
-                  'Mean wait': duration(task.waitMs),
+                }}
+              />
+              <Tiles
+                items={{
+                  'Median run': duration(task.durationP50Ms),
+                  'p95 run': duration(task.durationP95Ms),
+                  'Longest run': duration(task.longestMs),
+                  'Median wait': duration(task.waitP50Ms),
+                  'p95 wait': duration(task.waitP95Ms),
                 }}
               />
               <History report={report} tasks={[task]} />

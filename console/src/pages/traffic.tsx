@@ -90,7 +90,7 @@ export function Traffic({ queue, backlog }: { queue?: string; backlog?: number }
   const [blocked, setBlocked] = useState(false);
   const ranges = queue || blocked ? RANGES.slice(1) : RANGES;
   const chosen = Number(useParams().hours);
-  const hours = (ranges.find(([, value]) => value === chosen) ?? ranges[0])?.[1];
+  const hours = ranges.some(([, value]) => value === chosen) ? chosen : 1;
   return (
     <Card
       title="Traffic"

@@ -30,13 +30,22 @@ interface RunningJob {
   startedAt: string;
 }
 
+interface WorkerQueue {
+  name: string;
+  tasks?: string[];
+  moreTasks?: boolean;
+  /** Older libraries report only the worker's totals. */
+  slots?: number | null;
+  running?: number | null;
+}
+
 interface Worker extends WorkerName {
   library: string | null;
   startedAt: string | null;
   seenAt: string;
   slots: number;
   running: number;
-  queues: { name: string; tasks?: string[]; moreTasks?: boolean }[];
+  queues: WorkerQueue[];
   jobs?: RunningJob[];
 }
 
@@ -70,8 +79,30 @@ function JobName({ queue, taskName, jobId }: RunningJob) {
   return taskName ? <TaskLink queue={queue} taskName={taskName} /> : <QueueLink queue={queue} />;
 }
 
-const queueColumns: Column<Worker['queues'][number]>[] = [
+const busySlots = ({ running, slots }: WorkerQueue | Worker) => `${count(running)} of ${count(slots)}`;
+const load = ({ running, slots }: WorkerQueue) => (running && slots ? running / slots : 0);
+
+const MAX_QUEUES_IN_ROW = 8;
+
+/** The fullest queues come first, because the worker's total hides them. */
+function QueueSlots({ queues }: Worker) {
+  const shown = [...queues].sort((a, b) => load(b) - load(a)).slice(0, MAX_QUEUES_IN_ROW);
+  return (
+    <div class="slots">
+      {shown.map((queue) => (
+        <span>
+          <QueueLink queue={queue.name} />{' '}
+          {!!queue.slots && <Badge tone={load(queue) >= 1 ? 'warn' : undefined}>{busySlots(queue)}</Badge>}
+        </span>
+      ))}
+      {queues.length > shown.length && <span class="muted">and {queues.length - shown.length} more</span>}
+    </div>
+  );
+}
+
+const queueColumns: Column<WorkerQueue>[] = [
   { title: 'Queue', cell: ({ name }) => <QueueLink queue={name} /> },
+  { title: 'Busy slots', kind: 'number', neededFor: ({ slots }) => !!slots, cell: busySlots },
   {
     title: 'Tasks',
     kind: 'fill',
@@ -124,12 +155,8 @@ const columns: Column<Worker>[] = [
     ),
   },
   { title: 'State', cell: (row) => <State {...row} /> },
-  {
-    title: 'Queues',
-    kind: 'name',
-    cell: ({ queues }) => queues.map(({ name }, index) => [index > 0 && ', ', <QueueLink queue={name} />]),
-  },
-  { title: 'Busy slots', kind: 'number', cell: (row) => `${count(row.running)} of ${count(row.slots)}` },
+  { title: 'Busy slots by queue', kind: 'fill', cell: (row) => <QueueSlots {...row} /> },
+  { title: 'In all', kind: 'number', cell: busySlots },
   { title: 'Longest job', kind: 'name', cell: (row) => <LongestJob worker={row} /> },
   { title: 'Last report', kind: 'number', cell: (row) => `${since(row.seenAt)} ago` },
   { title: '', kind: 'controls', cell: (row) => <Detail worker={row} /> },

@@ -1,5 +1,6 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import uPlot from 'uplot';
+import { axisTicks } from '../lib/axis';
 import { time } from '../lib/format';
 
 // These colours work on both the light and the dark background.
@@ -32,6 +33,7 @@ function isolatedPoints(plot: uPlot, line: number) {
 }
 
 function options(lines: number, format: Props['format'], width: number): uPlot.Options {
+  let valueTicks = [0, 1];
   return {
     width,
     height: HEIGHT,
@@ -44,7 +46,12 @@ function options(lines: number, format: Props['format'], width: number): uPlot.O
           return [Math.min(times[0] ?? end, end - MIN_SPAN_SECONDS), end];
         },
       },
-      y: { range: (_plot, _min, max) => [0, max > 0 ? max * 1.1 : 1] },
+      y: {
+        range: (_plot, _min, max) => {
+          valueTicks = max > 0 ? axisTicks(format, max) : [0, 1];
+          return [0, (valueTicks.at(-1) ?? 1) * 1.02];
+        },
+      },
     },
     axes: [
       {
@@ -54,7 +61,13 @@ function options(lines: number, format: Props['format'], width: number): uPlot.O
         grid: { show: false },
         values: (_plot, ticks, _axis, _space, step) => ticks.map((at) => timeLabel(at, step)),
       },
-      { ...AXIS, size: 58, grid: { stroke: '#7b849726', width: 1 }, values: (_plot, ticks) => ticks.map(format) },
+      {
+        ...AXIS,
+        size: 58,
+        grid: { stroke: '#7b849726', width: 1 },
+        splits: () => valueTicks,
+        values: (_plot, ticks) => ticks.map(format),
+      },
     ],
     series: [
       {},

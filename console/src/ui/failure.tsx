@@ -39,11 +39,11 @@ export function HookWarning({ queue }: { queue: string }) {
 
 /** The fields of a filter that select a kind of failure. */
 export function FailureFields() {
-  const { taskName, errorType, error } = useParams();
+  const { errorType, errorPlace, error } = useParams();
   return (
     <>
-      <Field label="Task" name="taskName" defaultValue={taskName} />
       <Field label="Error type" name="errorType" defaultValue={errorType} />
+      <Field label="Raised at" name="errorPlace" defaultValue={errorPlace} />
       <Field label="Error contains" name="error" defaultValue={error} />
     </>
   );

@@ -127,12 +127,25 @@ function applyFilters(values: Values) {
   refresh();
 }
 
+interface FilterProps {
+  children: ComponentChildren;
+  /** The rarer fields, which start folded away unless `usesMore` is set. */
+  more?: ComponentChildren;
+  usesMore?: boolean;
+}
+
 /** A form whose fields become parameters of the page. */
-export function Filters({ children }: { children: ComponentChildren }) {
+export function Filters({ children, more, usesMore }: FilterProps) {
   return (
     <form key={query(useParams())} class="filters" onSubmit={submitted(applyFilters)}>
       {children}
       <button>Filter</button>
+      {more && (
+        <details open={usesMore}>
+          <summary>More filters</summary>
+          <div class="filters">{more}</div>
+        </details>
+      )}
     </form>
   );
 }

@@ -13,6 +13,8 @@ export interface Column<Row> {
   kind?: 'number' | 'controls' | 'fill' | 'name' | 'id' | 'bar';
   /** The API's sort key, if the column has one. */
   sort?: string;
+  /** Leaves the column out unless this holds for a row. */
+  neededFor?: (row: Row) => boolean;
 }
 
 /** A column for a numeric field. In a SearchTable, it sorts by that field. */
@@ -37,8 +39,9 @@ interface Props<Row> {
   onSort?: (key: string) => void;
 }
 
-export function Table<Row>({ rows, columns, empty, sorted, onSort }: Props<Row>) {
+export function Table<Row>({ rows, columns: all, empty, sorted, onSort }: Props<Row>) {
   if (rows.length === 0) return <Empty>{empty}</Empty>;
+  const columns = all.filter(({ neededFor }) => !neededFor || rows.some(neededFor));
   const direction = sorted === 'name' || sorted === 'nextDue' ? 'ascending' : 'descending';
   return (
     <div class="scroll">

@@ -1,4 +1,4 @@
-// What an on-call operator sees, starting from Overview: first a healthy system, and then six incidents.
+// The paths from Overview to each remedy, with hostile names. incidents.test.mjs has real workers.
 import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, it } from 'node:test';
 import { Broker } from '../sdk/broker.mjs';
@@ -8,7 +8,7 @@ import { Api, HOUR_MS, MARKUP, range } from './support.mjs';
 
 const MAX_CLICKS = 3;
 
-describe('incidents in the console', () => {
+describe('conditions in the console', () => {
   let api, browser, page, tab;
   before(async () => {
     api = new Api(await Broker.start({ config: 'statistics: {interval: 1s}' }));
@@ -175,7 +175,7 @@ describe('incidents in the console', () => {
       }
     }
     await fromOverview(
-      link('2 jobs in payroll'),
+      link('1 job', tab.row('approval')),
       tab.button('Send signal', tab.row('for approval').filter({ hasText: 'payslip-37' })),
       tab.button('Send signal', tab.dialog.filter({ hasText: 'The job waits for approval.' })),
     );
