@@ -281,13 +281,21 @@ export function report(error: unknown): string {
     const { stack } = each;
     return stack.includes(message) ? stack : `${message}\n${stack}`;
   });
-  const text = texts.map((each) => shorten(each, MAX_REPORT_LENGTH / chain.size)).join('\nCaused by: ');
+  const text = texts.map((each) => shortenStack(each, MAX_REPORT_LENGTH / chain.size)).join('\nCaused by: ');
   // The conversion to UTF-8 replaces lone surrogates, for which the broker would reject the request.
   return Buffer.from(text).toString();
 }
 
 function hasStack(error: unknown): error is { stack: string } {
   return typeof (Object(error) as Error).stack === 'string';
+}
+
+/** A long message leaves room for the first frames, by which the broker groups failures. */
+function shortenStack(text: string, length: number): string {
+  const start = text.indexOf('\n    at ');
+  if (start < 0) return shorten(text, length);
+  const frames = text.slice(start);
+  return shorten(shorten(text.slice(0, start), Math.max(length - frames.length, length / 2)) + frames, length);
 }
 
 /** Cuts at the end of a line, unless that would lose most of the text. */

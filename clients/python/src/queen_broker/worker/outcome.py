@@ -1,6 +1,7 @@
 """The fields of an ack that say what happened to the job."""
 import logging
 import math
+import re
 import traceback
 from typing import Any, Literal, TypedDict
 
@@ -13,6 +14,7 @@ from ..tracing import in_trace_of
 log = logging.getLogger(__name__)
 
 _MAX_ERROR_LENGTH = 2000  # the broker keeps 4,096 characters
+_LIBRARY_FILE = re.compile(r"[/\\](site-packages|dist-packages|queen_broker)[/\\]|/lib/python3|^<")
 
 
 class Outcome(TypedDict, total=False):
@@ -92,12 +94,21 @@ def with_retry_policy(outcome: Outcome, job: Job, handler: Handler) -> Outcome:
 
 
 def _format(error: BaseException) -> str:
-    """Keeps the innermost frames of a long traceback, unless a long message leaves no room."""
+    """Shortens a long traceback to its innermost frames and the start of its message."""
     text = "".join(traceback.format_exception(error)).strip()
     if len(text) <= _MAX_ERROR_LENGTH:
         return text
     summary = "".join(traceback.format_exception_only(type(error), error))
-    _, start, frames = text[-_MAX_ERROR_LENGTH:].partition('  File "')
-    if start and len(summary) < _MAX_ERROR_LENGTH / 2:
-        return f"Traceback (earlier calls omitted):\n{start}{frames}"
-    return summary[:_MAX_ERROR_LENGTH]
+    place = _innermost_own_frame(error)
+    room = _MAX_ERROR_LENGTH - len(place)
+    _, start, frames = text[-room:].partition('  File "')
+    end = start + frames if start and len(summary) < room / 2 else summary[:room]
+    return f"Traceback (earlier calls omitted):\n{'' if place in end else place}{end}"
+
+
+def _innermost_own_frame(error: BaseException) -> str:
+    """The broker groups failures by this frame, however many frames of libraries follow it."""
+    frames = traceback.extract_tb(error.__traceback__)
+    own = [frame for frame in frames if not _LIBRARY_FILE.search(frame.filename)] or frames
+    return "".join(f'  File "{frame.filename}", line {frame.lineno}, in {frame.name}\n'
+                   for frame in own[-1:])
