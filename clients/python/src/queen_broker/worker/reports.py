@@ -1,17 +1,16 @@
 """Reports the worker and its longest-running jobs to the broker, for operators."""
 import asyncio
-import heapq
 import logging
 import os
 import socket
 from bisect import bisect
 from datetime import datetime, timezone
-from itertools import accumulate
+from itertools import accumulate, zip_longest
 from time import monotonic, time
 from typing import Any
 
 from ..arguments import to_json
-from ..compat import features
+from ..compat import Features, features
 from ..errors import BrokerError, QueenError
 from ..version import __version__
 from .pool import Pool
@@ -32,7 +31,7 @@ class Reports:
     def __init__(self, state: WorkerState, app: str | None, pools: list[Pool]) -> None:
         self._state = state
         self._pools = pools
-        self._is_known = False
+        self._features: Features = frozenset()
         self._fields = {
             "id": state.id, "app": app, "host": socket.gethostname(), "pid": os.getpid(),
             "library": f"python/{__version__}", "startedAt": _to_text(time())}
@@ -41,37 +40,42 @@ class Reports:
         while True:
             interval = _INTERVAL
             try:
-                if self._is_known or "workers" in await features(self._state.transport):
-                    self._is_known = True
+                if "workers" not in self._features:
+                    self._features = await features(self._state.transport)
+                if "workers" in self._features:
                     interval = max((await self._send(False))["intervalMs"] / 1000, 1)
             except QueenError as error:
                 if isinstance(error, BrokerError) and error.status in (400, 403):
-                    self._is_known = False
+                    self._features = frozenset()
                     return log.warning("operators will not see this worker: %s", error)
             await asyncio.sleep(interval)
 
     async def stop(self) -> None:
         try:
-            if self._is_known:
+            if "workers" in self._features:
                 await self._send(True)
         except QueenError as error:
             log.info("cannot report that the worker has stopped: %s", error)
 
     async def _send(self, stopped: bool) -> Any:
-        running = [slot for pool in self._pools for slot in pool.running]
-        longest = heapq.nsmallest(_MAX_JOBS, running, key=lambda slot: slot.created_at)
+        running = sorted((slot for pool in self._pools for slot in pool.running),
+                         key=lambda slot: slot.created_at)
+        # Queues take turns, so that the long jobs of one do not hide those of another.
+        by_queue = [[slot for slot in running if slot.job.queue == queue]
+                    for queue in dict.fromkeys(slot.job.queue for slot in running)]
+        longest = [slot for turn in zip_longest(*by_queue) for slot in turn if slot]
         body = to_json({
             **self._fields, "stopped": stopped, "running": len(running), "queues": self._queues(),
-            "slots": self._slots(),
+            "slots": self._slots([pool for pool in self._pools if not pool.subscription.source]),
             "jobs": [{"queue": (job := slot.job).queue, "taskName": job.task, "jobId": job.job_id,
                       "partitionId": job.partition_id, "offset": job.offset,
                       "startedAt": _to_text(time() - monotonic() + slot.created_at)}
-                     for slot in longest]})
+                     for slot in longest[:_MAX_JOBS]]})
         return await self._state.transport.request(
             "workers", body, expect="intervalMs", deadline=monotonic())
 
-    def _slots(self) -> int:
-        slots = sum(pool.concurrency for pool in self._pools if not pool.subscription.source)
+    def _slots(self, pools: list[Pool]) -> int:
+        slots = sum(pool.concurrency for pool in pools)
         processes = self._state.options.processes
         return min(slots, processes.count) if processes else slots
 
@@ -85,8 +89,15 @@ class Reports:
             sizes = list(accumulate(len(to_json(task).encode()) for task in tasks))
             listed = tasks[:bisect(sizes, room)]
             room -= sizes[len(listed) - 1] if listed else 0
-            queues.append({"name": name, "tasks": listed, "moreTasks": len(listed) < len(tasks)})
+            queues.append({"name": name, "tasks": listed, "moreTasks": len(listed) < len(tasks),
+                           **self._load(name)})
         return queues
+
+    def _load(self, queue: str) -> dict[str, int]:
+        if "workerDetails" not in self._features:
+            return {}
+        pools = [pool for pool in self._pools if pool.subscription.queue == queue]
+        return {"slots": self._slots(pools), "running": sum(len(pool.running) for pool in pools)}
 
 
 def _to_text(timestamp: float) -> str:

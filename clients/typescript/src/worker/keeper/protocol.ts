@@ -40,7 +40,7 @@ export interface KeeperOptions extends HealthOptions {
 export interface Description {
   readonly app?: string;
   readonly slots: number;
-  readonly queues: readonly { readonly name: string; readonly tasks: readonly string[] }[];
+  readonly queues: readonly { readonly name: string; readonly tasks: readonly string[]; readonly slots?: number }[];
 }
 
 export interface PopRequest {

@@ -19,7 +19,7 @@ export class Reports {
   readonly #leases: ReadonlyMap<string, Lease>;
   readonly #startedAt = new Date();
   readonly #ended = new AbortController();
-  #description?: object;
+  #description?: Description;
   #loop?: Promise<void>;
   #intervalMs = 8000;
   #failing = false;
@@ -30,11 +30,11 @@ export class Reports {
   }
 
   describe({ queues, ...rest }: Description): void {
-    const listed = queues.slice(0, MAX_QUEUES).map(({ name, tasks }, _, { length }) => {
+    const listed = queues.slice(0, MAX_QUEUES).map(({ name, tasks, slots }, _, { length }) => {
       const size = (text: string) => Buffer.byteLength(JSON.stringify(text)) + 1;
       let room = MAX_QUEUE_BYTES / length - size(name);
       const fitting = tasks.filter((task) => (room -= size(task)) >= 0);
-      return { name, tasks: fitting, moreTasks: fitting.length < tasks.length || undefined };
+      return { name, slots, tasks: fitting, moreTasks: fitting.length < tasks.length || undefined };
     });
     this.#description = { ...rest, queues: listed };
     this.#loop ??= this.#run();
@@ -60,7 +60,19 @@ export class Reports {
     const running = [...this.#leases.values()].flatMap((lease) =>
       lease.running.map((index) => ({ lease, index, at: lease.times[2 * index]! })),
     );
-    const longest = running.sort((a, b) => a.at - b.at).slice(0, MAX_JOBS);
+    // Queues take turns, so that the long jobs of one do not hide those of another.
+    const counts = new Map<string, number>();
+    const ranked = running
+      .sort((a, b) => a.at - b.at)
+      .map((job) => {
+        const turn = counts.get(job.lease.queue) ?? 0;
+        counts.set(job.lease.queue, turn + 1);
+        return { ...job, turn };
+      });
+    const longest = ranked.sort((a, b) => a.turn - b.turn).slice(0, MAX_JOBS);
+    const queues = this.#description?.queues.map((queue) =>
+      queue.slots === undefined ? queue : { ...queue, running: counts.get(queue.name) ?? 0 },
+    );
     const jobs = longest.map(({ lease, index, at }) => {
       const { jobId, partitionId, offset } = lease.messages[index]!;
       return { queue: lease.queue, taskName: lease.taskOf(index), jobId, partitionId, offset, startedAt: new Date(at) };
@@ -74,7 +86,7 @@ export class Reports {
     };
     try {
       const { intervalMs } = await transport.request<{ intervalMs: number }>('workers', {
-        body: JSON.stringify({ ...origin, ...this.#description, running: running.length, jobs, stopped }),
+        body: JSON.stringify({ ...origin, ...this.#description, queues, running: running.length, jobs, stopped }),
         expect: objectWith('intervalMs'),
         deadline: now() + (stopped ? 0 : this.#intervalMs),
         signal: state.closed.signal,
