@@ -9,7 +9,8 @@ LANGUAGE sql STABLE AS $$
                 WHEN p_ms < 7200000 THEN p_ms / 60000 || ' minutes' ELSE p_ms / 3600000 || ' hours' END
 $$;
 
--- The first running jobs of a task, or with null of all tasks, each with its worker.
+-- The first running jobs of a task, or with null of all tasks, each with its worker. Jobs whose task is unknown may
+-- belong to it, and come last.
 CREATE OR REPLACE FUNCTION queen._running_json(q queen.queues, p_running queen.running_job[], p_task text) RETURNS jsonb
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
@@ -18,7 +19,8 @@ BEGIN
                        'partition', (SELECT k.name FROM queen.log_partition_keys k WHERE k.id = r.partition_id),
                        'offset', r."offset", 'startedAt', queen._iso_ms(r.started_at),
                        'worker', queen._lease_holder(q.tenant_id, q.name, r.lease)))
-            FROM (SELECT * FROM unnest(p_running) r WHERE p_task IS NULL OR r.task = p_task LIMIT 5) r);
+            FROM (SELECT * FROM unnest(p_running) r WHERE (r.task = p_task) IS NOT FALSE
+                  ORDER BY r.task = p_task, r.started_at, r."offset" LIMIT 5) r);
 END $$;
 
 CREATE OR REPLACE FUNCTION queen._stalled_json(
