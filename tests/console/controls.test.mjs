@@ -25,6 +25,17 @@ describe('controls in the console', () => {
     await api.post('timers/declare', { owner: 'shop', timers: [timer] });
   }
 
+  it('shows where a value comes from, and resets an override', async () => {
+    const queue = 'layers';
+    await api.post('declarations', { queue, defaults: { ordering: 'none' }, options: { maxRunning: 20 } });
+    await api.post('configure', { queue, mode: 'merge', options: { maxRunning: 1 } });
+    await tab.open('queue', { queue });
+    const card = tab.card('Where values come from');
+    await tab.sees(/^1 Operator/, card);
+    await tab.act('Reset', {}, card);
+    await tab.sees(/^20 Declared/, card);
+  });
+
   it('runs a schedule now, and counts the occurrence that it skips', async () => {
     const queue = 'digests';
     await api.unordered(queue);

@@ -12,7 +12,7 @@ import { FindJob } from './job-actions';
 import { Limits } from './limits';
 import { Partitions } from './partitions';
 import { DeleteQueue, PauseQueue, PurgeQueue, PushMessage } from './queue-actions';
-import { Options, type QueueOptions } from './queue-options';
+import { Options, type OptionSources, type QueueOptions } from './queue-options';
 import { Retrying } from './retrying';
 import { TopKeys } from './top-keys';
 import { Traffic } from './traffic';
@@ -25,6 +25,7 @@ interface Detail {
   totals: Record<'pending' | 'processing' | 'completed' | 'dropped' | 'deadLetter', number>;
   options: QueueOptions;
   unsetOptions: string[];
+  optionSources?: OptionSources;
 }
 
 function Activity({ queue, keyed }: { queue: string; keyed: boolean }) {
@@ -79,7 +80,7 @@ export function Queue() {
       actions={detail.data && actions}
     >
       <Loaded from={detail}>
-        {({ partitionCount, retainedBytes, totals, options, unsetOptions }) => (
+        {({ partitionCount, retainedBytes, totals, options, unsetOptions, optionSources }) => (
           <>
             <Conditions queue={queue} />
             <Failures queue={queue} />
@@ -102,7 +103,7 @@ export function Queue() {
             <GroupTable queue={queue} />
             <Consumers queue={queue} />
             <Partitions queue={queue} />
-            <Options queue={queue} reported={options} unset={unsetOptions} />
+            <Options queue={queue} reported={options} unset={unsetOptions} sources={optionSources} />
           </>
         )}
       </Loaded>
