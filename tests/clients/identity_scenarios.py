@@ -1,17 +1,19 @@
 """A job's id and idempotency keys, reused ids, compensation, and the messages of a handle."""
 import os
 import uuid
+from typing import Any
 
 from support.broker import eventually
-from support.flows import Flow, FlowScenario, also
+from support.flows import Application, Flow, FlowScenario, also
 from support.programs import attempt, bug, nap, sleep, step, wait
-from support.scenario import slow
+from support.proxy import Proxy
+from support.scenario import Driver, slow
 
 
 class IdentityScenario(FlowScenario):
     """The hooks of `saga` and `workflow` compensate, and those of `job` and `untracked` do not."""
 
-    def declare(self):
+    def declare(self) -> Application:
         app = self.own_app()
         untracked = {**app.tasks["untracked"], "handler": "step", "onFailure": True}
         compensating = {"onFailure": {"compensates": True}}
@@ -21,11 +23,11 @@ class IdentityScenario(FlowScenario):
         app.settings["middleware"] = False
         return app
 
-    def start(self, via=None):
+    def start(self, via: Proxy | None = None) -> Driver:
         app = self.declare()
         return app.start() if self.captured else app.work(via)
 
-    def enqueue(self, task, n, options=None, **args):
+    def enqueue(self, task: str, n: object, options: Any = None, **args: object) -> Flow:
         tracking = {} if task == "untracked" else {"jobId": "j"}
         [sent] = self.app.client.send([{
             "task": task, "args": {"n": n, "keyOf": "charge", **args}, **tracking,
@@ -33,17 +35,17 @@ class IdentityScenario(FlowScenario):
         self.assertIs(sent.get("duplicate"), False, sent)
         return Flow(self.app, "j")
 
-    def events(self, event, count=1, **fields):
+    def events(self, event: str, count: int = 1, **fields: object) -> list[Any]:
         self.app.run()
         return self.app.events.wait(event, count, **fields)
 
-    def await_compensation(self, flow):
+    def await_compensation(self, flow: Flow) -> None:
         self.app.until(lambda: flow.status().get("compensation") == "compensated")
 
 
 @also(captured=True)
 class Identity(IdentityScenario):
-    def test_the_id_and_the_key_last_through_retries_and_a_reused_id_has_another_key(self):
+    def test_the_id_and_the_key_last_through_retries_and_a_reused_id_has_another_key(self) -> None:
         self.start()
         flow = self.enqueue("job", 1, {"id": "chosen"}, failures=1, permanent=True)
         for count in (1, 2):
@@ -56,7 +58,7 @@ class Identity(IdentityScenario):
         self.enqueue("job", 2, {"id": "chosen", "partition": "other"})
         self.assertNotEqual(self.events("start", n=2)[0]["key"], seen[0]["key"])
 
-    def test_after_a_compensation_force_keeps_the_key_and_restart_changes_it(self):
+    def test_after_a_compensation_force_keeps_the_key_and_restart_changes_it(self) -> None:
         worker = self.start()
         flow = self.enqueue("saga", 1, permanent=True, hookGate="refunded")
         self.events("hook")
@@ -72,14 +74,14 @@ class Identity(IdentityScenario):
         self.assertEqual((forced, restarted), (first, self.events("hook")[-1]["key"]))
         self.assertNotEqual(restarted, first)
 
-    def test_a_bulk_retry_skips_a_compensated_job(self):
+    def test_a_bulk_retry_skips_a_compensated_job(self) -> None:
         worker = self.start()
         self.await_compensation(self.enqueue("saga", 1, permanent=True))
         self.assertEqual(worker.call(queueObject=self.app.queue, method="retryFailed")["value"], 0)
         if self.app.broker:
             self.app.events.wait_for_log('undone steps of job "j"')
 
-    def test_forget_changes_only_the_keys_of_its_steps(self):
+    def test_forget_changes_only_the_keys_of_its_steps(self) -> None:
         self.start()
         flow = self.submit(step("book"), step("constructor", "permanent", "permanent"),
                            step("ship", "permanent"))
@@ -94,7 +96,7 @@ class Identity(IdentityScenario):
                                           *["book", "constructor", "ship"] * 2])
         self.assertEqual(list(map(keys.index, keys)), [0, 1, 2, 3, 2, 5, 6, 7, 8])
 
-    def test_a_successor_starts_after_the_hook_of_its_predecessor(self):
+    def test_a_successor_starts_after_the_hook_of_its_predecessor(self) -> None:
         self.start()
         self.enqueue("job", "old", {"delayMs": 3_600_000}).call("cancel")
         self.enqueue("job", "new", {"priority": 5}).call("result")
@@ -102,7 +104,7 @@ class Identity(IdentityScenario):
         self.assertEqual([(each["n"], each.get("superseded")) for each in seen],
                          [("old", False), ("new", None)])
 
-    def test_a_late_hook_is_superseded(self):
+    def test_a_late_hook_is_superseded(self) -> None:
         self.start()
         self.enqueue("job", "old", permanent=True, hookGate="never")
         self.events("hook", superseded=False)
@@ -114,7 +116,7 @@ class Identity(IdentityScenario):
         flow.call("result")
         self.events("hook", superseded=True)
 
-    def test_a_hook_knows_which_waits_have_timed_out(self):
+    def test_a_hook_knows_which_waits_have_timed_out(self) -> None:
         self.start()
         flow = self.submit(wait("answered"), sleep("pause", 0), attempt([wait("ignored", 0)]),
                            bug("end", fatal=True))
@@ -125,7 +127,7 @@ class Identity(IdentityScenario):
 
 @also(plain=True, captured=True)
 class Sending(FlowScenario):
-    def test_a_finished_job_lists_its_unread_messages_and_takes_no_more(self):
+    def test_a_finished_job_lists_its_unread_messages_and_takes_no_more(self) -> None:
         flow = self.submit(nap())
         self.assertEqual([flow.call("send", "a/b", n, id="m") for n in (1, 2)], [True, False])
         self.assertEqual([flow.call("send", "c", [3]) for _ in range(2)], [True, True])
@@ -142,7 +144,7 @@ class Sending(FlowScenario):
 class WithBroker(IdentityScenario):
     plain = True
 
-    def assert_documented_key(self):
+    def assert_documented_key(self) -> None:
         """Both libraries must derive it, because either may run the next attempt or the hook."""
         [pushed] = self.app.broker.call("push", {"items": [{
             "queue": self.app.queue, "transactionId": "first",
@@ -153,20 +155,20 @@ class WithBroker(IdentityScenario):
         seen = self.events("hook", 2) + self.events("start", 2)
         self.assertEqual({(each["id"], each["key"]) for each in seen}, {("first", key)})
 
-    def test_an_untracked_job_keeps_the_documented_key_through_a_replay(self):
+    def test_an_untracked_job_keeps_the_documented_key_through_a_replay(self) -> None:
         self.start()
         self.assert_documented_key()
 
     @slow
-    def test_a_child_process_has_the_same_key(self):
+    def test_a_child_process_has_the_same_key(self) -> None:
         self.declare().work(processes=1)
         self.assert_documented_key()
 
-    def test_a_job_that_an_older_broker_has_replayed_gets_no_key(self):
+    def test_a_job_that_an_older_broker_has_replayed_gets_no_key(self) -> None:
         self.start()
         self.assertIn("keys are unknown", self.enqueue("job", 1, {"id": "dlq:1"}).error())
 
-    def test_a_debounced_replacement_has_another_key(self):
+    def test_a_debounced_replacement_has_another_key(self) -> None:
         self.start()
         for n in (1, 2):
             flow = self.enqueue("job", n, {"debounce": {"key": "k", "delayMs": 1}},
@@ -175,7 +177,7 @@ class WithBroker(IdentityScenario):
             eventually(lambda: flow.status()["state"] == "retrying")
         self.assertEqual(len({each["key"] for each in self.events("start")}), 2)
 
-    def test_only_the_other_hooks_run_if_a_retry_has_won(self):
+    def test_only_the_other_hooks_run_if_a_retry_has_won(self) -> None:
         app = self.declare()
         app.settings["onFailure"] = True
         proxy = app.proxy()
@@ -186,7 +188,7 @@ class WithBroker(IdentityScenario):
         self.events("hook", owner="app", superseded=True)
         self.assertEqual(app.events.find("hook", owner="task"), [])
 
-    def test_a_worker_that_compensates_does_not_start_on_an_older_broker(self):
+    def test_a_worker_that_compensates_does_not_start_on_an_older_broker(self) -> None:
         app = self.declare()
         proxy = app.proxy()
         proxy.announce("workflows", "notices")

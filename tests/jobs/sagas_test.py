@@ -1,6 +1,7 @@
 """Late saves, uncertain steps, messages, the identity of a job, reused ids and compensation."""
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 from harness import DAY, HOUR, Broker, Case, Queue, column, fence
 from support import eventually
@@ -8,50 +9,50 @@ from support import eventually
 ORDERED = {"ordering": "partition", "ackMode": "individual"}
 
 
-def setUpModule():
+def setUpModule() -> None:
     global broker
     broker = Broker(f"encryption: {{key: {'a' * 64}}}")
 
 
-def subscribed(**options):
+def subscribed(**options: object) -> tuple[Queue, Queue]:
     queue = Queue(broker, **options)
     return queue, Queue(broker, broker.post(queue.path + "/notices")["queue"])
 
 
-def listing(queue, **query):
+def listing(queue: Queue, **query: object) -> Any:
     return broker.get(queue.job_path() + "/steps", **{"version": 2, "sagas": "true", **query})
 
 
-def saved_names(queue, **query):
+def saved_names(queue: Queue, **query: object) -> list[str]:
     return column(listing(queue, **query)["steps"], "name")
 
 
-def retry(queue, job="j", **options):
+def retry(queue: Queue, job: str = "j", **options: object) -> tuple[int, Any]:
     return broker.call("POST", queue.job_path(job) + "/retry", options)
 
 
-def start_hook(notice, compensates=False):
+def start_hook(notice: Any, compensates: bool = False) -> str:
     return broker.step(notice, "hook", name=notice["data"]["jobId"], compensates=compensates)["status"]
 
 
-def send(queue, topic, value, **fields):
+def send(queue: Queue, topic: str, value: object, **fields: object) -> tuple[int, Any]:
     return broker.call("POST", f"{queue.job_path()}/messages/{topic}", {"value": value, **fields})
 
 
-def receive(name, *topics, **fields):
+def receive(name: str, *topics: str, **fields: object) -> dict[str, object]:
     return {"name": name, "topics": topics, **fields}
 
 
-def poll(message, *waits):
+def poll(message: Any, *waits: object) -> dict[str, object]:
     return {step["name"]: step["value"] for step in broker.step(message, "await", waits=waits)["steps"]}
 
 
-def suspend(message, *waits):
+def suspend(message: Any, *waits: object) -> str:
     return broker.step(message, "await", waits=waits, suspend=True)["status"]
 
 
 class LateSaves(Case):
-    def test_the_hook_sees_a_save_after_the_cancellation_and_a_later_one_causes_another_notice(self):
+    def test_the_hook_sees_a_save_after_the_cancellation_and_a_later_one_causes_another_notice(self) -> None:
         queue, notices = subscribed()
         message = queue.start()
         queue.cancel()
@@ -70,7 +71,7 @@ class LateSaves(Case):
         self.assertEqual(broker.sql(f"select count(*) from queen.notices where queue_id = {queue.id}"), "0")
         self.assertEqual(saved_names(queue), [])
 
-    def test_another_tenant_cannot_save_for_a_cancelled_job(self):
+    def test_another_tenant_cannot_save_for_a_cancelled_job(self) -> None:
         queue = Queue(broker)
         message = queue.start()
         queue.cancel()
@@ -79,7 +80,7 @@ class LateSaves(Case):
             "'step', 's', null, '1', false, 1, 0, null, false, 0, '{}', null, null)::queen.step_request])"), "lost")
         self.assertEqual(saved_names(queue), [])
 
-    def test_an_expired_lease_saves_until_another_takes_the_job(self):
+    def test_an_expired_lease_saves_until_another_takes_the_job(self) -> None:
         for options in ({}, ORDERED):
             queue = Queue(broker, **options)
             message = queue.start()
@@ -93,7 +94,7 @@ class LateSaves(Case):
 
 
 class Uncertain(Case):
-    def test_an_interrupted_step_is_uncertain_until_it_has_a_value(self):
+    def test_an_interrupted_step_is_uncertain_until_it_has_a_value(self) -> None:
         queue = Queue(broker)
         message = queue.start()
         for name in "aabc":
@@ -103,7 +104,7 @@ class Uncertain(Case):
         self.assert_has(listing(queue), uncertain=["a", "c"], pending=[])
         self.assert_has(listing(queue, sagas="false"), status=None, pending=[])
 
-    def test_an_unstorable_step_passes_the_limit_and_stays_until_an_operator_forgets_it(self):
+    def test_an_unstorable_step_passes_the_limit_and_stays_until_an_operator_forgets_it(self) -> None:
         queue = Queue(broker)
         message = queue.start()
         poll(message, *({"name": f"w{n}"} for n in range(1000)))
@@ -116,7 +117,7 @@ class Uncertain(Case):
         retry(queue, forget=["charge"])
         self.assert_has(listing(queue), uncertain=[], steps=[], forgotten={"charge": 1})
 
-    def test_older_readers_are_stopped_by_records_that_they_would_misread(self):
+    def test_older_readers_are_stopped_by_records_that_they_would_misread(self) -> None:
         for write in (lambda held: broker.step(held, "save", kind="unstorable", name="s"),
                       lambda held: poll(held, receive("r", "other"))):
             queue = Queue(broker)
@@ -133,7 +134,7 @@ class Uncertain(Case):
 
 
 class Messages(Case):
-    def test_each_is_received_once_and_in_order(self):
+    def test_each_is_received_once_and_in_order(self) -> None:
         queue = Queue(broker)
         message = queue.start()
         for n, topic in enumerate("acba"):
@@ -146,7 +147,7 @@ class Messages(Case):
         self.assertEqual(send(queue, "a", 0, id="m9"), (200, {"stored": False}))
         self.assertEqual(send(queue, "a", 0)[0], 409)
 
-    def test_a_message_wakes_the_newest_receive_of_its_topic(self):
+    def test_a_message_wakes_the_newest_receive_of_its_topic(self) -> None:
         queue = Queue(broker)
         self.assertEqual(suspend(queue.start(), receive("old", "t"), receive("new", "t")), "suspended")
         queue.signal("t")
@@ -159,7 +160,7 @@ class Messages(Case):
         self.assertEqual(column(listing(queue)["messages"], "value"), [0, 2])
         self.assertRegex(broker.ctl("job", queue.name, "j").stdout, r"unread t +2")
 
-    def test_a_receive_takes_nothing_beside_an_earlier_winner(self):
+    def test_a_receive_takes_nothing_beside_an_earlier_winner(self) -> None:
         queue = Queue(broker)
         message = queue.start()
         queue.signal("stop", "first")
@@ -168,7 +169,7 @@ class Messages(Case):
             self.assertEqual(poll(message, receive("r", "t"), {"name": "s", "signals": ["stop"]}), {"s": "first"})
         self.assertEqual(poll(message, receive("next", "t", timeoutMs=0)), {"next": "second"})
 
-    def test_a_retry_reopens_the_receive_whose_timeout_has_killed_the_job(self):
+    def test_a_retry_reopens_the_receive_whose_timeout_has_killed_the_job(self) -> None:
         queue = Queue(broker)
         message = queue.start()
         poll(message, {"name": "nap", "sleep": True, "timeoutMs": 0}, receive("r", "t", timeoutMs=0))
@@ -180,7 +181,7 @@ class Messages(Case):
         send(queue, "t", 2)
         self.assertEqual(poll(queue.take(), receive("r", "t")), {"r": 2})
 
-    def test_limits_and_invalid_requests(self):
+    def test_limits_and_invalid_requests(self) -> None:
         queue = Queue(broker)
         self.assertEqual(send(queue, "t", 1)[0], 404)
         message = queue.start()
@@ -194,7 +195,7 @@ class Messages(Case):
 
 
 class LongWaits(Case):
-    def test_a_wait_or_a_join_lasts_up_to_ten_years_and_90_days_by_default(self):
+    def test_a_wait_or_a_join_lasts_up_to_ten_years_and_90_days_by_default(self) -> None:
         queue = Queue(broker)
         message = queue.start()
         self.assertEqual(suspend(message, {"name": "far", "until": "2200-01-01T00:00:00Z"}), "rejected")
@@ -207,7 +208,7 @@ class LongWaits(Case):
 
 
 class Identity(Case):
-    def test_replays_waits_and_notices_carry_the_first_ids(self):
+    def test_replays_waits_and_notices_carry_the_first_ids(self) -> None:
         for job, options in (("j", {}), (None, {"encryptionEnabled": True})):
             queue, notices = subscribed(**options)
             message = first = queue.start(job, headers={"h": 1}, taskName="t")
@@ -225,7 +226,7 @@ class Identity(Case):
                 broker.ack(message, "dlq")
             self.assert_has(notices.take()["data"], **original, id=message["id"])
 
-    def test_forget_accepts_the_failed_step_and_restart_forgets_everything(self):
+    def test_forget_accepts_the_failed_step_and_restart_forgets_everything(self) -> None:
         queue = Queue(broker)
         message = queue.start()
         for count in (1, 2):
@@ -246,7 +247,7 @@ class Identity(Case):
         retry(queue, restart=True)
         self.assert_has(listing(queue), restarts=1, steps=[], signals=[], messages=[], children=[])
 
-    def test_only_a_retry_with_options_needs_read_write_and_is_audited(self):
+    def test_only_a_retry_with_options_needs_read_write_and_is_audited(self) -> None:
         queue = Queue(broker)
         path = queue.job_path() + "/retry"
         broker.ack(queue.start(), "dlq")
@@ -259,7 +260,7 @@ class Identity(Case):
 
 
 class ReusedIds(Case):
-    def test_a_successor_waits_for_the_lease_and_the_hook_while_other_jobs_run(self):
+    def test_a_successor_waits_for_the_lease_and_the_hook_while_other_jobs_run(self) -> None:
         queue, notices = subscribed(maxRunning=2)
         first = queue.start()
         queue.cancel()
@@ -277,7 +278,7 @@ class ReusedIds(Case):
         self.assert_has(queue.take(), jobId="j", deliveryAttempt=1, priority=2)
         self.assertFalse(listing(queue)["holderCancelled"])
 
-    def test_it_waits_through_a_cancelled_successor_and_keeps_its_place_in_an_ordered_partition(self):
+    def test_it_waits_through_a_cancelled_successor_and_keeps_its_place_in_an_ordered_partition(self) -> None:
         queue = Queue(broker, **ORDERED)
         first = queue.start(partition="elsewhere")
         queue.cancel()
@@ -290,7 +291,7 @@ class ReusedIds(Case):
         broker.ack(first)
         self.assertEqual(column(eventually(lambda: queue.pop(batch=5)), "jobId"), ["j", "after"])
 
-    def test_a_hook_that_is_a_minute_late_is_superseded_and_still_has_the_steps(self):
+    def test_a_hook_that_is_a_minute_late_is_superseded_and_still_has_the_steps(self) -> None:
         queue, notices = subscribed(deadLetterQueue=False, dlqAfterMaxRetries=False, retryLimit=0)
         first = queue.start()
         broker.save(first, "charge")
@@ -306,7 +307,7 @@ class ReusedIds(Case):
 
 
 class Compensation(Case):
-    def dead_job(self):
+    def dead_job(self) -> tuple[Queue, Any]:
         queue, notices = subscribed()
         message = queue.start()
         broker.save(message, "charge")
@@ -314,7 +315,7 @@ class Compensation(Case):
         broker.ack(message, "dlq")
         return queue, notices.take()
 
-    def test_a_retry_is_rejected_while_the_hook_runs_and_then_needs_restart_or_force(self):
+    def test_a_retry_is_rejected_while_the_hook_runs_and_then_needs_restart_or_force(self) -> None:
         for option, kept in (("restart", []), ("force", ["charge"])):
             queue, notice = self.dead_job()
             self.assertEqual(start_hook(notice, True), "saved")
@@ -326,7 +327,7 @@ class Compensation(Case):
             self.assertEqual(broker.ctl("job-retry", queue.name, "j", f"--{option}").returncode, 0)
             self.assertEqual((queue.state(), saved_names(queue)), ("waiting", kept))
 
-    def test_bulk_retries_list_what_they_skip(self):
+    def test_bulk_retries_list_what_they_skip(self) -> None:
         queue, notice = self.dead_job()
         start_hook(notice, True)
         queue.push("other")
@@ -336,7 +337,7 @@ class Compensation(Case):
             self.assertIn('job "j"', skipped["reason"])
             self.assertEqual((queue.state(), queue.state("other")), ("dead", "waiting"))
 
-    def test_a_hook_does_not_compensate_during_or_after_a_retry(self):
+    def test_a_hook_does_not_compensate_during_or_after_a_retry(self) -> None:
         queue, notice = self.dead_job()
         with broker.session(f"begin; select 1 from queen.log_dlq where queue_id = {queue.id} for update;"):
             self.assertEqual(start_hook(notice, True), "again")
@@ -346,7 +347,7 @@ class Compensation(Case):
         self.assertEqual(start_hook(notice, True), "retried")
         self.assertIsNone(queue.job()["compensation"])
 
-    def test_exactly_one_of_a_hook_and_a_retry_wins(self):
+    def test_exactly_one_of_a_hook_and_a_retry_wins(self) -> None:
         queue, notices = subscribed()
         for n in range(40):
             broker.ack(queue.start(f"j{n}"), "dlq")

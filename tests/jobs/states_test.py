@@ -92,6 +92,10 @@ class Table(Case):
         self.assertEqual(observe(queue), expected)
         if cell == "new":
             self.assert_has(queue.job(), transactionId="new", attempts=0, errors=[], hasSteps=False)
+        if (operation, state) == ("Push the id", "held"):
+            self.assertEqual(queue.pop(), [])
+            broker.ack(message, "postponed")
+            broker.post(queue.job_path() + "/retry")  # ends the pause before the next check
         delivered = expected == "waiting" or cell == "retrying"
         self.assertEqual(column(queue.pop(), "jobId"), ["j"] * delivered)
 

@@ -1,4 +1,5 @@
 // The steps, signals, messages and children of tracked jobs.
+#include "base/await.hpp"
 #include "broker/jobs/children.hpp"
 #include "http/admin/steps_reader.hpp"
 #include "http/admin/steps_writer.hpp"
@@ -12,6 +13,10 @@
 
 namespace queen::http {
 namespace {
+
+/// An older library releases a job whose steps it cannot read, and pops it again at once. This
+/// pause keeps it from spinning until a newer worker takes the job. A guess.
+constexpr std::chrono::milliseconds kOlderReaderPause{250};
 
 /// Responds with stored values, whose size only the database knows.
 /// @param read takes a limit in bytes, and returns a task with a broker::Sized
@@ -75,10 +80,19 @@ Response get_steps(Call& call) {
         QUEEN_TRY(uid, read_id("uid", *named));
     }
     const auto read = std::bind_front(broker::read_steps, std::ref(call.engine()), job, uid);
+    const bool knows_sagas = version > 1 && sagas == true;
+    bool stops_reader = false;
     const auto render = [&](broker::JobSteps steps) {
-        return render_steps(std::move(steps), version, version > 1 && sagas == true);
+        stops_reader = steps.saga.needs_sagas && !knows_sagas && !uid;
+        return render_steps(std::move(steps), version, knows_sagas);
     };
-    QUEEN_RETURN(read_within_budget(call, read, render));
+    QUEEN_TRY(auto reply, read_within_budget(call, read, render));
+    if (stops_reader) {
+        broker::Engine& engine = call.engine();
+        QUEEN_RUN(
+            sleep_until(engine.ticker, engine.workers, engine.clock.now() + kOlderReaderPause));
+    }
+    co_return std::move(reply);
 }
 
 Response get_children(Call& call) {
