@@ -187,8 +187,8 @@ class Messages(Case):
         message = queue.start()
         self.assertEqual([send(queue, "t", "x" * 65536)[0], send(queue, "t", 1, id="")[0]], [400, 400])
         for wait in (receive("r"), receive("r", "t", signals=["s"]), receive("r", "t", sleep=True)):
-            self.assertEqual(broker.status("POST", "/steps", items=[{**fence(message), "op": "await", "waits": [wait]}]),
-                             400)
+            item = {**fence(message), "op": "await", "waits": [wait]}
+            self.assertEqual(broker.status("POST", "/steps", items=[item]), 400)
         broker.sql("select queen.send_to_job_v1(tenant_id, name, 'j', 't', n::text, '1', false) "
                    f"from queen.queues, generate_series(1, 999) n where id = {queue.id}")
         self.assertEqual([send(queue, "t", 1)[0] for _ in range(2)], [200, 409])

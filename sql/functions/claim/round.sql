@@ -77,7 +77,8 @@ BEGIN
         SELECT c.ordinality AS n, j.*
         FROM unnest(p_claims) WITH ORDINALITY c,
              LATERAL (SELECT array_agg(j.claimed) FILTER (WHERE (j.claimed).id IS NOT NULL) AS jobs, count(*),
-                             min(j."offset") FILTER (WHERE j.outcome = 'cancelled') AS cancelled, bool_or(j.follows) AS follows
+                             min(j."offset") FILTER (WHERE j.outcome = 'cancelled') AS cancelled,
+                             bool_or(j.follows) AS follows
                       FROM queen._jobs_in(c.partition_id, c.offsets) j) j
     LOOP
         v_claim := p_claims[v_at.n];

@@ -15,7 +15,8 @@
 
 CREATE OR REPLACE FUNCTION queen._is_entry(p_kind text) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
-    SELECT (p_kind IN ('step', 'failure', 'abandoned', 'unstorable', 'signal', 'message', 'timeout', 'children')) IS TRUE
+    SELECT (p_kind IN ('step', 'failure', 'abandoned', 'unstorable',
+                       'signal', 'message', 'timeout', 'children')) IS TRUE
 $$;
 
 CREATE OR REPLACE FUNCTION queen._signal_key(p_name text) RETURNS text
