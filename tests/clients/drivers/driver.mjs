@@ -91,6 +91,7 @@ for (const [name, { kind = 'task', handler, key, onFailure, ...options }] of Obj
   if (onFailure) TASKS[name].onFailure(hookOf('task'), { ...onFailure });
 }
 if (settings.onFailure) app.onFailure(hookOf('app'));
+for (const [name, options] of Object.entries(settings.sagas ?? {})) TASKS[name].onFailure(programs.compensate, options);
 if (settings.middleware) {
   app.aroundRun(programs.aroundRun);
   app.aroundEnqueue(programs.aroundEnqueue);

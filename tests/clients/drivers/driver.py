@@ -176,6 +176,8 @@ for name, declared in settings.get("declare", {}).items():
         TASKS[name].on_failure(failure_hook("task"), **({} if hook is True else hook))
 if settings.get("onFailure"):
     app.on_failure(failure_hook("app"))
+for name, options in settings.get("sagas", {}).items():
+    (TASKS[name].on_failure(**options) if options else TASKS[name].on_failure)(programs.compensate)
 if settings.get("middleware"):
     app.around_run(programs.around_run)
     app.around_enqueue(programs.around_enqueue)

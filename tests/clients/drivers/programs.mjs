@@ -31,7 +31,8 @@ function bug(name, fatal) {
 function label(error) {
   if (isSuspension(error)) return 'suspension';
   if (error instanceof Declined) return `Declined ${error.message} ${error.code}`;
-  if (error instanceof StepTimeoutError) return 'StepTimeoutError';
+  if (error.name === 'ChildFailedError' && error.message.includes('a bad row')) return `${error.name} ${error.state}`;
+  if (error.constructor === StepTimeoutError) return 'StepTimeoutError';
   if (error instanceof StepError && error.message.includes('taken')) return 'StepError taken';
   return `${error.name} ${error.message}`.slice(0, 300);
 }
@@ -48,7 +49,19 @@ function count(jobId, name) {
 
 function report(job, event, fields) {
   if (!attempts.has(job)) attempts.set(job, `${process.pid}.${numbers++}`);
-  emit(event, { job: job.jobId ?? job.payload.args.key, at: attempts.get(job), ...fields });
+  emit(event, { job: job.payload.args.key ?? job.jobId, at: attempts.get(job), ...fields });
+}
+
+/** The manual of 0.2.0 offers the job's id. */
+function keyOf(job, name) {
+  return job.idempotencyKey?.(name) ?? `${job.id} ${name}`;
+}
+
+export function compensate(failed) {
+  const { args, state, uncertain = [], superseded = false } = failed;
+  const steps = Object.keys(failed.steps);
+  const keys = Object.fromEntries([...steps, ...uncertain].map((name) => [name, keyOf(failed, name)]));
+  emit('compensated', { job: args.key, state, uncertain, steps, superseded, keys });
 }
 
 export async function aroundRun(job, next) {
@@ -79,7 +92,7 @@ export function row({ parent, name, n, fails }, job) {
 }
 
 export function run({ program, key }, job) {
-  return new Interpreter(job, job.jobId ?? key).run(program);
+  return new Interpreter(job, key ?? job.jobId).run(program);
 }
 
 class Interpreter {
@@ -123,6 +136,26 @@ class Interpreter {
     }
   }
 
+  cancel() {
+    return TASKS.app.job(this.job.queue, this.job.jobId).cancel();
+  }
+
+  async withdraw() {
+    const { signal } = this.job;
+    await this.cancel();
+    this.report('withdrawn');
+    while (!this.job.stopping && !signal.aborted) await sleep(10);
+    this.report('stopping');
+    await sleep(10, undefined, { signal });
+  }
+
+  async overrun() {
+    await this.until('never').catch((error) => {
+      if (error.interruption !== 'timeout') throw error;
+    });
+    await sleep(10);
+  }
+
   async entry(method, name, ...rest) {
     this.report('reached', { name });
     try {
@@ -150,15 +183,18 @@ class Interpreter {
   async work(node, name) {
     const n = count(this.id, name);
     const outcome = node.first?.[n - 1] ?? node.then ?? 'value';
-    this.report('ran', { name, n, outcome });
+    this.report('ran', { name, n, outcome, key: keyOf(this.job, name) });
     if (node.gate) await this.until(node.gate);
     if (node.delayMs !== undefined) await sleep(node.delayMs);
     if (outcome === 'halt') await this.until('never');
+    if (outcome === 'pause') await this.until(`${name}#${n}`);
+    if (outcome === 'withdraw') await this.withdraw();
+    if (outcome === 'overrun' || outcome === 'late') await this.overrun();
     this.report('left', { name, n, outcome });
-    if (outcome === 'declined') throw new Declined(`${name}#${n}`, 402);
+    if (outcome === 'declined' || outcome === 'overrun') throw new Declined(`${name}#${n}`, 402);
     if (outcome === 'permanent') throw new PermanentError(`${name}#${n}`);
     if (outcome === 'postpone') throw new Postpone(1);
-    if (outcome === 'cancel') await TASKS.app.job(this.job.queue, this.id).cancel();
+    if (outcome === 'cancel') await this.cancel();
     if (node.size) return 'x'.repeat(node.size);
     return { unstorable: { big: 1n }, native: { toJSON: () => [1, 2] } }[outcome] ?? `${name}#${n}`;
   }
@@ -173,6 +209,15 @@ class Interpreter {
     const names = signals.map((each) => each + suffix);
     const signal = await this.entry('waitForAny', name, names, options);
     return [signals[names.indexOf(signal.name)], signal.value];
+  }
+
+  async receive({ topics, options }, name) {
+    const { topic, value } = await this.entry('receive', name, topics, options);
+    return [topic, value];
+  }
+
+  invoke(node, name) {
+    return this.entry('invoke', name, this.child(node, name, 1));
   }
 
   async children(node, name) {

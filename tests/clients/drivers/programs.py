@@ -12,6 +12,7 @@ import time
 import weakref
 from datetime import datetime, timezone
 from pathlib import Path
+from typing import Any
 
 from queen_broker import PermanentError, Postpone, StepError, StepTimeoutError, current_job
 
@@ -51,7 +52,9 @@ def to_python(options):
 def label(error):
     if isinstance(error, Declined):
         return f"Declined {error} {error.code}"
-    if isinstance(error, StepTimeoutError):
+    if type(error).__name__ == "ChildFailedError" and "a bad row" in str(error):
+        return f"ChildFailedError {error.state}"
+    if type(error) is StepTimeoutError:
         return "StepTimeoutError"
     if isinstance(error, StepError) and "taken" in str(error):
         return "StepError taken"
@@ -79,7 +82,19 @@ def complete(coroutine):
 
 def report(job, event, **fields):
     attempt = _attempts.setdefault(job, f"{os.getpid()}.{next(_numbers)}")
-    emit(event, job=job.job_id or job.payload["args"].get("key"), at=attempt, **fields)
+    emit(event, job=job.payload["args"].get("key") or job.job_id, at=attempt, **fields)
+
+
+def key_of(job: Any, name: str) -> str:
+    """The manual of 0.2.0 offers the job's id."""
+    return job.idempotency_key(name) if hasattr(job, "idempotency_key") else f"{job.id} {name}"
+
+
+def compensate(failed: Any) -> None:
+    uncertain = list(getattr(failed, "uncertain", ()))
+    emit("compensated", job=failed.args["key"], state=failed.state, uncertain=uncertain,
+         steps=list(failed.steps), superseded=getattr(failed, "superseded", False),
+         keys={name: key_of(failed, name) for name in [*failed.steps, *uncertain]})
 
 
 def around_run(job):
@@ -122,7 +137,7 @@ async def run_async(program, key=None):
 class Interpreter:
     def __init__(self, is_async):
         self.job = current_job()
-        self.id = self.job.job_id or self.job.payload["args"].get("key")
+        self.id = self.job.payload["args"].get("key") or self.job.job_id
         self.is_async = is_async
         self.branches = []  # the event loop does not keep its tasks
 
@@ -150,9 +165,31 @@ class Interpreter:
 
     async def hold(self, gate):
         while not counter(self.id, gate).exists():
-            if self.job.interruption and not self.is_async:
+            if self.job.interrupted.is_set() and not self.is_async:
                 raise RuntimeError("interrupted")
             await self.pause(0.01)
+
+    async def cancel(self) -> None:
+        handle = TASKS["app"].job(self.job.queue, self.job.job_id)
+        await handle.cancel_async() if self.is_async else handle.cancel()
+
+    async def withdraw(self) -> None:
+        await self.cancel()
+        self.report("withdrawn")
+        while not (getattr(self.job, "stopping", None) or self.job.interruption):
+            await self.pause(0.01)
+        self.report("stopping")
+        await self.pause(0.01)
+        if self.job.interruption:
+            raise RuntimeError("interrupted")
+
+    async def overrun(self) -> None:
+        try:
+            await self.hold("never")
+        except (RuntimeError, asyncio.CancelledError):
+            if self.job.interruption or not self.job.interrupted.is_set():
+                raise
+        await self.pause(0.01)
 
     async def call(self, method, *arguments, **options):
         if self.is_async:
@@ -187,7 +224,7 @@ class Interpreter:
     async def work(self, node, name):
         n = count(self.id, name)
         outcome = [*node.get("first", []), *[node.get("then", "value")] * n][n - 1]
-        self.report("ran", name=name, n=n, outcome=outcome)
+        self.report("ran", name=name, n=n, outcome=outcome, key=key_of(self.job, name))
         try:
             if "gate" in node:
                 await self.hold(node["gate"])
@@ -195,19 +232,24 @@ class Interpreter:
                 await self.pause(node["delayMs"] / 1000)
             if outcome == "halt":
                 await self.hold("never")
+            if outcome == "pause":
+                await self.hold(f"{name}#{n}")
+            if outcome == "withdraw":
+                await self.withdraw()
+            if outcome in ("overrun", "late"):
+                await self.overrun()
         except asyncio.CancelledError:
             self.report("left", name=name, n=n, outcome="cancelled")
             raise
         self.report("left", name=name, n=n, outcome=outcome)
-        if outcome == "declined":
+        if outcome in ("declined", "overrun"):
             raise Declined(f"{name}#{n}", 402)
         if outcome == "permanent":
             raise PermanentError(f"{name}#{n}")
         if outcome == "postpone":
             raise Postpone(0.001)
         if outcome == "cancel":
-            handle = TASKS["app"].job(self.job.queue, self.id)
-            await handle.cancel_async() if self.is_async else handle.cancel()
+            await self.cancel()
         if "size" in node:
             return "x" * node["size"]
         return {"unstorable": object(), "native": (1, 2)}.get(outcome, f"{name}#{n}")
@@ -226,6 +268,12 @@ class Interpreter:
         signals = [each + suffix for each in node["signals"]]
         signal = await self.entry("wait_for_any", name, signals, **options)
         return [signal.name.removesuffix(suffix), signal.value]
+
+    async def op_receive(self, node: dict, name: str, _: str) -> list[object]:
+        return list(await self.entry("receive", name, node["topics"], **to_python(node["options"])))
+
+    async def op_invoke(self, node: dict, name: str, _: str) -> object:
+        return await self.entry("invoke", name, self.child(node, name, 1))
 
     async def op_children(self, node, name, _):
         def calls():

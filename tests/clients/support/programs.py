@@ -10,24 +10,27 @@ def op(kind, **fields):
     return {"op": kind, **{key: value for key, value in fields.items() if value is not None}}
 
 
-def step(name, *first, retries=None, backoffMs=(0, 0), **fields):
+def step(name, *first, retries=None, backoffMs=(0, 0), timeoutMs=None, **fields):
     """A step whose function has an effect. Run n returns `name#n`, unless it has another outcome.
 
     first: The outcomes of the first runs; `then` is that of the others. They are `value`, the
         errors `declined` and `permanent`, `postpone`, `halt` (hangs until it is interrupted),
         `cancel` (cancels its job), `unstorable`, and `native` (a value whose JSON form differs).
+        `pause` waits for the gate `name#n`, and `withdraw` cancels its job and waits until the
+        worker knows. `overrun` fails a moment after the step's timeout, and `late` returns then.
     gate: The function waits until the test opens this gate, or a step or mark of this name has run.
         The gate `failed` opens when the handler has failed.
     delayMs: The function takes this long.
     size: It returns this many characters, and the operation's value is their number.
     """
-    options = None if retries is None else {"retries": retries, "backoffMs": backoffMs}
-    return op("step", name=name, first=first or None, options=options, **fields)
+    options = {} if retries is None else {"retries": retries, "backoffMs": backoffMs}
+    options |= {"timeoutMs": timeoutMs} if timeoutMs else {}
+    return op("step", name=name, first=first or None, options=options or None, **fields)
 
 
-def nest(name, *body):
+def nest(name, *body, **fields):
     """A step whose function runs a program."""
-    return op("step", name=name, body=body)
+    return step(name, body=body, **fields)
 
 
 def sleep(name, ms=None, **fields):
@@ -44,6 +47,17 @@ def wait(name, timeoutMs=None, signals=None):
     """With `signals` it waits for any of them, and its value is [signal, value]."""
     options = {} if timeoutMs is None else {"timeoutMs": timeoutMs}
     return op("wait", name=name, options=options, signals=signals)
+
+
+def receive(name: str, topics: str | list[str], timeoutMs: int | None = None) -> dict[str, object]:
+    """Its value is [topic, value]."""
+    options = {} if timeoutMs is None else {"timeoutMs": timeoutMs}
+    return op("receive", name=name, options=options, topics=topics)
+
+
+def invoke(name: str, **fields: object) -> dict[str, object]:
+    """Runs the child 1 of `children`, whose result is 2."""
+    return op("invoke", name=name, **fields)
 
 
 def children(name, count, **fields):

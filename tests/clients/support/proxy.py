@@ -3,8 +3,10 @@ import http.client
 import itertools
 import json
 import re
+import socket
 import threading
 import time
+from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 LOSE = "lose"
@@ -22,6 +24,8 @@ class Proxy(ThreadingHTTPServer):
         self.paths = []
         self.headers = []
         self.faults = {}
+        self.is_down = False
+        self.polls: set[socket.socket] = set()
         threading.Thread(target=self.serve_forever, args=[0.02], daemon=True).start()
 
     def inject(self, route, faults):
@@ -36,6 +40,16 @@ class Proxy(ThreadingHTTPServer):
     def announce(self, *features: str) -> None:
         """Poses as an older broker, which has only these features."""
         self.inject("capabilities", itertools.repeat((200, {}, {"features": features})))
+
+    def go_down(self) -> None:
+        """Ends the waiting pops, and fails every request until `come_up`."""
+        self.is_down = True
+        for upstream in list(self.polls):
+            with suppress(OSError):
+                upstream.shutdown(socket.SHUT_RDWR)
+
+    def come_up(self) -> None:
+        self.is_down = False
 
     def bodies(self, route):
         return [body for name, body in self.requests if name == route]
@@ -56,6 +70,9 @@ class _Handler(BaseHTTPRequestHandler):
         self.path = re.sub("^http://[^/]*", "", self.path)  # as a forward proxy receives it
         route = self.path.partition("?")[0].removeprefix("/api/v1").split("/")[1]
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if self.server.is_down:
+            self.close_connection = True
+            return
         fault = next(self.server.faults.get(route, iter(())), None)
         self.server.requests.append((route, json.loads(body or "null")))
         self.server.paths.append(self.path)
@@ -67,9 +84,14 @@ class _Handler(BaseHTTPRequestHandler):
         upstream = http.client.HTTPConnection("127.0.0.1", self.server.broker.port)
         try:
             upstream.request(self.command, self.path, body or None)
+            if route == "pop":
+                self.server.polls.add(upstream.sock)
+                if self.server.is_down:
+                    self.server.go_down()
             response = upstream.getresponse()
             content = response.read()
         finally:
+            self.server.polls.discard(upstream.sock)
             upstream.close()
         if fault == LOSE:
             self.close_connection = True

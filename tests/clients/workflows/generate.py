@@ -6,6 +6,8 @@ from dataclasses import dataclass, field
 from support import programs as p
 
 NEVER = 30 * p.DAY
+TEN_YEARS = 3653 * p.DAY
+STEP_TIMEOUT = 20
 
 
 @dataclass
@@ -21,14 +23,25 @@ class Case:
     """The waits whose late signals are sent only after a suspension."""
     repairs: dict = field(default_factory=dict)
     """By a wait's name, the signal that an operator sends if its timeout has killed the job."""
+    messages: dict = field(default_factory=dict)
+    """By a name, the topics and values that are sent after the job has reached it."""
 
 
-def generate(seed, *, branches, limits, halts, tick):
-    """`limits` allows asyncio.wait_for.
+@dataclass(frozen=True)
+class Options:
+    tick: int
+    """A wait lasts 1 to 4 times this long."""
+    branches: bool
+    limits: bool
+    """Whether a program may use asyncio.wait_for."""
+    disturbances: tuple[str, ...]
+    """The outcomes of steps during which the job or its worker is disturbed."""
+    released_api: bool
+    """Whether a program may use only what the libraries of 0.2.0 have."""
 
-    `halts` allows steps that hang until their worker ends. A wait lasts 1 to 4 `tick`s.
-    """
-    generator = _Generator(seed, branches, limits, halts, tick)
+
+def generate(seed: int, options: Options) -> Case:
+    generator = _Generator(seed, options)
     generator.case.program = generator.program()
     return generator.case
 
@@ -47,10 +60,11 @@ class _Place:
 
 
 class _Generator:
-    def __init__(self, seed, branches, limits, halts, tick):
+    def __init__(self, seed: int, options: Options) -> None:
         self.case = Case(seed)
         self.random = random.Random(seed)
-        self.branches, self.limits, self.halts, self.tick = branches, limits, halts, tick
+        self.options, self.branches, self.tick = options, options.branches, options.tick
+        self.is_gentle = "withdraw" in options.disturbances
         self.numbers = itertools.count(1)
         self.budget = self.random.randint(5, 14)
 
@@ -62,13 +76,15 @@ class _Generator:
         return f"{prefix}{next(self.numbers)}"
 
     def block(self, place, least=1, most=2):
-        return [self.node(place) for _ in range(self.random.randint(least, most))]
+        nodes = [self.node(place) for _ in range(self.random.randint(least, most))]
+        return nodes + [p.progress(1)] * self.chance(0.2)
 
     def program(self):
         """Most faults show in a replay, so most programs end with one. The seed chooses the rare
         kinds of program, so that a short range of seeds has each."""
         replay = [p.sleep("last", self.tick), p.step("end")]
-        rare = [self.long_back_off, self.wait_in_step, self.deploy, self.trip_of_task]
+        rare = [self.long_back_off, self.wait_in_step, self.deploy, self.trip_of_task,
+                self.late_deadline]
         if (index := self.case.seed % 50) < len(rare):
             return rare[index]() + replay
         return self.block(_Place(), 2, 4) + (replay if self.chance(0.7) else [])
@@ -84,6 +100,19 @@ class _Generator:
         changed = p.version([p.step(old)], [p.step(new, rejected=old)], gate=old)
         return [*self.line(), p.attempt([p.step(self.name("s"), then="declined")], [changed]),
                 *self.line()]
+
+    def late_deadline(self) -> list:
+        """A branch that reads or writes beats a deadline, which passes before the replay."""
+        if not self.branches:
+            return self.line(1)
+        deadline, ship = self.name("z"), self.name("s")
+        self.case.late[ship] = deadline
+        pay = [p.children(self.name("c"), 1, lazy=False, dead=[], outcomes=True), p.progress(1)]
+        self.case.late["delivery"] = "delivery"
+        self.case.patient.append("delivery")
+        return [p.choose(p.race(pay, [p.sleep(deadline, NEVER)]),
+                         {0: [p.step(ship)], 1: [p.step(self.name("s"))]}),
+                p.sleep("delivery", NEVER)]
 
     def long_back_off(self):
         """It ends only if the job suspends."""
@@ -108,7 +137,7 @@ class _Generator:
 
     def trip_of_task(self):
         """A task raises a saved failure, and its steps may wait."""
-        if self.halts:  # a task can catch a shutdown
+        if self.options.disturbances:  # a task can catch a shutdown
             return self.line(1)
         self.case.task = "task"
         undo = [p.step(self.name("s"), undoes=True)]
@@ -119,7 +148,11 @@ class _Generator:
         waits = 0 if place.in_step else 1
         kinds = {self.step: 6, self.sleep: waits, self.wait: 2 * waits, self.children: waits / 2,
                  self.bug: 0 if place.in_step or place.in_branch else 1}
-        if self.limits and not place.in_branch:
+        if not self.options.released_api:
+            kinds |= {self.timed_step: 0.8, self.invoke: waits / 2}
+            if not place.in_branch and place.suffixes == ("",):
+                kinds[self.inbox] = waits
+        if self.options.limits and not place.in_branch:
             kinds[self.limit] = 0.8
         if place.depth < 3 and self.budget > 0:
             kinds |= {self.attempt: 4, self.nest: 1.2, self.loop: 0.6, self.any: waits}
@@ -137,9 +170,12 @@ class _Generator:
         self.decoy(name, place)
         if place.in_branch and self.chance(0.6):
             fields["delayMs"] = self.random.choice([0, 1, 3, 8, 20])
+        if self.is_gentle and not failing and not place.cancellable and self.chance(0.4):
+            return p.step(name, self.random.choice(self.options.disturbances), **fields)
         if self.chance(0.25 if place.in_step else 0.12):
-            first.append("halt" if self.halts and self.chance(0.7) else "postpone")
-        elif not place.in_branch and self.chance(0.06):
+            halts = "halt" in self.options.disturbances and self.chance(0.7)
+            first.append("halt" if halts else "postpone")
+        elif not place.in_branch and self.chance(0.04):
             first.append("unstorable")
         if self.chance(0.3 if failing else 0.1):
             retries = self.random.randint(1, 2)
@@ -157,6 +193,31 @@ class _Generator:
                 [["declined"], ["declined"] * 2, ["permanent"]], [5, 2, 1])[0]
         return p.step(name, *first, **fields)
 
+    def timed_step(self, _: _Place) -> dict:
+        return p.step(self.name("s"), self.random.choice(["overrun", "overrun", "late", "value"]),
+                      timeoutMs=STEP_TIMEOUT, retries=self.random.choice([None, 1]))
+
+    def invoke(self, place: _Place) -> dict:
+        return p.invoke(self.name("i"), dead=[1] * self.chance(0.5 if place.caught else 0.1))
+
+    def inbox(self, place: _Place) -> dict:
+        """Receives that must get their messages in order, after some that must get none."""
+        topics = [f"t{next(self.numbers)}" for _ in range(self.random.randint(1, 2))]
+        body = []
+        if self.chance(0.3):
+            body.append(p.attempt([p.receive(self.name("r"), topics, self.duration())]))
+        if self.branches and self.chance(0.6):
+            body.append(p.race([p.receive(self.name("r"), topics, NEVER)],
+                               [p.sleep(self.name("z"), self.tick)], cancel=self.chance(0.3)))
+        body.append(p.step(trigger := self.name("s"), delayMs=20))
+        messages = [(self.random.choice(topics), self.name("m"))
+                    for _ in range(self.random.randint(1, 3))]
+        self.case.messages[trigger] = messages
+        for message in messages:
+            body += [{**p.receive(self.name("r"), topics, TEN_YEARS), "gets": message},
+                     *self.line()[:1]]
+        return p.attempt(body, catches="declined")
+
     def duration(self):
         return self.random.randint(1, 4) * self.tick
 
@@ -164,7 +225,7 @@ class _Generator:
         name = self.name("z")
         if self.chance(0.2):  # a signal ends it
             self.arrange(name, name, place)
-            return p.sleep(name, NEVER)
+            return p.sleep(name, NEVER if self.options.released_api else TEN_YEARS)
         return p.sleep(name, until=0) if self.chance(0.1) else p.sleep(name, self.duration())
 
     def arrange(self, name, signal, place):
@@ -204,8 +265,9 @@ class _Generator:
     def children(self, place):
         name, count = self.name("c"), self.random.randint(0, 3)
         self.decoy(name, place)
-        return p.children(name, count, lazy=self.chance(0.5),
-                          dead=[n for n in range(count) if self.chance(0.2)])
+        dead = [n for n in range(count) if self.chance(0.2)]
+        return p.children(name, count, lazy=self.chance(0.5), dead=dead,
+                          outcomes=not dead and self.chance(0.6))
 
     def bug(self, _):
         return p.bug(self.name("b"), fatal=self.chance(0.4))
@@ -213,7 +275,7 @@ class _Generator:
     def attempt(self, place):
         inner = place.inner(caught=True)
         body = self.block(inner, 0, 1)
-        if self.chance(0.7) or not body:
+        if self.chance(0.7) or all(each["op"] == "progress" for each in body):
             body.append(self.step(inner, failing=True))
         always = None
         if not place.cancellable and self.chance(0.2):

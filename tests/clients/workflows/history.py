@@ -5,10 +5,13 @@ run had a cause that the rules accept, and then gives the reference the last run
 """
 from collections import defaultdict
 
-from .generate import NEVER
+from .generate import NEVER, STEP_TIMEOUT
 from .reference import allows, entries
 
-ERRORS = ("Declined", "PermanentError", "StepTimeoutError", "StepError taken")
+ERRORS = ("Declined", "PermanentError", "StepTimeoutError", "StepError taken", "StepOverrunError",
+          "ChildFailedError")
+VALUES = ("value", "pause", "withdraw", "late")
+"""The outcomes with which a step's function returns."""
 
 
 class Violation(AssertionError):
@@ -22,13 +25,17 @@ def require(condition, text):
 
 class History:
     """`events` are those of drivers/programs.py, and the operator's: `signalled`, `died`, `retried`
-    and `tick`. `stopped` has the ids of the processes that were killed or shut down."""
+    and `tick`. `stopped` has the ids of the processes that were killed, or shut down without a
+    grace period."""
 
     def __init__(self, case, events, stopped, retries):
         self.case, self.retries = case, retries
         self.entries = dict(entries(case.program))
         self.events = [{**each, "index": index} for index, each in enumerate(events)]
         self._interrupted = set()
+        """The attempts that something other than their handler has ended."""
+        self._cut_off = set()
+        """Those whose steps had no time to finish."""
         attempts = self.find("began")
         for attempt, following in zip(attempts, [*attempts[1:], None]):
             at = attempt["at"]
@@ -36,10 +43,11 @@ class History:
             is_last_of_process = not following or following["pid"] != attempt["pid"]
             lost_its_lease = (following and following["attempt"] > attempt["attempt"]
                               and not self.find("failed", at=at))
-            if (not ended or ended[0]["interruption"] or lost_its_lease
-                    or self.find("left", at=at, outcome="unstorable")
-                    or self.rejected(at=at)
-                    or (is_last_of_process and attempt["pid"] in stopped)):
+            if is_last_of_process and attempt["pid"] in stopped:
+                self._cut_off.add(at)
+            if (not ended or ended[0]["interruption"] or lost_its_lease or at in self._cut_off
+                    or "cannot be stored" in ended[0].get("error", "") or self.rejected(at=at)
+                    or self.find("withdrawn", at=at)):
                 self._interrupted.add(at)
 
     def find(self, event, after=None, before=None, **fields):
@@ -84,6 +92,9 @@ class History:
             for run, again in zip(each, each[1:]):
                 require(self.may_repeat(run, again), f"the step {name} has run again")
             self.check_own_retries(name, each)
+        self.check_keys()
+        self.check_stops()
+        self.check_hooks()
         self.check_children()
         self.check_deaths()
         self.check_repairs()
@@ -98,6 +109,10 @@ class History:
                             if "undoes" not in self.entries[name]), key=lambda run: run["index"])
         if status["state"] == "completed":
             ending = "value", status["result"]
+        elif status["state"] == "cancelled" or "cannot be stored" in status["lastError"]:
+            require(self.find("withdrawn") or self.find("left", outcome="unstorable"),
+                    f"the job is {status['state']} without a cause")
+            ending = None
         else:
             failed = self.first("failed", at=self.find("began")[-1]["at"])
             require(failed, f"the job is {status['state']}, although its handler has not failed")
@@ -108,8 +123,55 @@ class History:
     @staticmethod
     def result_of(run):
         text = f"{run['name']}#{run['n']}"
-        return {"value": ("value", text), "declined": ("error", f"Declined {text} 402"),
+        overrun = f"StepOverrunError step {run['name']} timed out after {STEP_TIMEOUT / 1000} s"
+        return {**dict.fromkeys(VALUES, ("value", text)), "overrun": ("error", overrun),
+                "declined": ("error", f"Declined {text} 402"),
                 "permanent": ("error", f"PermanentError {text}")}.get(run["outcome"])
+
+    def check_keys(self) -> None:
+        """A step has one idempotency key, in every attempt and hook, and shares it with none."""
+        pairs = {(run["name"], run["key"]) for run in self.find("ran")}
+        pairs |= {pair for hook in self.find("compensated") for pair in hook["keys"].items()}
+        require(len(pairs) == len(dict(pairs)) == len({key for _, key in pairs}),
+                f"the idempotency keys are {sorted(pairs)}")
+
+    def check_stops(self) -> None:
+        for stopping in self.find("stopping"):
+            for reached in self.find("reached", stopping, at=stopping["at"]):
+                name = reached["name"]
+                started = any(self.find(each, reached, name=name, at=reached["at"])
+                              for each in ("ran", "entered"))
+                require(self.entries[name]["within"] or not started,
+                        f"the step {name} has started after the request to stop")
+        for run in self.find("ran"):
+            name, at = run["name"], run["at"]
+            if at not in self._cut_off and not self.entries[name]["cancellable"]:
+                following = self.first("ran", run, name=name) or self.first("saw", run, name=name)
+                require(self.find("left", run, following, name=name, outcome=run["outcome"]),
+                        f"the step {name} was cut off, or the job has gone on beside it")
+
+    def check_hooks(self) -> None:
+        """A hook can undo every effect: it has each value, and the names of the other steps."""
+        for hook in self.find("compensated"):
+            for left in self.find("left", None, hook):
+                name, outcome = left["name"], left["outcome"]
+                if outcome in VALUES:
+                    require(name in hook["steps"] and name not in hook["uncertain"],
+                            f"the hook has not got the value of {name}")
+                elif outcome in ("unstorable", "overrun", "cancelled"):
+                    require(name in hook["steps"] + hook["uncertain"],
+                            f"the hook does not know that {name} may have had its effect")
+            require(all(self.find("ran", None, hook, name=name) or self.find("entered", name=name)
+                        or self.entries[name]["cancellable"] for name in hook["uncertain"]),
+                    "a step that has not run is uncertain")
+            require(not self.find("ran", hook, self.first("retried", hook)),
+                    "a step has run after the compensation")
+        for retried in self.find("retried"):
+            require(not retried["unforced"], "a plain retry has followed the compensation")
+        for successor in self.find("succeeded"):
+            require(self.find("compensated", None, successor) and not self.find("left", successor),
+                    "the job's successor has not waited for it and its hook")
+            require(not self.find("ran", key=successor["key"]), "a successor has the same key")
 
     def check_handlers(self):
         for caught in self.find("caught"):
@@ -128,9 +190,6 @@ class History:
                     "reached", None, end, at=at, name=run["name"])
                 require(was_called or self.entries[run["name"]]["within"],
                         f"the step {run['name']} has started after the handler's end")
-        for left in self.find("left", outcome="cancelled"):
-            require(left["at"] in self._interrupted or self.entries[left["name"]]["cancellable"],
-                    f"the library has cancelled the step {left['name']}")
 
     def check_enclosing_steps(self):
         """The function of a step may have effects of its own, so a workflow does not suspend in it,
@@ -150,16 +209,15 @@ class History:
         if not left or left["outcome"] == "postpone":
             return not seen and (left or at in self._interrupted or self.end_of_handler(at))
         if left["outcome"] == "unstorable":
-            return True
+            return at in self._cut_off
         if left["outcome"] == "cancelled":
             return not self.has_survived(left)
-        if left["outcome"] == "value":
-            return not seen and (at in self._interrupted or self.entries[name]["cancellable"]
-                                 and not self.has_survived(left))
+        if left["outcome"] in VALUES:
+            return not seen and at in self._cut_off
         if self.case.task == "task" and self.find("failed", left, again, at=at):
             return True
         if not seen:
-            return left["outcome"] == "declined" or not self.has_suspended(at)
+            return left["outcome"] in ("declined", "overrun") or not self.has_suspended(at)
         return all(each["at"] == at for each in seen) and not self.has_survived(seen[0])
 
     def check_own_retries(self, name, runs):
@@ -168,7 +226,7 @@ class History:
         if not retries or not seen or not seen.get("error", "").startswith(ERRORS):
             return
         runs = [run for run in runs if run["index"] < seen["index"]]
-        failed = [run for run in runs if run["outcome"] in ("declined", "permanent")]
+        failed = [run for run in runs if run["outcome"] in ("declined", "permanent", "overrun")]
         unsure = sum(not self.has_suspended(run["at"]) and run["at"] != seen["at"]
                      for run in failed)
         expected = 1 if failed[-1]["outcome"] == "permanent" else retries + 1
@@ -177,6 +235,9 @@ class History:
 
     def check_children(self):
         for name, node in self.entries.items():
+            if node["op"] == "invoke":
+                require(len({each["jobId"] for each in self.find("row", name=name)}) <= 1,
+                        f"{name} has created its child twice")
             if node["op"] != "children":
                 continue
             rows = {(each["n"], each["jobId"]) for each in self.find("row", name=name)}
@@ -200,7 +261,7 @@ class History:
             died = self.find("died", event, self.first("began", event))
             if self.case.task == "task":
                 require(not died and failures == 1, f"a task has kept its failure {event['error']}")
-            elif event["error"].startswith(("Declined", "Bug")):
+            elif event["error"].startswith(("Declined", "Bug", "StepOverrunError")):
                 surely, possibly = self.is_saved(event)
                 require(died or not surely, f"a saved failure was retried: {event['error']}")
                 require(not died or possibly or failures > self.retries,
@@ -246,7 +307,8 @@ class History:
         for name, node in self.entries.items():
             length = node.get("ms", node.get("until", node.get("options", {}).get("timeoutMs")))
             reached = self.first("reached", name=name)
-            if not ticks or length is None or not reached or node.get("taken"):
+            if not ticks or length is None or not reached or node.get("taken") or (
+                    node["op"] == "step" or "gets" in node):
                 continue
             deadline = time_of(reached) + length
             names = [each + node["suffix"] for each in node.get("signals", [node["name"]])]

@@ -1,26 +1,49 @@
-"""QUEEN_WORKFLOW_SEEDS=FIRST:END replaces the seeds of every test."""
+"""QUEEN_WORKFLOW_SEEDS=FIRST:END replaces the seeds of every test.
+
+With QUEEN_WORKFLOW_API=0.2.0, the programs use only what the libraries of that release have.
+"""
 import os
 
 from support.flows import FlowScenario, also
+from support.programs import HOUR
 from support.scenario import LANGUAGE, slow
 
-from .runner import violations
+from .generate import Options
+from .runner import LEASE, violations
+
+RELEASED_API = os.environ.get("QUEEN_WORKFLOW_API") == "0.2.0"
 
 
 @also(plain=True, captured=True)
 class Workflows(FlowScenario):
-    def check(self, seeds):
+    def check(self, seeds: range, is_gentle: bool = False) -> None:
         if chosen := os.environ.get("QUEEN_WORKFLOW_SEEDS"):
             seeds = range(*map(int, chosen.split(":")))
-        app = self.own_app(leaseTime=2, maxDeliveries=100)
-        limits = LANGUAGE == "python" and not self.plain
-        if found := violations(app, seeds, branches=not self.plain, limits=limits):
+        app = self.own_app(leaseTime=LEASE, maxDeliveries=100)
+        disturbances = () if self.captured else ("halt",)
+        if is_gentle:
+            disturbances = ("withdraw", *["value" if self.captured else "pause"] * 2)
+            app.settings["sagas"] = {"workflow": {} if RELEASED_API else {"compensates": True}}
+        options = Options(tick=HOUR if self.captured else 10, branches=not self.plain,
+                          limits=LANGUAGE == "python" and not self.plain,
+                          disturbances=disturbances, released_api=RELEASED_API)
+        if found := violations(app, seeds, options):
             titles = [each.partition("\n")[0][:200] for each in found]
             self.fail("\n".join([*titles, "The shortest:", min(found, key=len)]))
 
-    def test_random_workflows_do_what_their_code_says(self):
-        self.check(range(4 + (46 if self.captured else 12) // (2 if self.plain else 1)))
+    def count(self) -> int:
+        return (45 if self.captured else 12) // (2 if self.plain else 1)
+
+    def test_random_workflows_do_what_their_code_says(self) -> None:
+        self.check(range(5 + self.count()))
+
+    def test_no_cancellation_deploy_or_outage_repeats_or_hides_a_step(self) -> None:
+        self.check(range(5, 5 + self.count()), is_gentle=True)
 
     @slow
-    def test_many_more(self):
+    def test_many_more(self) -> None:
         self.check(range(1000, 1500 if self.captured else 1150))
+
+    @slow
+    def test_many_more_with_gentle_interruptions(self) -> None:
+        self.check(range(2000, 2300 if self.captured else 2100), is_gentle=True)

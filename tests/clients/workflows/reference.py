@@ -9,7 +9,7 @@ def entries(program, suffix="", within=(), cancellable=False):
     """Yields the names of a program's steps, waits and joins, each with its operation and place."""
     for node in program:
         kind = node["op"]
-        if kind in ("step", "sleep", "wait", "children"):
+        if kind in ("step", "sleep", "wait", "children", "receive", "invoke"):
             yield node["name"] + suffix, {
                 **node, "suffix": suffix, "within": within, "cancellable": cancellable}
         suffixes = [f"{suffix}.{n}" for n in range(node["times"])] if kind == "loop" else [suffix]
@@ -26,7 +26,7 @@ def allows(case, effects, ending, never):
     """Whether the program can have `effects`, in their order, and then end with `ending`.
 
     effects: (step, result) for each function that has run. The result is None if it did not end.
-    ending: A result, which is ("value", JSON value) or ("error", label).
+    ending: A result, which is ("value", JSON value) or ("error", label). None allows any rest.
     never: A wait of this length does not time out.
     """
     reference = _Reference(case, effects, never)
@@ -34,6 +34,8 @@ def allows(case, effects, ending, never):
     seen, pending = {first}, [first]
     while pending:
         done, (main, *others) = pending.pop()
+        if done == len(effects) and not ending:
+            return True
         if _has_ended(main):
             if done == len(effects) and main == (ending[0], _freeze(ending[1])):
                 return True
@@ -88,6 +90,8 @@ class _Reference:
         if kind == "limit":
             race = "race", (self.block(node["body"], suffix), ("timer",))
             return "then", race, ("keep", ("value", "gave up"))
+        if kind == "progress":
+            return ("timer",)
         if kind == "version":
             return self.block(node["old"], suffix)
         if kind == "loop":
@@ -188,6 +192,14 @@ class _Reference:
 
     def endings(self, name, node):
         """How a wait or a join can end. A signal's value is its name in capitals."""
+        if node["op"] == "invoke":
+            return [("error", "ChildFailedError dead") if node["dead"] else ("value", 2)]
+        if "gets" in node:
+            return [("value", node["gets"])]
+        if node["op"] == "receive":
+            return [("error", "StepTimeoutError")] * (node["options"]["timeoutMs"] < self.never)
+        if node.get("outcomes"):
+            return [("value", tuple(2 * n for n in range(node["count"])))]
         if node["op"] == "children":
             return [("value", (node["count"], node["count"] - len(node["dead"]),
                                len(node["dead"])))]

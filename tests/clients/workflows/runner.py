@@ -1,17 +1,19 @@
-"""Runs generated workflows through a library. It sends their signals, ends their workers, and
-retries them as an operator would."""
+"""Runs generated workflows through a library. It sends their signals and messages, disturbs their
+workers, and retries them as an operator would."""
 import itertools
 import json
 import time
+from collections.abc import Callable
 
-from support.broker import TIMEOUT
-from support.flows import FINISHED
-from support.programs import HOUR
+from support.broker import TIMEOUT, eventually
+from support.flows import FINISHED, Application
+from support.programs import HOUR, step
 
-from .generate import generate
+from .generate import Options, generate
 from .history import History, Violation
 
 RETRIES = 2
+LEASE = 2
 _IDLE = 0.25  # seconds without an event. It only chooses when to act.
 
 
@@ -23,6 +25,9 @@ class Run:
         self.events = flow.app.events.of(flow.id)
         self.status = None
         self._late = dict(case.late)
+        self._messages = dict(case.messages)
+        self._hook = flow.app.settings.get("sagas", {}).get(case.task)
+        self._successor = None
         self._deaths = []
         for name in case.early:
             self.signal(name)
@@ -34,17 +39,47 @@ class Run:
         if self.flow.try_call("signal", name, name.upper()).get("value"):
             self.note("signalled", name=name)
 
+    def send(self, name: str) -> bool:
+        """Sends each message twice. A dead job accepts none, and gets them after its retry."""
+        return all("error" not in self.flow.try_call("send", topic, value, id=value)
+                   for topic, value in self._messages[name] * 2) and bool(self._messages.pop(name))
+
     def attempt(self):
         """The events of the last attempt."""
         began = self.flow.find("began")
         return [each for each in self.events if began and each.get("at") == began[-1]["at"]]
 
-    def is_halted(self, pid):
-        return any(run["pid"] == pid and not self.flow.find("left", name=run["name"], n=run["n"])
-                   for run in self.flow.find("ran", outcome="halt"))
+    def hanging(self, pid: int) -> list[dict]:
+        """The steps that wait for their worker to be disturbed."""
+        return [run for run in self.flow.find("ran", pid=pid) if run["outcome"] in ("halt", "pause")
+                and not self.flow.find("left", name=run["name"], n=run["n"])
+                and not self.flow.find("ended", at=run["at"])]
+
+    def reuse_id(self) -> None:
+        """Starts a job with the same id and step, if possible while this one still runs."""
+        self._successor = f"after {self.flow.id}"
+        program = [step(self.flow.find("ran")[0]["name"])]
+        self.flow.app.client.send([{"task": self.case.task, "jobId": self.flow.id,
+                                    "args": {"program": program, "key": self._successor}}])
+
+    def finish_cancelled(self) -> bool:
+        events = self.flow.app.events
+        ran = events.find("ran", job=self._successor)
+        if ran and self.flow.find("compensated", state="cancelled"):
+            later = {id(each) for each in events.all[events.all.index(ran[0]):]}
+            self.events.insert(len(self.events) - sum(id(each) in later for each in self.events),
+                               {"event": "succeeded", "key": ran[0]["key"]})
+            self.status = {"state": "cancelled"}
+        return bool(self.status)
 
     def act(self, read_status):
         """Sends the signals that are due, and notices the job's end. Returns whether it acted."""
+        if self._successor:
+            return self.finish_cancelled()
+        # A handler with a second branch may return, which completes its job after all.
+        if self.flow.find("withdrawn") and '"race"' not in json.dumps(self.case.program):
+            self.reuse_id()
+            return True
         attempt = self.attempt()
         kinds = {each["event"] for each in attempt}
         rests = any(each["event"] == "ended" and not each["interruption"] for each in attempt)
@@ -55,7 +90,9 @@ class Run:
                and (rests if name in self.case.patient else "ended" in kinds or self.case.seed % 2)]
         for name in due:
             self.signal(self._late.pop(name))
-        may_have_ended = kinds & {"returned", "failed"} or any(
+        due += [name for name in list(self._messages)
+                if self.flow.find("reached", name=name) and self.send(name)]
+        may_have_ended = kinds & {"returned", "failed", "withdrawn"} or any(
             each.get("outcome") == "unstorable" or each["event"] == "ended" and "error" in each
             for each in attempt)
         if read_status or ("ended" in kinds and may_have_ended):
@@ -65,6 +102,10 @@ class Run:
 
     def finish(self, status):
         """Retries a dead job until it dies twice at the same place."""
+        if self._hook is not None and status["state"] != "completed" and (
+                len(self.flow.find("compensated")) <= len(self._deaths)
+                or status.get("compensation") == "running"):
+            return False
         failed = [each["error"] for each in self.attempt() if each["event"] == "failed"]
         seen = self.flow.find("saw")
         place = "".join(failed).partition("#")[0], {(each["name"], "error" in each)
@@ -79,8 +120,10 @@ class Run:
                     and each["name"] in self.case.repairs and failed == ["StepTimeoutError"]]
         if repairs := timeouts and timeouts[-1]:
             self.signal(self.case.repairs[repairs])
-        self.note("retried", repairs=repairs)
-        self.flow.call("retry")
+        unforced = bool(self._hook) and "error" not in self.flow.try_call("retry")
+        self.note("retried", repairs=repairs, unforced=unforced)
+        if not unforced:
+            self.flow.call("retry", **({"force": True} if self._hook else {}))
         return True
 
     def violation(self, stopped):
@@ -95,11 +138,10 @@ class Run:
                                 *events])
 
 
-def violations(app, seeds, **options):
+def violations(app: Application, seeds: range, options: Options) -> list[str]:
     """Runs a workflow for each seed, and describes the first that have broken a rule."""
     app.tasks["workflow"]["retries"] = app.tasks["task"]["retries"] = RETRIES
-    tick = HOUR if app.captured else 10
-    cases = [generate(seed, halts=not app.captured, tick=tick, **options) for seed in seeds]
+    cases = [generate(seed, options) for seed in seeds]
     size = 20 if app.captured else 100
     found = []
     for batch in (cases[first:first + size] for first in range(0, len(cases), size)):
@@ -107,7 +149,8 @@ def violations(app, seeds, **options):
         for task in ("workflow", "task"):
             if group := [case for case in batch if case.task == task]:
                 runs += map(Run, group, app.submit_all([case.program for case in group], task))
-        stopped = (_in_the_test_mode if app.captured else _with_workers)(app, runs)
+        stopped = _in_the_test_mode(app, runs) if app.captured else _with_workers(
+            _Workers(app, is_gentle="halt" not in options.disturbances), runs)
         found += filter(None, (run.violation(stopped) for run in runs))
         if found:
             break
@@ -133,11 +176,66 @@ def _in_the_test_mode(app, runs):
     return set()
 
 
-def _with_workers(app, runs):
-    """Kills the worker or shuts it down, in turn, when some jobs hang in a step."""
-    endings = itertools.cycle(["stop", "kill"])
-    stopped = set()
-    worker = app.work(concurrency=40, graceMs=0)
+class _Workers:
+    """One worker at a time, and the ways to disturb it."""
+
+    def __init__(self, app: Application, is_gentle: bool) -> None:
+        self.stopped: set[int] = set()
+        """The processes that have ended without a grace period."""
+        self._app = app
+        self._proxy = app.proxy() if is_gentle else None
+        self._disturbances = itertools.cycle(
+            [self._deploy, self._outage, self._deploy] if is_gentle else [self._stop, self._kill])
+        self._start()
+
+    def disturb(self, runs: list[Run]) -> None:
+        next(self._disturbances)(runs)
+
+    def _start(self) -> None:
+        self.worker = self._app.work(self._proxy, concurrency=40,
+                                     graceMs=TIMEOUT * 1000 if self._proxy else 0)
+
+    def _stop(self, runs: list[Run]) -> None:
+        self.worker.stop()
+        self._kill(runs)
+
+    def _kill(self, _: list[Run]) -> None:
+        self.worker.kill()
+        self.stopped.add(self.worker.pid)
+        self._start()
+
+    def _deploy(self, runs: list[Run]) -> None:
+        logged = self._logs("stopping;")
+        self.worker.process.terminate()
+        self._app.events.until(logged)
+        for run in runs:
+            for each in run.hanging(self.worker.pid):
+                run.note("stopping", at=each["at"])
+        eventually(lambda: self._resume(runs) or self.worker.process.poll() == 0)
+        self._start()
+
+    def _outage(self, runs: list[Run]) -> None:
+        """It outlasts the leases. Half of the steps end at its start, and the others at its end."""
+        logged = self._logs("lost its lease")
+        self._proxy.go_down()
+        self._resume(runs[::2])
+        self._app.events.until(logged)
+        time.sleep(LEASE / 2)  # the rest of the simulated outage
+        self._resume(runs)
+        self._proxy.come_up()
+
+    def _resume(self, runs: list[Run]) -> None:
+        for run in runs:
+            for each in run.hanging(self.worker.pid):
+                run.flow.open(f"{each['name']}#{each['n']}")
+
+    def _logs(self, text: str) -> Callable[[], bool]:
+        return lambda: any(text in each["text"]
+                           for each in self._app.events.find("log", pid=self.worker.pid))
+
+
+def _with_workers(workers: _Workers, runs: list[Run]) -> set[int]:
+    """Disturbs the worker when some jobs hang in a step."""
     sizes, changed_at, read_at = {}, time.monotonic(), 0
     while runs := [run for run in runs if not run.status]:
         if time.monotonic() > changed_at + TIMEOUT:
@@ -151,11 +249,9 @@ def _with_workers(app, runs):
             elif not is_idle:
                 continue
             run.act(is_idle and time.monotonic() > changed_at + 4)
-        halted = sum(run.is_halted(worker.pid) for run in runs)
+        halted = sum(bool(run.hanging(workers.worker.pid)) for run in runs)
         if halted > len(sizes) // 12 or (halted and is_idle):
-            getattr(worker, next(endings))()
-            stopped.add(worker.pid)
-            worker = app.work(concurrency=40, graceMs=0)
+            workers.disturb(runs)
             changed_at = time.monotonic()
-    worker.kill()
-    return stopped
+    workers.worker.kill()
+    return workers.stopped
