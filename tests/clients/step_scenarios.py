@@ -267,9 +267,9 @@ class Limits(FlowScenario):
             ("name a is used twice", [step("a"), sleep("a", 1)]),
             ("name of a step must have", [step("\n")]),
             (f"step a cannot be stored.*{MIB + 1} bytes.*{MIB}", [step("a", size=MIB - 1)]),
-            ("must be from 0", [sleep("a", 91 * DAY)]),
+            ("must be from 0", [sleep("a", 3661 * DAY)]),
             ("must be from 0", [sleep("a", -1)]),
-            ("90 days", [sleep("a", until=time.time() * 1000 + 200 * DAY)]),
+            ("ten years", [sleep("a", until=time.time() * 1000 + 3800 * DAY)]),
             ("a child must be", [children("a", 1, invalid=True)]),
         ]
         for text, program in cases:

@@ -96,6 +96,24 @@ export class StepTimeoutError extends StepError {
   override name = 'StepTimeoutError';
 }
 
+/** A step has stopped at its timeout. Unlike other `StepError`s, this one is retried. */
+export class StepOverrunError extends StepTimeoutError {
+  override name = 'StepOverrunError';
+
+  static {
+    Object.assign(this.prototype, { [PERMANENT]: false });
+  }
+}
+
+/** The child of `job.invoke` has finished without completing. The message ends with its error. */
+export class ChildFailedError extends JobFailedError {
+  override name = 'ChildFailedError';
+
+  static {
+    Object.assign(this.prototype, { [PERMANENT]: true });
+  }
+}
+
 /** The broker's limit for the delay of an ack. */
 export const MAX_DELAY_MS = 7 * 24 * 3600 * 1000;
 /** A guess. The Python library has the same value. */

@@ -5,6 +5,7 @@ export {
   ArgumentError,
   BrokerError,
   BufferFullError,
+  ChildFailedError,
   isSuspension,
   JobFailedError,
   JobNotFoundError,
@@ -13,6 +14,7 @@ export {
   QueenError,
   Retry,
   StepError,
+  StepOverrunError,
   StepTimeoutError,
   Throttled,
   UnavailableError,
@@ -36,6 +38,15 @@ export type { JobFilter, ListedJob, Queue, QueueCounts, WorkerInfo } from './que
 export type { Limit, QueueOptions } from './queues.js';
 export type { ScheduleOptions } from './schedules.js';
 export type { SqlConnection, SqlFunction } from './sql.js';
-export type { Call, ChildOutcome, Children, JobSteps, Signal, StepOptions, WaitOptions } from './steps/api.js';
+export type {
+  Call,
+  ChildOutcome,
+  Children,
+  JobSteps,
+  ReceivedMessage,
+  Signal,
+  StepOptions,
+  WaitOptions,
+} from './steps/api.js';
 export type { CallOptions, EnqueueOptions, Task, TaskDefaults, TaskOptions, WorkflowOptions } from './task.js';
 export type { WorkOptions } from './worker/worker.js';

@@ -38,8 +38,13 @@ export interface Job<Payload = unknown> extends JobSteps {
   readonly failures: number;
   /** Whether the job becomes a dead letter if this attempt fails. */
   readonly lastAttempt: boolean;
-  /** Aborted with an {@link Interrupted} when the handler should stop. */
+  /** Aborted with an {@link Interrupted} when the handler should stop. In a step with a timeout, it is that step's. */
   readonly signal: AbortSignal;
+  /**
+   * Why the job has been asked to stop. A workflow then starts no further top-level step, and its running steps have
+   * the grace period before `signal` aborts.
+   */
+  readonly stopping?: Interruption;
   /**
    * Returns a UUID by which another service recognizes a repeated request of step `name`. It is the same in every
    * attempt and in the failure hook, and differs for every other job. Only a retry with `forget` or `restart` changes it.
@@ -61,6 +66,7 @@ export interface HandlerOptions {
 /** The checked options of a handler, as plain data. */
 export interface Policy extends Readonly<Checked<HandlerOptions>> {
   readonly timeoutMs: number;
+  readonly isWorkflow?: boolean;
 }
 
 export interface Workflow {
@@ -78,6 +84,8 @@ export interface Handler {
   readonly repeatsFailures?: boolean;
   /** Whether the task's options allow a retry after this error. */
   readonly retries?: (error: unknown) => boolean;
+  /** Whether this error is in `noRetryOn`. */
+  readonly forbidsRetry?: (error: unknown) => boolean;
 }
 
 export function toPolicy({ timeoutMs = 3_600_000, retries, backoffMs, expiresMs }: Checked<HandlerOptions>): Policy {

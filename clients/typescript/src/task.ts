@@ -1,6 +1,6 @@
 import { checkArguments, convert, toJson, type Schema } from './arguments.js';
 import { toTime, type Duration, type Time } from './durations.js';
-import { checkRange } from './errors.js';
+import { checkRange, StepOverrunError } from './errors.js';
 import type { DeclaredHook, FailureHook, HookOptions } from './failures.js';
 import { JobHandle } from './handle.js';
 import { toPolicy, type Handler, type HandlerOptions, type Job, type Workflow } from './job.js';
@@ -14,6 +14,8 @@ import { toCron, type ScheduleOptions } from './schedules.js';
 import type { Call } from './steps/api.js';
 import type { ErrorClass } from './steps/saved-error.js';
 import { isObject, type Envelope } from './task-queue.js';
+import { argumentsOf } from './waking.js';
+import type { Attempt } from './worker/attempt.js';
 
 export interface TaskOptions<Args = object> extends HandlerOptions {
   /** The default is `default`. */
@@ -113,14 +115,15 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
     return (track ? new JobHandle(this.#producer, queue, receipt.jobId!, receipt) : receipt) as Enqueued;
   }
 
-  /** Describes a child for `job.children`, and enqueues nothing. */
-  call(args: Args, given: CallOptions = {}): Call {
+  /** Describes a child for `job.children` or `job.invoke`, and enqueues nothing. */
+  call(args: Args, given: CallOptions = {}): Call<Enqueued extends JobHandle<infer Result> ? Result : never> {
     const options = checkOptions(`call of task ${this.name}`, given, ENQUEUE, this.#producer.warn);
     const { delayMs, at, debounce, connection } = options as PushOptions;
     if (delayMs || at || debounce || connection) {
       throw new TypeError('a child cannot have a delay, debounce or a connection');
     }
     return {
+      isTracked: this.#options.track === true,
       encode: async (isEncrypted) => {
         const { queue, payload, partition, checked } = this.#wrap(args, options, Date.now());
         if (checked) await checked;
@@ -207,14 +210,15 @@ function toHandler(
 ): Handler {
   const { schema, track, retryOn, noRetryOn } = options;
   const argsOf = (job: Job) => (job.payload as Envelope).args;
-  const run = schema
-    ? async (job: Job) => handle((await convert(name, schema, argsOf(job))) as never, job)
+  const converted = schema && argumentsOf(name, schema, workflow !== undefined);
+  const run = converted
+    ? async (job: Job) => handle((await converted(job as Attempt, argsOf(job))) as never, job)
     : (job: Job) => handle(argsOf(job) as never, job);
-  const retries = (error: unknown) => {
-    const matches = (each: ErrorClass) => error instanceof each;
-    return !noRetryOn?.some(matches) && (retryOn?.some(matches) ?? true);
-  };
+  const forbidsRetry = (error: unknown) => noRetryOn?.some((each) => error instanceof each) ?? false;
+  const retries = (error: unknown) =>
+    !forbidsRetry(error) && (!retryOn || [...retryOn, StepOverrunError].some((each) => error instanceof each));
+  const policy = { ...toPolicy(options), isWorkflow: workflow !== undefined };
   const repeatsFailures = !workflow && options.saveFailures === false;
   const atMostOnce = !workflow && options.atMostOnce;
-  return { run, policy: toPolicy(options), storesResult: track, workflow, repeatsFailures, atMostOnce, retries };
+  return { run, policy, storesResult: track, workflow, repeatsFailures, atMostOnce, retries, forbidsRetry };
 }

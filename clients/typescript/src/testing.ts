@@ -362,7 +362,7 @@ class Capture {
 
   #cancel(job: CapturedJob): void {
     if (!isFinished(job)) this.#cancelled.add(job);
-    if (job.state === 'running') this.#attempts.get(job)?.interrupt('cancelled');
+    if (job.state === 'running') this.#attempts.get(job)?.withdraw('cancelled');
     else if (!isFinished(job))
       this.#recordNotice(Object.assign(job, { state: 'cancelled', waitsFor: undefined }), 'cancelled');
     for (const child of this.#childrenOf(job)) this.#cancel(child);
@@ -428,8 +428,14 @@ class Capture {
     for (;;) {
       const { failures } = steps;
       let held = true; // a handler may outlive its timeout
-      const link: StepLink = (...request) =>
-        Promise.resolve(held ? structuredClone(steps.respond(...request)) : { status: 'lost' });
+      let onOverrun: () => void;
+      const overrun = new Promise<void>((resolve) => (onOverrun = resolve));
+      const link: StepLink = (...request) => {
+        if (request[0] !== 'overrun')
+          return Promise.resolve(held ? structuredClone(steps.respond(...request)) : { status: 'lost' });
+        onOverrun();
+        return Promise.resolve({});
+      };
       const data = JSON.parse(JSON.stringify(payload)) as unknown; // each attempt gets its own copy
       const position = { partition, partitionId: partition, offset: 0, createdAt: new Date().toISOString() };
       const message = {
@@ -451,15 +457,16 @@ class Capture {
         const ended = new Promise<[Outcome, unknown?]>((done) =>
           callHandler(this.#app, job, handler, (...all) => done(all)),
         );
-        if (await within(handler.policy.timeoutMs, ended)) {
+        if ((await within(handler.policy.timeoutMs, Promise.race([ended, overrun]))) && !job.overrun) {
           outcome = (await ended)[0];
           this.#causes.set(captured, (await ended)[1]);
         } else {
+          outcome = timedOut(handler.policy, failures, job.overrun);
           job.interrupt('timeout');
         }
       }
       held = false;
-      if (job.interruption === 'cancelled' && outcome.status !== 'completed') return end('cancelled');
+      if (job.stopping === 'cancelled' && outcome.status !== 'completed') return end('cancelled');
       if (outcome.hold) this.#holds.add(outcome.hold === 'queue' ? job.queue : `${job.queue}\n${partition}`);
       // With a delay, a step has postponed the job, which then waits for the next call like any other.
       if (outcome.wait?.op === 'await' && outcome.delayMs === undefined) {

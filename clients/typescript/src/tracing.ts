@@ -1,9 +1,10 @@
 // OpenTelemetry as middleware. Every copy of its API finds the application's SDK in one global object. Reading that
 // object instead of importing the optional package works in ES modules, CommonJS and bundles alike.
 import type { Context, ContextManager, Span, SpanKind, TextMapPropagator, TracerProvider } from '@opentelemetry/api';
-import { describe, isPostpone, report } from './errors.js';
+import { describe, isPostpone, isSuspension, report, typeOf } from './errors.js';
 import type { Job } from './job.js';
 import type { EnqueueMiddleware, RunMiddleware } from './middleware.js';
+import type { Operation } from './steps/states.js';
 import { within } from './time.js';
 import type { Attempt } from './worker/attempt.js';
 
@@ -56,6 +57,27 @@ export function tracedRun(): RunMiddleware | undefined {
       return next();
     };
     return inSpan(api, 'process', job, parent, run, job.signal);
+  };
+}
+
+/** Encloses one call of a step's function. A replay makes no call, and has no span. */
+export function tracedStep<Value>(job: Attempt, step: Operation, run: () => Value): () => Value | Promise<Value> {
+  const { trace, context } = registered() ?? {};
+  if (!trace || !context || step.sort !== 'step') return run;
+  return async () => {
+    const name = ['step', job.task, step.name].filter(Boolean).join(' ');
+    const attributes = { 'queen.task.name': job.task, 'queen.step.name': step.name };
+    const span = trace.getTracer('queen-broker').startSpan(name, { attributes }, context.active());
+    try {
+      return await context.with(context.active().setValue(SPAN, span), run);
+    } catch (error) {
+      const cause = step.timeoutError ?? error;
+      const failed = !job.interruption && !isPostpone(cause) && !isSuspension(cause);
+      if (failed) recordError(span, typeOf(cause), describe(cause), report(error));
+      throw error;
+    } finally {
+      span.end();
+    }
   };
 }
 

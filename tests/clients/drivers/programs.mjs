@@ -65,7 +65,7 @@ export function compensate(failed) {
 }
 
 export async function aroundRun(job, next) {
-  if (!job.payload.args.program) return next();
+  if (!job.payload.args?.program) return next();
   const end = (fields) => report(job, 'ended', { interruption: job.signal.reason?.interruption ?? null, ...fields });
   report(job, 'began', { attempt: job.attempt, failures: job.failures });
   try {

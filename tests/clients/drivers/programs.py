@@ -98,7 +98,7 @@ def compensate(failed: Any) -> None:
 
 
 def around_run(job):
-    if "program" not in job.payload["args"]:
+    if "program" not in job.payload.get("args", ()):
         yield
         return
     report(job, "began", attempt=job.attempt, failures=job.failures)

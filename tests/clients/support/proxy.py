@@ -3,10 +3,10 @@ import http.client
 import itertools
 import json
 import re
+import select
 import socket
 import threading
 import time
-from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 LOSE = "lose"
@@ -25,7 +25,7 @@ class Proxy(ThreadingHTTPServer):
         self.headers = []
         self.faults = {}
         self.is_down = False
-        self.polls: set[socket.socket] = set()
+        """Whether requests fail without reaching the broker, and waiting pops end."""
         threading.Thread(target=self.serve_forever, args=[0.02], daemon=True).start()
 
     def inject(self, route, faults):
@@ -40,16 +40,6 @@ class Proxy(ThreadingHTTPServer):
     def announce(self, *features: str) -> None:
         """Poses as an older broker, which has only these features."""
         self.inject("capabilities", itertools.repeat((200, {}, {"features": features})))
-
-    def go_down(self) -> None:
-        """Ends the waiting pops, and fails every request until `come_up`."""
-        self.is_down = True
-        for upstream in list(self.polls):
-            with suppress(OSError):
-                upstream.shutdown(socket.SHUT_RDWR)
-
-    def come_up(self) -> None:
-        self.is_down = False
 
     def bodies(self, route):
         return [body for name, body in self.requests if name == route]
@@ -85,13 +75,10 @@ class _Handler(BaseHTTPRequestHandler):
         try:
             upstream.request(self.command, self.path, body or None)
             if route == "pop":
-                self.server.polls.add(upstream.sock)
-                if self.server.is_down:
-                    self.server.go_down()
+                self._await_pop(upstream.sock)
             response = upstream.getresponse()
             content = response.read()
         finally:
-            self.server.polls.discard(upstream.sock)
             upstream.close()
         if fault == LOSE:
             self.close_connection = True
@@ -99,6 +86,12 @@ class _Handler(BaseHTTPRequestHandler):
             self._respond(response.status, {}, content, pieces=15 if fault == TRICKLE else 1)
 
     do_POST = do_DELETE = do_GET
+
+    def _await_pop(self, upstream: socket.socket) -> None:
+        """A pop that outlived its worker's connection would lease jobs to nobody."""
+        while upstream not in (ready := select.select([upstream, self.connection], [], [], 0.1)[0]):
+            if ready or self.server.is_down:
+                raise ConnectionAbortedError
 
     def _respond(self, status, headers, content, pieces=1):
         self.send_response_only(status)

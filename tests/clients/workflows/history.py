@@ -152,7 +152,10 @@ class History:
 
     def check_hooks(self) -> None:
         """A hook can undo every effect: it has each value, and the names of the other steps."""
-        for hook in self.find("compensated"):
+        hooks = self.find("compensated")
+        # Nothing waits for a cancelled job whose lease has expired, so only its last hook counts.
+        has_expired = bool(self.find("withdrawn") and self.find("outage", self.find("began")[-1]))
+        for hook in hooks[-1:] if has_expired else hooks:
             for left in self.find("left", None, hook):
                 name, outcome = left["name"], left["outcome"]
                 if outcome in VALUES:
@@ -164,12 +167,13 @@ class History:
             require(all(self.find("ran", None, hook, name=name) or self.find("entered", name=name)
                         or self.entries[name]["cancellable"] for name in hook["uncertain"]),
                     "a step that has not run is uncertain")
-            require(not self.find("ran", hook, self.first("retried", hook)),
+            require(has_expired or not self.find("ran", hook, self.first("retried", hook)),
                     "a step has run after the compensation")
         for retried in self.find("retried"):
             require(not retried["unforced"], "a plain retry has followed the compensation")
         for successor in self.find("succeeded"):
-            require(self.find("compensated", None, successor) and not self.find("left", successor),
+            require(has_expired or self.find("compensated", None, successor)
+                    and not self.find("left", successor),
                     "the job's successor has not waited for it and its hook")
             require(not self.find("ran", key=successor["key"]), "a successor has the same key")
 

@@ -10,7 +10,7 @@ from support.flows import FINISHED, Application
 from support.programs import HOUR, step
 
 from .generate import Options, generate
-from .history import History, Violation
+from .history import VALUES, History, Violation
 
 RETRIES = 2
 LEASE = 2
@@ -62,10 +62,21 @@ class Run:
         self.flow.app.client.send([{"task": self.case.task, "jobId": self.flow.id,
                                     "args": {"program": program, "key": self._successor}}])
 
+    def is_compensated(self, status: dict) -> bool:
+        hooks = self.flow.find("compensated", state=status["state"])
+        if status["state"] == "dead":
+            return len(hooks) > len(self._deaths) and (
+                not self._hook or status.get("compensation") == "compensated")
+        if hooks and self.flow.find("outage"):  # a late save causes another notice
+            values = {each["name"] for each in self.flow.find("left") if each["outcome"] in VALUES}
+            return (any(each["event"] == "ended" for each in self.attempt())
+                    and values <= set(hooks[-1]["steps"]))
+        return status["state"] == "completed" or bool(hooks)
+
     def finish_cancelled(self) -> bool:
         events = self.flow.app.events
         ran = events.find("ran", job=self._successor)
-        if ran and self.flow.find("compensated", state="cancelled"):
+        if ran and self.is_compensated({"state": "cancelled"}):
             later = {id(each) for each in events.all[events.all.index(ran[0]):]}
             self.events.insert(len(self.events) - sum(id(each) in later for each in self.events),
                                {"event": "succeeded", "key": ran[0]["key"]})
@@ -102,9 +113,7 @@ class Run:
 
     def finish(self, status):
         """Retries a dead job until it dies twice at the same place."""
-        if self._hook is not None and status["state"] != "completed" and (
-                len(self.flow.find("compensated")) <= len(self._deaths)
-                or status.get("compensation") == "running"):
+        if self._hook is not None and not self.is_compensated(status):
             return False
         failed = [each["error"] for each in self.attempt() if each["event"] == "failed"]
         seen = self.flow.find("saw")
@@ -217,12 +226,14 @@ class _Workers:
     def _outage(self, runs: list[Run]) -> None:
         """It outlasts the leases. Half of the steps end at its start, and the others at its end."""
         logged = self._logs("lost its lease")
-        self._proxy.go_down()
+        self._proxy.is_down = True
+        for run in runs:
+            run.note("outage")
         self._resume(runs[::2])
         self._app.events.until(logged)
         time.sleep(LEASE / 2)  # the rest of the simulated outage
         self._resume(runs)
-        self._proxy.come_up()
+        self._proxy.is_down = False
 
     def _resume(self, runs: list[Run]) -> None:
         for run in runs:

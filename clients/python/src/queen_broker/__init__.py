@@ -6,6 +6,7 @@ from .errors import (
     ArgumentError,
     BrokerError,
     BufferFullError,
+    ChildFailedError,
     Interrupted,
     JobFailedError,
     JobNotFoundError,
@@ -14,6 +15,7 @@ from .errors import (
     QueenError,
     Retry,
     StepError,
+    StepOverrunError,
     StepTimeoutError,
     Throttled,
     UnavailableError,
@@ -21,7 +23,7 @@ from .errors import (
     WaitTimeoutError,
 )
 from .handle import ChildCounts, JobHandle, JobState, JobStatus, UnreadMessage
-from .job import Interruption, Job, Signal, current_job
+from .job import Interruption, Job, ReceivedMessage, Signal, current_job
 from .limits import Limit
 from .message import Call, Debounce, NewJob, Receipt
 from .notices import FailedJob
@@ -31,11 +33,12 @@ from .version import __version__
 from .worker import Worker
 
 __all__ = [
-    "App", "ArgumentError", "BrokerError", "BufferFullError", "Call", "ChildCounts", "ChildOutcome",
-    "Children", "Debounce", "FailedJob", "Interrupted", "Interruption", "Job", "JobFailedError",
-    "JobHandle", "JobNotFoundError", "JobState", "JobStatus", "Limit", "ListedJob", "NewJob",
-    "PermanentError", "Postpone", "QueenError", "Queue", "QueueCounts", "Receipt", "Retry",
-    "Signal", "StepError", "StepTimeoutError", "Task", "TaskDefaults", "Throttled",
-    "UnavailableError", "UnreadMessage", "ValidationError", "WaitTimeoutError", "Worker",
-    "WorkerInfo", "__version__", "current_job",
+    "App", "ArgumentError", "BrokerError", "BufferFullError", "Call", "ChildCounts",
+    "ChildFailedError", "ChildOutcome", "Children", "Debounce", "FailedJob", "Interrupted",
+    "Interruption", "Job", "JobFailedError", "JobHandle", "JobNotFoundError", "JobState",
+    "JobStatus", "Limit", "ListedJob", "NewJob", "PermanentError", "Postpone", "QueenError",
+    "Queue", "QueueCounts", "Receipt", "ReceivedMessage", "Retry", "Signal", "StepError",
+    "StepOverrunError", "StepTimeoutError", "Task", "TaskDefaults", "Throttled", "UnavailableError",
+    "UnreadMessage", "ValidationError", "WaitTimeoutError", "Worker", "WorkerInfo", "__version__",
+    "current_job",
 ]

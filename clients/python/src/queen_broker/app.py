@@ -22,6 +22,7 @@ from .producer import Producer
 from .registry import Registry, Subscription
 from .sql import SqlConnection
 from .task import Key, Task
+from .waking import Arguments
 from .worker import DEFAULT_CONCURRENCY, DEFAULT_GRACE, Worker, WorkerOptions
 
 P = ParamSpec("P")
@@ -233,12 +234,14 @@ class App(_Parts):
                     return self._handle(queue, receipt.job_id, receipt, signature.result)
                 return receipt
 
+            arguments = Arguments(signature, is_workflow)
             handler = Handler(
-                lambda job: function(**signature.arguments(job.payload["args"])),
+                lambda job: function(**arguments.of(job)),
                 inspect.iscoroutinefunction(function), limit("timeout", timeout), task_name, track,
                 retries, backoff, None if expires is None else limit("expires", expires),
                 is_workflow=is_workflow, decode=signature.arguments, retry_on=retried,
-                no_retry_on=fatal, saves_failures=save_failures, at_most_once=at_most_once)
+                no_retry_on=fatal, saves_failures=save_failures, at_most_once=at_most_once,
+                find_job=self.job)
             queues = [queue, *other_queues]
             task = Task(task_name, queues, function, signature, handler, key, self._registry,
                         self._producer, enqueued)

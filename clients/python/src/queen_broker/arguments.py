@@ -74,6 +74,8 @@ def to_plain(value: Any) -> Any:
         return base64.b64encode(value).decode()
     if isinstance(value, (date, time)):
         return value.isoformat()
+    if hasattr(type(value), "_to_stored"):  # a JobHandle
+        return value._to_stored()
     if isinstance(value, timedelta):
         return value.total_seconds()
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
@@ -245,6 +247,9 @@ def _decoder(hint: Any, aliases: tuple[object, ...] = ()) -> Decoder | None:
         return None
     if kind in _PARSERS or issubclass(kind, (Enum, PurePath)):
         return _checked(kind, lambda value, _: _PARSERS.get(kind, kind)(value))
+    if hasattr(kind, "_from_stored"):  # a JobHandle
+        restore = kind._from_stored
+        return _checked(kind, lambda value, _: restore(value, parts[0] if parts else None))
     if _is_model(kind):
         return _checked(kind, partial(_model, kind))
     if _is_record(kind):
@@ -273,9 +278,10 @@ def _checked(kind: type, decode: Decoder) -> Decoder:
             return decode(value, field)
         except ValidationError:
             raise
-        except Exception:
-            pass  # its text may contain the value, so it does not become the cause
-        raise ValidationError(f"{field} is not a valid {kind.__name__}")
+        except Exception as cause:  # its text may contain the value, so only its class is kept
+            error = ValidationError(f"{field} is not a valid {kind.__name__}")
+            error._raised = (type(cause).__name__,)
+        raise error
 
     return checked
 
@@ -330,7 +336,9 @@ def _model(model: Any, value: object, field: str) -> Any:
 
 def _combined(errors: list[ValidationError]) -> ValidationError:
     is_mismatch = any(isinstance(each, _Mismatch) for each in errors)
-    return (_Mismatch if is_mismatch else ValidationError)("; ".join(map(str, errors)))
+    combined = (_Mismatch if is_mismatch else ValidationError)("; ".join(map(str, errors)))
+    combined._raised = tuple(name for each in errors for name in each._raised)
+    return combined
 
 
 class _Fields:

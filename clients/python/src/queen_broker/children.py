@@ -6,7 +6,7 @@ from typing import Any, Literal
 
 from .arguments import to_json
 from .background import blocking, running_loop
-from .errors import StepError
+from .errors import ChildFailedError, StepError
 from .journal import Journal
 from .message import Call
 
@@ -66,9 +66,19 @@ class Children:
                 for each in page["children"]], page["next"]
 
 
-async def create(journal: Journal, name: str, given: Iterable[Call], encrypted: bool) -> int:
+def to_error(name: str, child: ChildOutcome) -> ChildFailedError | None:
+    """Returns the error that `invoke` raises, if any."""
+    if child.state == "completed":
+        return None
+    text = f"the child {child.job_id} of step {name} is {child.state}"
+    return ChildFailedError(f"{text}: {child.error}" if child.error else text, child.state)
+
+
+async def create(
+    journal: Journal, join: dict[str, Any], given: Iterable[Call[Any]], encrypted: bool
+) -> int:
     """Stores the list, unless another has won. Returns its length."""
-    calls = list(given)
+    name, calls = join["name"], list(given)
     if not all(isinstance(each, Call) for each in calls):
         raise StepError("a child must be the result of a task's method call")
     # With the older request, the broker says where an earlier attempt has ended.
@@ -76,7 +86,7 @@ async def create(journal: Journal, name: str, given: Iterable[Call], encrypted: 
 
     async def send(first: int, items: list[str]) -> int:
         fields = {"list": list_id, "last": first + len(items) == len(calls)} if list_id else {}
-        head = to_json({"name": name, "first": first, **fields})[:-1]
+        head = to_json(join | {"first": first} | fields)[:-1]
         request = journal.send("create", f'{head},"items":[{",".join(items)}]}}')
         try:
             response = await journal.response(request)
@@ -84,7 +94,8 @@ async def create(journal: Journal, name: str, given: Iterable[Call], encrypted: 
             if not request.result().get("tooLarge") or not (half := len(items) // 2):
                 raise
             return max(await send(first, items[:half]), await send(first + half, items[half:]))
-        return len(calls) if response.get("status") == "exists" else int(response["created"])
+        is_over = response.get("status") in ("exists", "cancelled")
+        return len(calls) if is_over else int(response["created"])
 
     created = await send(0, []) if list_id and not calls else 0
     while created < len(calls):

@@ -64,6 +64,9 @@ class PermanentError(Exception):
 class ValidationError(PermanentError, ValueError):
     """A value does not match its annotation. The text names the field, and never the value."""
 
+    _raised: tuple[str, ...] = ()
+    """The classes of the errors that the conversion has raised."""
+
 
 class ArgumentError(TypeError):
     """An argument or a field is missing or unknown. Another version may accept it, so the job is
@@ -76,6 +79,14 @@ class StepError(QueenError, PermanentError):
 
 class StepTimeoutError(StepError, TimeoutError):
     """The signal for which a job has waited did not arrive in time."""
+
+
+class StepOverrunError(StepTimeoutError):
+    """A step has stopped at its timeout. Unlike other StepErrors, this one is retried."""
+
+
+class ChildFailedError(JobFailedError, PermanentError):
+    """The child of `Job.invoke` has finished without completing. The text ends with its error."""
 
 
 class Unwind(BaseException):
@@ -142,6 +153,10 @@ def is_undecryptable(error: Exception) -> bool:
     return isinstance(error, BrokerError) and error.code == "undecryptable"
 
 
+def is_permanent(error: BaseException) -> bool:
+    return isinstance(error, PermanentError) and not isinstance(error, StepOverrunError)
+
+
 def decisive(error: BaseException) -> BaseException:
     """Finds the PermanentError, Retry or Postpone in an exception group, which a TaskGroup raises.
 
@@ -150,8 +165,8 @@ def decisive(error: BaseException) -> BaseException:
     found = leaves(error)
     if all(isinstance(each, Postpone) for each in found):
         return max(found, key=lambda each: isinstance(each, Throttled))
-    return next((each for kind in (PermanentError, Retry) for each in found
-                 if isinstance(each, kind)), error)
+    retry = next((each for each in found if isinstance(each, Retry)), error)
+    return next(filter(is_permanent, found), retry)
 
 
 def members(error: BaseException) -> Sequence[BaseException]:

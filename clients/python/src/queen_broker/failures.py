@@ -3,12 +3,39 @@ import inspect
 import math
 from collections.abc import Iterator
 from contextlib import suppress
-from typing import Any
+from typing import Any, NoReturn
 
 from .errors import describe, members
 
 _MAX_TEXT = 10_000  # characters; a guess
 _MAX_MEMBERS = 20  # of an exception group; a guess
+_MAX_DROPPED = 50  # names; a guess
+# Where requests, httpx and botocore keep the status. Headers, URLs and bodies can hold credentials.
+_RESPONSE_ATTRIBUTES = ("status_code", "status", "reason", "reason_phrase", "ok")
+_RESPONSE_KEYS = {"Error": ("Code", "Message"), "ResponseMetadata": ("HTTPStatusCode", "RequestId")}
+
+
+class _Response:
+    """What is left of an error's `response`."""
+
+    def __init__(self, attributes: dict[str, Any]) -> None:
+        vars(self).update(attributes)
+
+    def __getattr__(self, name: str) -> NoReturn:
+        raise AttributeError(advice_on_dropped(f"response.{name}"))
+
+    def __bool__(self) -> bool:
+        return bool(vars(self).get("ok", True))  # as in requests
+
+
+class _ResponseKeys(dict[str, Any]):
+    def __missing__(self, key: str) -> NoReturn:
+        raise KeyError(advice_on_dropped(f"key {key} in its response"))
+
+
+def advice_on_dropped(name: str) -> str:
+    return (f"the saved error of a step has no {name}; catch the error inside the step, and return "
+            "or raise what the handler needs")
 
 
 def to_failure(error: BaseException) -> dict[str, Any]:
@@ -17,15 +44,36 @@ def to_failure(error: BaseException) -> dict[str, Any]:
     slots = {name: value for each in classes for name, slot in vars(each).items()
              if inspect.ismemberdescriptor(slot) and not name.startswith("__")
              and (value := getattr(error, name, None)) is not None}
+    values = {**slots, **vars(error)}
+    attributes = _scalars(values) | {name: None for name in values if values[name] is None}
     return {
         "classes": [each.__name__ for each in classes],
         "modules": [each.__module__ for each in classes],
         "message": _scalar(describe(error, default="")),
         "args": [_scalar(each) for each in error.args],
-        "attributes": {name: _scalar(value) for name, value in {**slots, **vars(error)}.items()
-                       if value is None or _scalar(value) is not None},
+        "attributes": attributes,
+        "details": {} if "response" in attributes else _to_details(values.get("response")),
+        "dropped": [name for name in values if name not in attributes][:_MAX_DROPPED],
         "errors": [to_failure(each) for each in members(error)[:_MAX_MEMBERS]],
     }
+
+
+def _to_details(response: Any) -> dict[str, Any]:
+    with suppress(Exception):  # it is not the response of a request
+        if isinstance(response, dict):
+            keys = {part: _scalars({name: response[part].get(name) for name in names})
+                    for part, names in _RESPONSE_KEYS.items() if part in response}
+            return {"response": {"keys": keys}} if keys else {}
+        if found := _scalars({each: getattr(response, each, None)
+                              for each in _RESPONSE_ATTRIBUTES}):
+            return {"response": {"attributes": found}}
+    return {}
+
+
+def _from_details(stored: dict[str, Any]) -> object:
+    if "keys" in stored:
+        return _ResponseKeys({part: _ResponseKeys(each) for part, each in stored["keys"].items()})
+    return _Response(stored["attributes"])
 
 
 def rebuild(failure: dict[str, Any]) -> BaseException:
@@ -53,7 +101,8 @@ def _create(kind: Any, failure: dict[str, Any], errors: list[BaseException]) -> 
     error: BaseException = builtin.__new__(kind, *([failure["attributes"]["message"], errors]
                                                    if errors else []))
     error.args = tuple(failure.get("args", [failure["message"]]))
-    for name, value in failure["attributes"].items():
+    details = {name: _from_details(each) for name, each in failure.get("details", {}).items()}
+    for name, value in (failure["attributes"] | details).items():
         with suppress(AttributeError):
             object.__setattr__(error, name, value)
     return error
@@ -64,6 +113,10 @@ def _subclasses(kind: type) -> Iterator[type]:
     for each in type.__subclasses__(kind):
         if "_rebuilt" not in vars(each):
             yield from _subclasses(each)
+
+
+def _scalars(values: dict[str, Any]) -> dict[str, object]:
+    return {name: value for name in values if (value := _scalar(values[name])) is not None}
 
 
 def _scalar(value: object) -> object:

@@ -18,6 +18,7 @@ from .durations import Duration, limit, parse_time
 from .errors import BrokerError, JobFailedError, JobNotFoundError, QueenError, WaitTimeoutError
 from .message import Receipt, check_name, job_path
 from .producer import Producer
+from .states import ATTEMPT
 from .transport import Transport
 
 R = TypeVar("R", covariant=True)
@@ -135,6 +136,19 @@ class JobHandle(Generic[R]):
 
     def __repr__(self) -> str:
         return f"job {self.job_id} of queue {self.queue}"
+
+    def _to_stored(self) -> dict[str, object]:
+        return {"queue": self.queue, "jobId": self.job_id, "duplicate": self.duplicate}
+
+    @staticmethod
+    def _from_stored(stored: Any, decode: Callable[[Any, str], Any] | None) -> "JobHandle[Any]":
+        """The handle belongs to the App of the running job."""
+        if not (attempt := ATTEMPT.get()):
+            raise LookupError("only a tracked job can restore a handle")
+        handle: JobHandle[Any] = attempt.handler.find_job(stored["queue"], stored["jobId"])
+        handle.duplicate = stored["duplicate"]
+        handle._decode = lambda it: decode(it, "the result") if decode and it is not None else it
+        return handle
 
     def status(self) -> JobStatus:
         """Returns the current state. It is "staged" until the job has reached its queue."""

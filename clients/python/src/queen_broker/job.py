@@ -1,4 +1,5 @@
 """What a handler sees of its job, and what a worker knows of the handler."""
+import math
 import threading
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from contextvars import ContextVar
@@ -8,28 +9,36 @@ from typing import Any, Literal, NamedTuple, TypeVar, overload
 
 from .background import blocking
 from .children import Children
-from .durations import MAX_WAIT, Backoff, Duration, check_retries, parse_time
-from .errors import ArgumentError, Retry, StepError, leaves
+from .durations import MAX_WAIT, Backoff, Duration, check_retries, limit, parse_time
+from .errors import ArgumentError, Retry, StepError, StepOverrunError, leaves
 from .identity import Resets, idempotency_key
 from .message import Call
 from .queues import QueueSettings
-from .replay import Attempt
-from .steps import Steps
+from .states import Attempt
+from .steps import StepOptions, Steps
 
 T = TypeVar("T")
 Scalar = TypeVar("Scalar", str, bool, int, float)
-Calls = Iterable[Call]
+Calls = Iterable[Call[Any]]
 Errors = type[BaseException] | Collection[type[BaseException]]
 Interruption = Literal["timeout", "lease_lost", "shutdown", "cancelled"]
 
 DEFAULT_TIMEOUT = 3600
 _STEP_BACKOFF = (1, 60)
+_NO_OPTIONS = StepOptions(0, _STEP_BACKOFF, None)
 
 
 class Signal(NamedTuple):
     """The result of `Job.wait_for_any`."""
 
     name: str
+    value: Any
+
+
+class ReceivedMessage(NamedTuple):
+    """The result of `Job.receive`."""
+
+    topic: str
     value: Any
 
 
@@ -68,13 +77,23 @@ class Job:
     _resets: Resets = field(default=Resets(), init=False, repr=False)
     interruption: Interruption | None = field(default=None, init=False)
     """Why the handler should stop."""
+    stopping: Interruption | None = field(default=None, init=False)
+    """Why the job has been asked to stop. A workflow then starts no further top-level step, and its
+    running steps have the grace period before they are interrupted."""
     result: Any = field(default=None, init=False, repr=False)
     """What the handler has returned, for middleware."""
     _attempt: Attempt | None = field(default=None, init=False, repr=False)
 
     @property
     def interrupted(self) -> threading.Event:
-        """Set when the handler should stop. An `async` handler is also cancelled."""
+        """Set when the handler should stop. An `async` handler is also cancelled.
+
+        In the function of a step with a timeout, it is an event that this timeout sets too.
+        """
+        return (self._steps and self._steps.functions.interrupted()) or self._attempt_interrupted
+
+    @property
+    def _attempt_interrupted(self) -> threading.Event:
         # Few jobs need an event, and it is expensive. With `setdefault`, all threads get the same.
         event: threading.Event | None = vars(self).get("_interrupted")
         return event or vars(self).setdefault("_interrupted", threading.Event())
@@ -106,61 +125,98 @@ class Job:
     @property
     def waits_for(self) -> str | None:
         """The name of the step for which the job is about to be suspended."""
-        suspension = self._steps.replay.suspension if self._steps else None
+        suspension = self._attempt.suspension if self._attempt else None
         return suspension[0] if suspension else None
 
     @overload
     def step(self, name: str, function: Callable[[], T], *, returns: type[T],
-             retries: int = ..., backoff: Backoff = ...) -> T: ...
+             retries: int = ..., backoff: Backoff = ...,
+             timeout: Duration | None = ...) -> T: ...
 
     @overload
     def step(self, name: str, function: Callable[[], Scalar], *,
-             retries: int = ..., backoff: Backoff = ...) -> Scalar: ...
+             retries: int = ..., backoff: Backoff = ...,
+             timeout: Duration | None = ...) -> Scalar: ...
 
     @overload
     def step(self, name: str, function: Callable[[], object], *, returns: object = ...,
-             retries: int = ..., backoff: Backoff = ...) -> Any: ...
+             retries: int = ..., backoff: Backoff = ...,
+             timeout: Duration | None = ...) -> Any: ...
 
     def step(self, name: str, function: Callable[[], Any], *, returns: object = None,
-             retries: int = 0, backoff: Backoff = _STEP_BACKOFF) -> Any:
+             retries: int = 0, backoff: Backoff = _STEP_BACKOFF,
+             timeout: Duration | None = None) -> Any:
         """Calls `function` unless its result is saved, and saves it.
 
         returns: The type to which the saved JSON is converted. The default is the function's return
             annotation. A lambda has none, so its result stays JSON.
         retries, backoff: As for a task, but for this step alone, before the handler sees a failure.
+        timeout: Each call is then interrupted. If it raises, the step fails with StepOverrunError.
         """
         return blocking(self.step_async(
-            name, function, returns=returns, retries=retries, backoff=backoff))
+            name, function, returns=returns, retries=retries, backoff=backoff, timeout=timeout))
 
     @overload
     async def step_async(self, name: str, function: Callable[[], Awaitable[T] | T], *,
-                         returns: type[T], retries: int = ..., backoff: Backoff = ...) -> T: ...
+                         returns: type[T], retries: int = ..., backoff: Backoff = ...,
+                         timeout: Duration | None = ...) -> T: ...
 
     @overload
     async def step_async(self, name: str, function: Callable[[], Awaitable[Scalar]], *,
-                         retries: int = ..., backoff: Backoff = ...) -> Scalar: ...
+                         retries: int = ..., backoff: Backoff = ...,
+                         timeout: Duration | None = ...) -> Scalar: ...
 
     @overload
     async def step_async(self, name: str, function: Callable[[], object], *, returns: object = ...,
-                         retries: int = ..., backoff: Backoff = ...) -> Any: ...
+                         retries: int = ..., backoff: Backoff = ...,
+                         timeout: Duration | None = ...) -> Any: ...
 
     async def step_async(self, name: str, function: Callable[[], Any], *, returns: object = None,
-                         retries: int = 0, backoff: Backoff = _STEP_BACKOFF) -> Any:
-        if retries:
+                         retries: int = 0, backoff: Backoff = _STEP_BACKOFF,
+                         timeout: Duration | None = None) -> Any:
+        options = _NO_OPTIONS
+        if retries or timeout is not None:
             check_retries(retries, backoff)
-        return await self._tracked().step(name, function, retries, backoff, returns)
+            if not (length := limit("timeout", timeout)):
+                raise ValueError("the timeout of a step must be positive")
+            options = StepOptions(retries, backoff, length if length < math.inf else None)
+        return await self._tracked().step(name, function, options, returns)
 
-    def children(self, name: str, calls: Calls | Callable[[], Calls]) -> Children:
+    @overload
+    def invoke(self, name: str, call: Call[Awaitable[T]], timeout: Duration | None = ...) -> T: ...
+
+    @overload
+    def invoke(self, name: str, call: Call[T], timeout: Duration | None = ...) -> T: ...
+
+    def invoke(self, name: str, call: Call[Any], timeout: Duration | None = None) -> Any:
+        """Runs a tracked task as a child, and returns its result. Raises ChildFailedError."""
+        return blocking(self.invoke_async(name, call, timeout))
+
+    @overload
+    async def invoke_async(self, name: str, call: Call[Awaitable[T]],
+                           timeout: Duration | None = ...) -> T: ...
+
+    @overload
+    async def invoke_async(self, name: str, call: Call[T], timeout: Duration | None = ...) -> T: ...
+
+    async def invoke_async(self, name: str, call: Call[Any],
+                           timeout: Duration | None = None) -> Any:
+        return await self._tracked().invoke(name, call, timeout)
+
+    def children(
+        self, name: str, calls: Calls | Callable[[], Calls], timeout: Duration | None = None
+    ) -> Children:
         """Creates a job for each `task.call(...)` once, and suspends until all have finished.
 
         A function that returns the calls is not called again once its list is stored.
         """
-        return blocking(self.children_async(name, calls))
+        return blocking(self.children_async(name, calls, timeout))
 
     async def children_async(
-        self, name: str, calls: Calls | Callable[[], Calls | Awaitable[Calls]]
+        self, name: str, calls: Calls | Callable[[], Calls | Awaitable[Calls]],
+        timeout: Duration | None = None,
     ) -> Children:
-        return await self._tracked().children(name, calls)
+        return await self._tracked().children(name, calls, timeout)
 
     def progress(self, value: object) -> None:
         """Overwrites the `progress` in the job's status."""
@@ -190,8 +246,24 @@ class Job:
         entry = await self._tracked().wait(name, list(signals), timeout, False)
         return Signal(entry.get("signal") or name, entry["value"])
 
+    def receive(
+        self, name: str, topic: str | Collection[str], timeout: Duration = MAX_WAIT
+    ) -> ReceivedMessage:
+        """Waits for the oldest unread message of `JobHandle.send`, of one topic or several.
+
+        Raises StepTimeoutError.
+        """
+        return blocking(self.receive_async(name, topic, timeout))
+
+    async def receive_async(
+        self, name: str, topic: str | Collection[str], timeout: Duration = MAX_WAIT
+    ) -> ReceivedMessage:
+        topics = [topic] if isinstance(topic, str) else list(topic)
+        entry = await self._tracked().receive(name, topics, timeout)
+        return ReceivedMessage(entry["topic"], entry["value"])
+
     def sleep(self, name: str, duration: Duration) -> None:
-        """Suspends the job for up to 90 days. A signal of this name ends the sleep early."""
+        """Suspends the job for up to ten years. A signal of this name ends the sleep early."""
         blocking(self.sleep_async(name, duration))
 
     async def sleep_async(self, name: str, duration: Duration) -> None:
@@ -207,7 +279,11 @@ class Job:
     def _tracked(self) -> Steps:
         if self._attempt is None:
             raise StepError("only a tracked job can have steps; declare its task with app.workflow")
-        return self._steps or vars(self).setdefault("_used_steps", Steps(self, self._attempt))
+        if steps := self._steps:
+            return steps
+        first: Steps = vars(self).setdefault("_used_steps", Steps(self, self._attempt))
+        self._attempt.on_change = first.replay.changed
+        return first
 
     def _count(self, handler: "Handler", failures: int, deliveries: int) -> None:
         """Applies the retry limits to what the job has used of them."""
@@ -217,10 +293,24 @@ class Job:
             self.last_attempt |= (failures >= settings.retry_limit
                                   or 0 < settings.max_deliveries <= deliveries)
 
+    def _stop(self, reason: Interruption) -> None:
+        """Lets a workflow's running steps finish. Any thread may call this and `_interrupt`."""
+        if self.stopping is None or reason == "cancelled":
+            self.stopping = reason
+        if self._attempt and self._attempt.handler.is_workflow:
+            self._attempt.enter("stopping")
+            if reason != "shutdown" and not (self._steps and self._steps.replay.operations):
+                self._interrupt(reason)
+
     def _interrupt(self, interruption: Interruption) -> None:
         if self.interruption is None:
             self.interruption = interruption
-            self.interrupted.set()
+            self.stopping = self.stopping or interruption
+            if self._attempt:
+                self._attempt.enter("halted")
+            if self._steps:
+                self._steps.functions.interrupt()
+            self._attempt_interrupted.set()
 
     def __str__(self) -> str:
         task = f" (task {self.task})" if self.task else ""
@@ -265,6 +355,8 @@ class Handler:
     at_most_once: bool = False
     decode: Callable[[Any], Any] = dict
     """Converts a task's arguments."""
+    find_job: Callable[[str, str], object] | None = None
+    """Returns the handle for a queue and a job id."""
     retry_on: tuple[type, ...] = (BaseException,)
     no_retry_on: tuple[type, ...] = ()
     on_failure: list[DeclaredHook] = field(default_factory=list)
@@ -281,8 +373,9 @@ class Handler:
 
     def may_retry(self, error: BaseException) -> bool:
         """An exception group is retried if its own class, or that of each member, allows that."""
-        if isinstance(error, (Retry, ArgumentError)):
-            return True
-        return not any(isinstance(each, self.no_retry_on) for each in (error, *leaves(error))) and (
-            isinstance(error, self.retry_on)
-            or all(isinstance(each, self.retry_on) for each in leaves(error)))
+        retried = (*self.retry_on, StepOverrunError)
+        return isinstance(error, (Retry, ArgumentError)) or not self.forbids_retry(error) and (
+            isinstance(error, retried) or all(isinstance(each, retried) for each in leaves(error)))
+
+    def forbids_retry(self, error: BaseException) -> bool:
+        return any(isinstance(each, self.no_retry_on) for each in (error, *leaves(error)))

@@ -2,6 +2,7 @@
 import asyncio
 import json
 import math
+import threading
 from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Any, NoReturn
@@ -12,11 +13,7 @@ from .background import Mailbox, running_loop
 from .durations import MAX_WAIT
 from .errors import QueenError, StepError, Unwind
 from .identity import Resets
-
-Link = Callable[[Any, str, str], Future[Any]]
-"""Makes a request for a job from any thread: "write" or "create" with a JSON object, or "read" with
-the end of a path; "notice" reads the steps for a failure hook. A failure is a response too, with a
-`status` and an `error`."""
+from .states import Attempt, Halt, Operation
 
 MAX_NAMES = 1000  # of a job; the broker's limit
 FAILURES = ("failure", "abandoned")
@@ -25,14 +22,17 @@ FAILURES = ("failure", "abandoned")
 class Journal:
     """An entry is a finished step as the broker lists it."""
 
-    def __init__(self, job: Any, link: Link, handler: Any) -> None:
+    def __init__(self, job: Any, attempt: Attempt) -> None:
         self.is_current: bool = "workflows" in job._settings.features
         """Whether the broker has the feature `workflows`."""
-        self.is_undecryptable = False
-        """Whether the broker lacks a key. The job then waits, whatever its handler does."""
+        self.has_sagas: bool = "sagas" in job._settings.features
         self.unreached: dict[str, Any] = {}
         """The entries that the handler has not reached, by name."""
         self.pending: dict[str, Any] = {}
+        self.ahead: set[str] = set()
+        """What a workflow has yet to replay. Until that is empty, its progress is old."""
+        self.receives: dict[str, int] = {}
+        """By topic, the turn in which the handler has reached its last receive."""
         self.signals: set[str] = set()
         self.names: set[str] = set()
         self.older_lists: set[str] = set()
@@ -42,8 +42,10 @@ class Journal:
         self.requests: set[Future[Any]] = set()
         self.on_response: Callable[[], None] = lambda: None
         self._job = job
-        self._link = link
-        self._handler = handler
+        self._attempt = attempt
+        self._handler = attempt.handler
+        self._cut_off: set[str] = set()
+        self._cutting_off = threading.RLock()
         self._mailboxes: dict[object, Mailbox] = {}
         self._seen = self._highest = 0
 
@@ -52,15 +54,14 @@ class Journal:
         """For a back-off."""
         return self.is_current and not self._job._settings.ordered
 
-    def interruption(self) -> object:
-        return self._job.interruption
-
     async def load(self) -> None:
         query = compat.steps_query(self._job._settings.features)
         listing = await self.request("read", query if self.is_current else "steps")
         self._job._resets = Resets.of(listing)
+        if listing.get("holderCancelled"):
+            self._interrupt("cancelled")
         self.is_current = "pending" in listing
-        self.unreached = {each["name"]: each for each in listing["steps"]}
+        self.unreached = {each["name"]: {"seq": None, **each} for each in listing["steps"]}
         for each in () if self._handler.saves_failures else listing["steps"]:
             if each["kind"] in FAILURES:  # it was saved before the task had that option
                 await self.report_failure(each["name"], forget=True)
@@ -71,6 +72,22 @@ class Journal:
         self.names = {*self.unreached, *self.pending}
         self.older_lists = {each["name"] for each in listing["children"]} - self.names
         self._highest = max((each.get("seq") or 0 for each in listing["steps"]), default=0)
+        if self._handler.is_workflow:
+            self.ahead = {name for name, each in (self.unreached | self.pending).items()
+                          if not each.get("parent")}
+
+    def reach(self, operation: Operation) -> Any:
+        """Returns the operation's entry, if it has one."""
+        self.names.add(name := operation.name)
+        # A wait may have finished after the last attempt, but a saved step has not.
+        if operation.sort != "step" or name in self.pending:
+            self.ahead.discard(name)
+        return self.unreached.pop(name, None)
+
+    def may_finish(self, wait: Any) -> bool:
+        """Whether a poll is likely to save the job a suspension."""
+        return (wait["name"] in self.pending or wait.get("timeoutMs") == 0 or "until" in wait
+                or "topics" in wait or not self.signals.isdisjoint(wait.get("signals", ())))
 
     def position(self, entry: Any) -> tuple[float, float]:
         """A failure is saved later than it is seen, so its value has its place in the order."""
@@ -84,6 +101,21 @@ class Journal:
         elif "seq" not in entry and self.is_current and self._handler.saves_failures:
             entry["value"]["after"] = self._seen
             self.unsaved.append(entry)
+
+    def drop_failures_in(self, step: Operation) -> None:
+        """The step's own outcome stands for those in its function."""
+        self.unsaved = [each for each in self.unsaved if each.get("parent") != step.name]
+
+    def record_cut_off(self, step: Operation) -> None:
+        """Lists a step as uncertain for the failure hooks, until its value is saved.
+
+        Any thread may call this. The request is under way when it returns, so it precedes the ack.
+        """
+        with self._cutting_off:
+            if self.has_sagas and step.sort == "step" and step.name not in self._cut_off:
+                self._cut_off.add(step.name)
+                write = to_json({"op": "save", "kind": "interrupted", "name": step.name})
+                self.send("write", write).add_done_callback(self._answered)
 
     def send_save(
         self, value: str, name: str, kind: str, parent: str | None = None, **numbers: int
@@ -104,7 +136,7 @@ class Journal:
         self._highest = max(self._highest, response.get("seq") or 0)
         if self._handler.is_workflow:  # the save has renewed its retries
             self._job._count(self._handler, 0, 1)
-        return response if response["status"] == "exists" else {
+        return {"seq": None, **response} if "value" in response else {  # an earlier write has won
             "kind": kind, "seq": response.get("seq"), "value": json.loads(value)}
 
     async def save_failures(self, following: dict[str, str]) -> None:
@@ -136,6 +168,8 @@ class Journal:
             if name := request.result().get("name"):  # only this wait fails
                 return {name: {"kind": "rejected", "value": str(error)}}, {}
             raise StepError(f"the job cannot wait for {waits[0]['name']}: {error}") from None
+        if response["status"] == "cancelled":
+            return {}, {}
         self._highest = max([self._highest, *(each["seq"] or 0 for each in response["steps"])])
         return ({each["name"]: each for each in response["steps"]},
                 {each["name"]: each["remainingMs"] for each in response["pending"]})
@@ -152,7 +186,7 @@ class Journal:
 
     def send(self, kind: str, text: str) -> Future[Any]:
         """Follow it with `response`."""
-        self.requests.add(request := self._link(self._job, kind, text))
+        self.requests.add(request := self._attempt.link(self._job, kind, text))
         return request
 
     async def response(self, request: Future[Any]) -> Any:
@@ -171,16 +205,21 @@ class Journal:
         if lacks_key(response):
             self.wait_for_key()
         status = response.get("status")
-        if status in ("lost", "unavailable", "cancelled"):
-            self._job._interrupt("cancelled" if status == "cancelled" else "lease_lost")
-            raise Unwind(f"{self._job} must stop: {self._job.interruption}")
-        if status in ("rejected", "failed"):
-            raise (StepError if status == "rejected" else QueenError)(response["error"])
+        if status == "cancelled" and self._handler.is_workflow:
+            self._job._stop("cancelled")
+        elif status in ("lost", "unavailable", "cancelled"):
+            self._interrupt("cancelled" if status == "cancelled" else "lease_lost")
+        if status in ("rejected", "failed", "cancelled") and response.get("error"):
+            raise (QueenError if status == "failed" else StepError)(response["error"])
         return response
 
     def wait_for_key(self) -> NoReturn:
-        self.is_undecryptable = True
+        self._attempt.halt(Halt("undecryptable"))
         raise Unwind(f"{self._job} waits for a decryption key")
+
+    def _interrupt(self, interruption: str) -> NoReturn:
+        self._job._interrupt(interruption)
+        raise Unwind(f"{self._job} must stop: {self._job.interruption}")
 
     def _answered(self, request: Future[Any]) -> None:
         self.requests.discard(request)

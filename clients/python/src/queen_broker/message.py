@@ -3,7 +3,7 @@ import re
 import uuid
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Generic, TypeVar
 from urllib.parse import quote
 
 from .arguments import to_json
@@ -14,6 +14,7 @@ _NAME = re.compile(r"(?!\.\.?\Z)[^\x00-\x1f\x7f-\x9f]+")
 START_RECORD = "$start"
 """The name under which a job that runs at most once records its start."""
 
+R = TypeVar("R", covariant=True)
 Id = str | int | uuid.UUID
 
 
@@ -94,11 +95,13 @@ class Message:
 
 
 @dataclass(frozen=True)
-class Call:
-    """A task with its arguments, for `Job.children`."""
+class Call(Generic[R]):
+    """A task with its arguments, for `Job.children` and `Job.invoke`."""
 
     encode: Callable[[bool, bool], Awaitable[Message]]
     """Applies the hooks. Takes whether they may be async, and whether the parent is encrypted."""
+    decode: Callable[[Any], R] | None = None
+    """Converts the result, if the task stores one."""
 
 
 def check_priority(priority: int) -> None:

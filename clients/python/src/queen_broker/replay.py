@@ -1,6 +1,6 @@
-"""Decides when the operations of one attempt start, finish and suspend the job.
+"""Drives the state machine: decides when operations start and finish, and when the job suspends.
 
-An operation parks whenever its next move depends on the others. One decision is then made each
+An operation pauses whenever its next move depends on the others. One decision is then made each
 time that the handler can do nothing more. The handler thus sees one completion at a time, in the
 stored order, and has reacted to a failure before anything else starts.
 
@@ -16,160 +16,152 @@ import time
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
-from contextvars import ContextVar
 from dataclasses import dataclass, field
 from heapq import heappop, heappush
 from time import monotonic
-from typing import Any, Literal
+from typing import Any
 
 from .background import result_of, running_loop
-from .errors import StepError, Unwind
-from .journal import Journal, Link, new_response
-
-State = Literal["running", "starting", "finished", "waiting", "pausing", "postponing", "stopped"]
+from .errors import StepError, Throttled, Unwind, decisive
+from .journal import Journal, new_response
+from .states import ATTEMPT, ENCLOSING, PAUSED, Attempt, Halt, Operation, Sort, State
+from .waits import eligible
 
 # All are guesses.
-_MAX_PAUSE = 1  # seconds of back-off for which a job keeps its worker
+_MAX_REST = 1  # seconds of back-off for which a job keeps its worker
 _POLL_INTERVAL = 0.5  # seconds, for the waits beside a running step
 _MAX_TURNS = 50  # of the event loop, for the handler to react to a completion
 
 
-@dataclass(eq=False, slots=True)
-class Attempt:
-    """What the steps need of a handler's call. It is small, because most jobs have no steps."""
-
-    link: Link
-    handler: Any
-    began_at: float = 0
-    task: asyncio.Task[Any] | None = None
-    """Of an async handler."""
-    has_ended: bool = False
-    hooks_task: object = False
-    """The task, or None, in which middleware may use steps after the handler has ended."""
-
-    async def watch(self, handler: Awaitable[Any]) -> Any:
-        self.task = asyncio.current_task()
-        try:
-            return await handler
-        finally:
-            self.has_ended = True
-
-
-ATTEMPT: ContextVar[Attempt | None] = ContextVar("queen_broker.attempt", default=None)
-
-
-@dataclass(eq=False, slots=True)
-class Operation:
-    """A step, a wait or a fan-out that the handler has reached."""
-
-    name: str
-    parent: "Operation | None"
-    """The step in whose function it was reached."""
-    task: asyncio.Task[Any] | None
-    entry: Any
-    """How it has finished, as the broker lists it."""
-    is_stored: bool
-    """Whether the broker has, or is about to have, the value or the failure of its function."""
-    is_seen: bool = False
-    is_spoiled: bool = False
-    """Whether the attempt has ended at an operation in its function."""
-    is_owed: bool = False
-    """Whether it was only waiting for its turn to start when the handler returned."""
-    state: State = "running"
-    resume: asyncio.Future[None] | None = None
-    wait: dict[str, Any] | None = None
-    """For the broker's `await`."""
-    may_finish: bool = False
-    """Whether the wait needs a poll before the job may suspend."""
-    due: float = 0
-    """When its wait is polled, its pause ends, or its abandonment is overdue."""
-    error: BaseException | None = None
-
-    @property
-    def names(self) -> dict[str, str]:
-        parent = {"parent": self.parent.name} if self.parent else {}
-        return {"name": self.name, **parent}
-
-
 @dataclass
 class _Line:
-    """The parked operations of one event loop or blocking caller."""
+    """The paused operations of one event loop or blocking caller."""
 
-    parked: list[Operation] = field(default_factory=list)
-    finished: list[tuple[tuple[float, float], int, Operation]] = field(default_factory=list)
+    paused: list[Operation] = field(default_factory=list)
+    ready: list[tuple[tuple[float, float], int, Operation]] = field(default_factory=list)
     """A heap."""
     wake: Callable[[], object] | None = None
     task: asyncio.Task[None] | None = None
 
 
 class Replay:
-    def __init__(self, journal: Journal, attempt: Attempt) -> None:
+    def __init__(self, job: Any, attempt: Attempt, journal: Journal) -> None:
         self.operations: set[Operation] = set()
-        self.suspension: tuple[str, dict[str, Any]] | None = None
-        """The first name for which the job waits, and the write that becomes its ack."""
-        self.halt: BaseException | None = None
-        """Ends the attempt, whatever the handler does."""
-        self.has_unwound = False
-        self.reacting = False
-        """Whether the handler is reacting to a completion, and not to a timer."""
-        self._journal = journal
+        self.reacting_to: Operation | None = None
+        """The completion to which the handler is reacting. Otherwise, a timer has woken it."""
+        self.detached: dict[Operation, asyncio.Future[Any]] = {}
+        """The steps that the handler has cancelled, and their functions, which still run."""
+        self.cancelled_late: set[object] = set()
+        """The tasks whose cancellation came after their step had run."""
+        self._job = job
         self._attempt = attempt
+        self._journal = journal
+        self._is_workflow: bool = attempt.handler.is_workflow
         self._lines: dict[asyncio.AbstractEventLoop, _Line] = {}
         self._counter = itertools.count()
-        self._change: Future[None] | None = None
+        self._turn = 0
+        self._watchers: set[Future[None]] = set()
         journal.on_response = self.changed
 
-    def stopped(self, operation: Operation) -> bool:
-        """After the handler has ended, a running step may use steps until it is unwound."""
+    def enclosing(self) -> Operation | None:
+        """In the test mode, a step's function can run another job."""
+        step = ENCLOSING.get()
+        return step if step in self.operations else None
+
+    def open(self, name: str, sort: Sort) -> Operation:
+        task = asyncio.current_task() if running_loop() else None
+        operation = Operation(name, sort, self.enclosing(), task, next(self._counter), self._turn)
+        self.operations.add(operation)
+        return operation
+
+    def close(self, operation: Operation) -> None:
+        self.operations.remove(operation)
+        if self._attempt.phase == "stopping" and self._is_cancelled and not self.operations:
+            self._job._interrupt("cancelled")
+        self.changed()
+
+    def must_stop(self, operation: Operation) -> bool:
+        """Whether the operation can make no further move in this attempt."""
         attempt = self._attempt
-        if self.halt or self._journal.interruption() or self._journal.is_undecryptable:
+        if attempt.phase == "open" or operation.sort == "request":
+            return False
+        halt = attempt.halted
+        if self._job.interruption or (halt and halt.reason in ("failed", "undecryptable")):
             return True
-        if self.suspension:  # another thread may have started a step meanwhile
-            return not (attempt.handler.is_workflow and operation.parent in self.operations)
-        return attempt.has_ended and operation.task is not attempt.hooks_task and (
-            self.has_unwound or not (operation.parent or operation.is_owed))
+        if self._is_cancelled and operation.state == "waiting":
+            return True
+        if self._is_workflow and self._is_in_step(operation):
+            return False
+        if attempt.phase == "stopping":
+            return self._is_cancelled
+        if halt:
+            return True
+        # The handler has ended. A step that it had called would have started in a straight run.
+        was_called = operation.state == "queued" and attempt.ended == "returned"
+        may_finish = (operation.parent or was_called) and not self.is_held_back(operation)
+        return operation.task is not attempt.hooks_task and (
+            attempt.phase == "closed" or not may_finish)
+
+    def is_held_back(self, operation: Operation) -> bool:
+        """Whether a request to stop keeps the operation from starting."""
+        return bool(self._job.stopping and self._is_workflow and not self._is_in_step(operation)
+                    and operation.state in ("queued", "resting"))
 
     async def start(self, operation: Operation) -> None:
         """Returns when the operation may do something new."""
         journal = self._journal
-        if journal.unreached or journal.unsaved or not self._is_alone(operation):
-            await self.park(operation, "starting")
+        if journal.unreached or journal.unsaved or not self._is_alone():
+            await self.pause(operation, "blocked" if self.must_stop(operation) else "queued")
+        journal.ahead.clear()
+
+    async def wait(self, operation: Operation) -> None:
+        """Returns when the wait has its entry."""
+        operation.due = 0 if self._journal.may_finish(operation.wait) else monotonic()
+        await self.pause(operation, "waiting")
 
     async def finish(self, operation: Operation) -> None:
-        """Returns when the handler may see the operation's entry."""
+        """Returns when the handler may see the operation's outcome."""
         task = operation.task
-        if self._is_alone(operation) and operation.entry["kind"] != "abandoned" and (
+        if operation.state == "active" and self._is_alone() and not _is_abandoned(operation) and (
                 not task or (task is self._attempt.task and not self._journal.unreached)
                 or not self._is_active(task.get_loop())):
-            self._hand_over(operation)
-        else:
-            await self.park(operation, "finished")
+            self._deliver(operation)
+        elif operation.state != "delivered":
+            await self.pause(operation, "ready")
 
-    async def park(self, operation: Operation, state: State) -> None:
+    async def pause(self, operation: Operation, state: State) -> None:
         """Returns when it is the operation's turn. Raises if the attempt is over."""
-        operation.state = state
-        line = self.line() or _Line()
-        if state == "finished":
-            self._queue(line, operation)
+        if operation.state != state:  # or `despite_timers` repeats the call
+            operation.move(state)
+        line = self._line() or _Line()
+        if state == "ready":
+            # A request is not stored, so every attempt gives it the next turn.
+            position = ((-1, operation.number) if operation.sort == "request"
+                        else self._journal.position(operation.entry))
+            heappush(line.ready, (position, next(self._counter), operation))
         else:
-            line.parked.append(operation)
+            line.paused.append(operation)
         if operation.task:
             operation.resume = operation.task.get_loop().create_future()
             self.changed()
             await operation.resume
-        while operation.state not in ("running", "stopped"):
-            if (pause := await self._decide(line)) > 0:
-                time.sleep(min(pause, _POLL_INTERVAL))
+        while operation.state in PAUSED:
+            if (delay := await self._decide(line)) > 0:
+                time.sleep(min(delay, _POLL_INTERVAL))
         if operation.state == "stopped":
             raise Unwind(f"the attempt ends at {operation.name}")
 
-    def line(self) -> _Line | None:
-        """Returns the line of the running event loop, and sees to it that a task serves it."""
-        if (loop := running_loop()) and loop not in self._lines:
-            line = self._lines[loop] = _Line()
-            line.task = loop.create_task(self._serve(loop, line))
-            line.task.add_done_callback(self._served)
-        return self._lines[loop] if loop else None
+    async def despite_timers(
+        self, operation: Operation, run: Callable[..., Awaitable[Any]], *arguments: object
+    ) -> Any:
+        """A step that has run must not seem to have timed out, because a replay would differ."""
+        while True:
+            try:
+                return await run(*arguments)
+            except asyncio.CancelledError:
+                if self.reacting_to or self.must_stop(operation) or operation.state == "stopped":
+                    raise
+                self.cancelled_late.add(operation.task)
 
     def changed(self) -> None:
         """Any thread may call this."""
@@ -177,18 +169,21 @@ class Replay:
             if wake := line.wake:
                 line.wake = None
                 wake()
-        if change := self._change:
+        for watcher in list(self._watchers) if self._watchers else ():
             with suppress(InvalidStateError):
-                change.set_result(None)
+                watcher.set_result(None)
 
     async def drain(self) -> None:
         """Returns when the running steps have finished and have been saved."""
-        while self.operations or self._journal.requests:
-            self._change = change = new_response()
-            if not self._journal.requests and all(each.task and not each.task.get_loop(
-                    ).is_running() for each in list(self.operations)):
-                return
-            await result_of(change, bool(running_loop()))
+        if self._attempt.ended == "returned":
+            self._cancel_detached(list(self.detached))
+        if self.operations or self._journal.requests:
+            await self._until(lambda: not self._journal.requests and not self._alive())
+
+    async def join(self, step: Operation) -> None:
+        """Returns when the steps that a step's function has left behind have finished."""
+        await self._until(lambda: not any(
+            step in each.ancestors() and each.state != "waiting" for each in self._alive()))
 
     async def abort(self) -> None:
         """Cancels the running steps. The job's ack must not overtake the save of another."""
@@ -199,36 +194,16 @@ class Replay:
         for request in list(self._journal.requests):
             await result_of(request, bool(running_loop()))
 
-    async def _serve(self, loop: asyncio.AbstractEventLoop, line: _Line) -> None:
-        await asyncio.sleep(0)  # the task may start eagerly
-        while True:
-            for _ in range(_MAX_TURNS):
-                if not self._is_active(loop):
-                    break
-                await asyncio.sleep(0)
-            self.reacting = False
-            if not line.parked and not line.finished:
-                del self._lines[loop]
-                return
-            if pause := await self._decide(line):
-                change = asyncio.Event()
-                line.wake = lambda: (change.set() if running_loop() is loop
-                                     else loop.call_soon_threadsafe(change.set))
-                timer = loop.call_later(min(pause, _POLL_INTERVAL), change.set)
-                await change.wait()
-                timer.cancel()
+    @property
+    def _is_cancelled(self) -> bool:
+        return bool(self._job.stopping == "cancelled")
 
-    def _served(self, task: asyncio.Task[None]) -> None:
-        """The end of `asyncio.run` cancels the task, and then waits for the operations."""
-        if task.cancelled() or task.exception():
-            line = self._lines.pop(task.get_loop())
-            self.halt = self.halt or (None if task.cancelled() else task.exception())
-            for operation in filter(_is_parked, [*line.parked, *(it[2] for it in line.finished)]):
-                _resume(operation, "stopped")
+    def _is_in_step(self, operation: Operation) -> bool:
+        return operation.parent in self.operations
 
-    def _is_alone(self, operation: Operation) -> bool:
-        return len(self.operations) == 1 and not (
-            self._lines or self._journal.requests or self.stopped(operation))
+    def _is_alone(self) -> bool:
+        return len(self.operations) == 1 and self._attempt.phase == "open" and not (
+            self._lines or self._journal.requests)
 
     def _is_active(self, loop: asyncio.AbstractEventLoop) -> bool:
         """Whether a callback of this job is ready. Only the standard event loop can tell."""
@@ -238,116 +213,208 @@ class Replay:
                 return True
         return ready is None
 
+    def _is_busy(self) -> bool:
+        """Whether an operation is under way that can finish in this attempt."""
+        operations = list(self.operations)
+        busy = {each for each in operations if each.state not in (*PAUSED, "stopped")}
+        for each in set(operations) - busy:
+            if each.parent and (self.must_stop(each) or self._suspends_in_steps(each)):
+                busy.difference_update(each.ancestors())
+        return bool(busy)
+
+    def _suspends_in_steps(self, operation: Operation) -> bool:
+        return operation.state == "waiting" and not self._is_workflow
+
+    def _alive(self) -> list[Operation]:
+        """A plain handler may have left operations in an event loop that has ended."""
+        return [each for each in list(self.operations)
+                if not each.task or each.task.get_loop().is_running()]
+
+    async def _until(self, condition: Callable[[], bool]) -> None:
+        while True:
+            self._watchers.add(change := new_response())
+            try:
+                if condition():
+                    return
+                await result_of(change, bool(running_loop()))
+            finally:
+                self._watchers.discard(change)
+
+    def _line(self) -> _Line | None:
+        """Returns the line of the running event loop, and sees to it that a task serves it."""
+        if (loop := running_loop()) and loop not in self._lines:
+            line = self._lines[loop] = _Line()
+            line.task = loop.create_task(self._serve(loop, line))
+            line.task.add_done_callback(self._served)
+        return self._lines[loop] if loop else None
+
+    async def _serve(self, loop: asyncio.AbstractEventLoop, line: _Line) -> None:
+        await asyncio.sleep(0)  # the task may start eagerly
+        while True:
+            for _ in range(_MAX_TURNS):
+                if not self._is_active(loop):
+                    break
+                await asyncio.sleep(0)
+            self.reacting_to = None
+            if not line.paused and not line.ready:
+                del self._lines[loop]
+                return
+            if delay := await self._decide(line):
+                change = asyncio.Event()
+                line.wake = lambda: (change.set() if running_loop() is loop
+                                     else loop.call_soon_threadsafe(change.set))
+                timer = loop.call_later(min(delay, _POLL_INTERVAL), change.set)
+                await change.wait()
+                timer.cancel()
+
+    def _served(self, task: asyncio.Task[None]) -> None:
+        """The end of `asyncio.run` cancels the task, and then waits for the operations."""
+        if task.cancelled() or task.exception():
+            line = self._lines.pop(task.get_loop())
+            if not task.cancelled():
+                self._attempt.halt(Halt("failed", task.exception()))
+            for operation in filter(_is_paused, [*line.paused, *(it[2] for it in line.ready)]):
+                _resume(operation, "stopped")
+
     async def _decide(self, line: _Line) -> float:
         """Makes one decision. Returns the seconds for which there is no other to make."""
         if line.task and self._journal.requests:  # a response may have an earlier completion
             return math.inf
-        while line.finished:
-            operation = line.finished[0][2]
-            if _is_parked(operation) and not self.stopped(operation):
-                if operation.entry["kind"] != "abandoned":
-                    self._hand_over(heappop(line.finished)[2])
-                    self.reacting = bool(line.task)
+        if (delay := self._deliver_next(line)) is not None:
+            return delay
+        line.paused = list(dict.fromkeys(filter(_is_paused, line.paused)))
+        live = [each for each in line.paused if not self.must_stop(each)]
+        try:
+            if line.paused and not await self._start_next(live):
+                return await self._wait_or_end(line, live)
+        except Unwind:
+            pass  # the response to a request has halted the attempt
+        except Exception as error:
+            self._attempt.halt(Halt("failed", error))
+        return 0
+
+    def _deliver_next(self, line: _Line) -> float | None:
+        """Returns None if no outcome is due."""
+        while line.ready:
+            operation = line.ready[0][2]
+            if _is_paused(operation) and not self.must_stop(operation):
+                if not _is_abandoned(operation):
+                    self._deliver(heappop(line.ready)[2])
+                    self.reacting_to = operation if line.task else None
                     return 0
                 if operation.due > monotonic():  # the handler must cancel it, as it did before
                     return operation.due - monotonic()
-                self.halt = StepError(f"step {operation.name} was cancelled in an earlier attempt, "
-                                      "but not in this one; retry the job with `forget`")
-            line.parked.append(heappop(line.finished)[2])
-        line.parked = list(filter(_is_parked, line.parked))
-        try:
-            return await self._decide_parked(line)
-        except (Exception, Unwind) as error:  # a request has failed
-            self.halt = self.halt or (None if isinstance(error, Unwind) else error)
-            return 0
+                self._attempt.halt(Halt("failed", StepError(
+                    f"step {operation.name} was cancelled in an earlier attempt, but not in this "
+                    "one; retry the job with `forget`")))
+            line.paused.append(heappop(line.ready)[2])
+        return None
 
-    async def _decide_parked(self, line: _Line) -> float:
-        journal, now = self._journal, monotonic()
-        live = [each for each in line.parked if not self.stopped(each)]
-        starting = [each for each in live
-                    if each.state == "starting" or (each.state == "pausing" and each.due <= now)]
-        if starting and journal.unsaved:
-            await journal.save_failures(starting[0].names)
-            return 0
-        for operation in starting:
-            _resume(operation, "running")
-        if starting or not line.parked:
-            return 0
-        waits = [each for each in live if each.state == "waiting"]
-        pause = min((each.due - now for each in live if each.state == "pausing"), default=None)
-        # The blocking wait of a task may be in a step, also in a thread that lacks its context.
-        may_stay = line.task or any(not self._suspends_in_steps(each) for each in live)
-        stays = bool(may_stay) and self._is_busy()
-        stays |= pause is not None and (pause <= _MAX_PAUSE or not journal.may_suspend)
+    def _deliver(self, operation: Operation) -> None:
+        if operation.entry:
+            self._journal.note_seen(operation.entry)
+            self._turn += not operation.parent
+        _resume(operation, "delivered")
+
+    async def _start_next(self, live: list[Operation]) -> bool:
+        """Starts what is due, or prepares that. Returns whether it has done anything."""
+        if self.detached and not self._attempt.ended and any(
+                self.detached.keys().isdisjoint(each.ancestors()) for each in live):
+            self._cancel_detached(list(self.detached))  # the handler goes on without them
+            return True
+        now = monotonic()
+        starting = [each for each in live if not self.is_held_back(each) and (
+            each.state == "queued" or each.state == "resting" and (
+                each.due <= now or each.overrun))]
+        if starting and self._journal.unsaved:
+            await self._journal.save_failures(starting[0].names)
+        else:
+            for operation in starting:
+                _resume(operation, "active")
+        return bool(starting)
+
+    async def _wait_or_end(self, line: _Line, live: list[Operation]) -> float:
+        journal, attempt, now = self._journal, self._attempt, monotonic()
+        waits = eligible([each for each in live if each.state == "waiting"],
+                         list(self.operations), journal.receives, self._turn)
         polled = waits if journal.is_current else []
-        if any(each.may_finish or (stays and each.due <= now) for each in polled):
-            await self._poll(line, waits)
-        elif stays and not journal.interruption():
-            return min([pause or math.inf, *(each.due - now for each in polled)])
-        elif live and journal.unsaved and not self._attempt.has_ended:
+        rest = min((each.due - now for each in live
+                    if each.state == "resting" and not self.is_held_back(each)), default=math.inf)
+        # The blocking wait of a task may be in a step, also in a thread that lacks its context.
+        may_stay = line.task or attempt.phase == "stopping" or any(
+            not self._suspends_in_steps(each) for each in live)
+        stays = bool(may_stay) and self._is_busy()
+        stays |= rest <= _MAX_REST or (rest < math.inf and not journal.may_suspend)
+        # Only a poll fixes the deadlines if the job is postponed instead of suspended.
+        postpones = any(each.state == "postponed" for each in live)
+        if any(not each.due or ((stays or postpones) and each.due <= now) for each in polled):
+            await self._poll(waits)
+        elif stays and not self._job.interruption:
+            return min([rest, *(each.due - now for each in polled)])
+        elif live and journal.unsaved and not attempt.ended:
             await journal.save_failures(live[0].names)
         else:
-            self._unwind(line, [] if self._attempt.has_ended else live, pause)
+            self._end(line, live, waits)
         return 0
 
-    def _suspends_in_steps(self, operation: Operation) -> bool:
-        return operation.state == "waiting" and not self._attempt.handler.is_workflow
-
-    def _is_busy(self) -> bool:
-        """Whether a step is running that can finish in this attempt."""
-        operations = list(self.operations)
-        running = {each for each in operations if each.state == "running"}
-        for each in operations:
-            if each.parent and each.state != "running" and (
-                    self.stopped(each) or self._suspends_in_steps(each)):
-                while each.parent:
-                    running.discard(each := each.parent)
-        return bool(running)
-
-    async def _poll(self, line: _Line, waits: list[Operation]) -> None:
+    async def _poll(self, waits: list[Operation]) -> None:
         entries, remaining = await self._journal.poll([each.wait for each in waits])
-        for each in waits:
-            each.due = monotonic() + min(remaining.get(each.name, 0) / 1000, _POLL_INTERVAL)
-            each.entry = entries.get(each.name)
-            each.may_finish = each.name not in remaining and not each.entry
-            if each.entry:
-                line.parked.remove(each)
-                self._queue(line, each)
+        for each in filter(_is_paused, waits):
+            left = remaining.get(each.name, 0) / 1000
+            each.due = monotonic() + min(left, _POLL_INTERVAL) if left else 0
+            if each.name in entries:
+                each.entry = entries[each.name]
+                _resume(each, "active")
 
-    def _unwind(self, line: _Line, live: list[Operation], pause: float | None) -> None:
-        if postponing := [each for each in live if each.state == "postponing"]:
-            self.halt = postponing[0].error
-        elif live:
-            waits = [each.wait for each in live if each.wait]
-            self.suspension = live[0].name, self._journal.to_suspension(waits, pause)
+    def _end(self, line: _Line, live: list[Operation], waits: list[Operation]) -> None:
+        """Nothing more can happen in this attempt."""
+        attempt, job = self._attempt, self._job
+        handler_runs = not (attempt.ended or attempt.phase == "closed" or job.interruption)
+        if attempt.phase == "stopping" and (not live or any(map(self.is_held_back, live))):
+            job._interrupt(job.stopping)
+        elif live and not attempt.ended:
+            attempt.halt(self._to_halt(live, waits))
+        attempt.enter("closed")
         # An exception would end only the branches that wait for a step, and `asyncio.wait` would
         # report these as done.
-        cancels = self._attempt.handler.is_workflow and line.task and self._attempt.task
-        for operation in line.parked:
-            if cancels and operation.resume:
+        handler = attempt.task if self._is_workflow and line.task else None
+        for operation in line.paused:
+            if handler and operation.resume:
                 operation.resume.cancel()
             _resume(operation, "stopped")
-        is_over = self._attempt.has_ended or self.has_unwound or self._journal.interruption()
-        if cancels and not is_over:
-            cancels.cancel()
-        line.parked, self.has_unwound = [], True
+        if handler and handler_runs:
+            handler.cancel()
+        line.paused = []
 
-    def _queue(self, line: _Line, operation: Operation) -> None:
-        position = self._journal.position(operation.entry)
-        heappush(line.finished, (position, next(self._counter), operation))
+    def _to_halt(self, live: list[Operation], waits: list[Operation]) -> Halt:
+        timed = sorted((each for each in live if not each.wait), key=lambda each: each.due)
+        errors = [each.error for each in timed if each.state == "postponed" and each.error]
+        # Only an ack can hold a key, so the waits are checked again after the hold.
+        if throttled := [each for each in errors if isinstance(decisive(each), Throttled)]:
+            return Halt("postponed", throttled[-1])
+        if errors and (len(errors) == len(live) or not self._journal.may_suspend):
+            return Halt("postponed", errors[0])
+        delay = max(timed[0].due - monotonic(), 0) if timed else None
+        write = self._journal.to_suspension([each.wait for each in waits], delay)
+        return Halt("suspended", suspension=((waits or live)[0].name, write))
 
-    def _hand_over(self, operation: Operation) -> None:
-        self._journal.note_seen(operation.entry)
-        operation.is_seen = True
-        _resume(operation, "running")
+    def _cancel_detached(self, steps: list[Operation]) -> None:
+        for function in filter(None, (self.detached.pop(each, None) for each in steps)):
+            with suppress(RuntimeError):  # its loop is closed
+                function.get_loop().call_soon_threadsafe(function.cancel)
 
 
-def _is_parked(operation: Operation) -> bool:
-    return operation.state != "running" and not (operation.resume and operation.resume.done())
+def _is_abandoned(operation: Operation) -> bool:
+    return operation.entry is not None and operation.entry["kind"] == "abandoned"
+
+
+def _is_paused(operation: Operation) -> bool:
+    """An operation whose task is cancelled keeps its state."""
+    return operation.state in PAUSED and not (operation.resume and operation.resume.done())
 
 
 def _resume(operation: Operation, state: State) -> None:
-    operation.state = state
+    operation.move(state)
     if operation.resume and not operation.resume.done():
         operation.resume.set_result(None)
     if state == "stopped" and operation.task:  # asyncio would log an exception that nobody reads

@@ -1,4 +1,4 @@
-"""The steps of one attempt. `Job` has the public methods, and `Replay` orders them.
+"""The operations of one attempt. `Job` has the public methods, and `Replay` orders them.
 
 Each operation is one coroutine for plain and async handlers. Outside an event loop it blocks
 instead of suspending, so `blocking` can run it to its end.
@@ -7,72 +7,70 @@ import asyncio
 import inspect
 import logging
 import math
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from contextvars import ContextVar
 from copy import deepcopy
-from datetime import datetime
-from time import monotonic, time
-from typing import Any
+from time import monotonic
+from typing import Any, NamedTuple, NoReturn
 from urllib.parse import urlencode
 
 from . import children
 from .arguments import MAX_STORED, as_annotated, to_json, to_stored
 from .background import running_loop
-from .durations import MAX_WAIT, Backoff, Duration, milliseconds, retry_delay
+from .branches import Branches
+from .compat import too_old_for
+from .durations import Backoff, Duration, retry_delay
 from .errors import (
-    PermanentError,
     Postpone,
     QueenError,
     StepError,
     StepTimeoutError,
     Unwind,
-    causes,
     decisive,
     describe,
     drop_tracebacks,
-    wrapped,
+    is_permanent,
 )
 from .failures import rebuild, to_failure
-from .journal import FAILURES, MAX_NAMES, Journal
-from .message import check_name
-from .replay import Attempt, Operation, Replay
+from .functions import Detached, Functions
+from .journal import MAX_NAMES, Journal
+from .message import Call, check_name
+from .replay import Replay
+from .states import Attempt, Halt, Operation, Sort
+from .waits import to_length, to_wait
 
 log = logging.getLogger(__name__)
 
 _MAX_VALUE = 2**20  # bytes; the broker's limit
-_MAX_SIGNALS = 100  # of a wait; the broker's limit
 _MARGIN = 2  # seconds by which a replay may be late in cancelling an abandoned step; a guess
-_KINDS = {"step": ("step",), "wait": ("signal", "timeout"), "fan-out": ("children", "timeout")}
-_ENCLOSING: ContextVar[Operation | None] = ContextVar("queen_broker.step", default=None)
+_KINDS = {"step": ("step", "unstorable"), "wait": ("signal", "timeout"),
+          "receive": ("message", "timeout"), "fan-out": ("children", "timeout")}
+_NO_CHILDREN = dict.fromkeys(children.COUNTS, 0)
 # Handlers catch it as either class. Its name is the job's error type, which hooks and metrics show.
 _InvalidWait = type("StepError", (StepError, ValueError), {})
 
 
+class StepOptions(NamedTuple):
+    retries: int
+    backoff: Backoff
+    timeout: float | None
+
+
 class Steps:
     def __init__(self, job: Any, attempt: Attempt) -> None:
-        self.journal = Journal(job, attempt.link, attempt.handler)
-        self.replay = Replay(self.journal, attempt)
-        self.is_final = False
-        """Whether a retry would fail in the same way, because its cause is saved."""
-        self.advice = ""
-        """Follows the job's error."""
         self._job = job
+        self._attempt = attempt
         self._is_workflow = attempt.handler.is_workflow
-        self._began_at = attempt.began_at
-        self._reached: dict[str, Operation] = {}
-        self._failed: list[Operation] = []
-        """Those whose error the handler has received."""
         self._raised: BaseException | None = None
-        self._ended_at: str | None = None
-        """The wait that has timed out, unless a step has followed; or the interrupted step."""
-        self._too_late: set[object] = set()
-        """The tasks whose cancellation came after their step had run."""
+        self.journal = Journal(job, attempt)
+        self.replay = Replay(job, attempt, self.journal)
+        self.functions = Functions(job, attempt, self.journal, self.replay)
+        self.branches = Branches(job, self.journal, self._is_workflow)
 
     def free_frames(self) -> None:
         """Follows the attempt. An asyncio task has its own reference to its error's traceback."""
         drop_tracebacks(self._raised)
-        for operation in list(self._reached.values()):
+        for operation in list(self.branches.reached.values()):
             drop_tracebacks(operation.error)
             if operation not in self.replay.operations:
                 operation.task = None
@@ -80,76 +78,70 @@ class Steps:
     async def end(self, error: BaseException | None) -> BaseException | None:
         """Follows the handler. Returns the error with which the attempt ends."""
         self._raised = error
-        replay, journal = self.replay, self.journal
-        if error:  # a step that still runs may have survived a failure in its function
-            running = {each.name for each in list(replay.operations)}
-            journal.unsaved = [each for each in journal.unsaved if each.get("parent") in running]
-        for operation in () if error else list(replay.operations):
-            operation.is_owed = operation.state == "starting"
-        halt = replay.halt if error or self._is_workflow or replay.has_unwound else None
-        replay.changed()
-        try:
-            if not self._job.interruption and (error or self._is_workflow or replay.suspension):
-                await replay.drain()
-        finally:
-            if self._job.interruption:
-                await replay.abort()
-        if self._is_workflow and isinstance(replay.halt, StepError):  # of a step that was running
-            halt = replay.halt
-        if journal.is_undecryptable or (replay.suspension and not halt):
+        job, attempt, branches = self._job, self._attempt, self.branches
+        # A task may catch the error of a halt and return, unless it has tried another step.
+        halt = attempt.halted if error or self._is_workflow or attempt.phase == "closed" else None
+        await self._drain(error)
+        if self._is_workflow and attempt.halted and isinstance(attempt.halted.error, StepError):
+            halt = attempt.halted  # of a step that was running
+        if attempt.lacks_key or attempt.suspension:
             return None
-        if self._job.interruption:
-            if self._job.interruption == "timeout" and self._ended_at and journal.is_current:
-                await self._send_failure(self._ended_at, False)
-            return error or (Unwind() if replay.has_unwound else None)
-        if not (error := halt or error or self._left_branch(len(self._failed))):
-            self._warn_of_unreached()
-        elif journal.is_current:
-            await self._record_failure(error)
+        if job.interruption:
+            if job.interruption == "timeout" and branches.ended_at and self.journal.is_current:
+                await branches.report(branches.ended_at)
+            return error or (Unwind() if attempt.phase == "closed" else None)
+        error = (halt.error if halt else None) or error or branches.deviation()
+        if error and self.journal.is_current:
+            branches.explain(error)
+            await branches.record_failure(error)
+        if not error or branches.is_final or job.last_attempt or is_permanent(error):
+            branches.warn_of_unreached()
         return error
 
     async def step(
-        self, name: str, function: Callable[[], Any], retries: int, backoff: Backoff, returns: Any
+        self, name: str, function: Callable[[], Any], options: StepOptions, returns: Any
     ) -> Any:
         with self._operation(name, "step") as operation:
             if not operation.entry:
-                await self._run(operation, function, retries, backoff)
+                await self._run(operation, function, options)
+            elif operation.entry["kind"] == "unstorable":
+                await self._halt(operation, _unstorable(name, operation.entry["value"]["message"]))
             return as_annotated(function, returns, (await self._result(operation))["value"])
 
     async def wait(self, name: str, signals: list[str], until: Any, is_sleep: bool) -> Any:
         """Returns the entry. `until` is a datetime or a duration."""
         with self._operation(name, "wait") as operation:
-            if not operation.entry:
-                wait = self._to_wait(name, signals, until)
-                await self._start_wait(operation)
-                await self._await(operation, {**wait, "sleep": True} if is_sleep else wait)
+            await self._wait(operation, signals, until, {"sleep": True} if is_sleep else {})
             return await self._result(operation, None if is_sleep else (
                 f"the signal {' or '.join(signals)} has not arrived in time"))
 
-    async def children(self, name: str, calls: Any) -> children.Children:
-        journal = self.journal
+    async def receive(self, name: str, topics: list[str], timeout: Duration) -> Any:
+        """Returns the entry."""
+        with self._operation(name, "receive") as operation:
+            self.journal.receives |= dict.fromkeys(topics, operation.turn)
+            await self._wait(operation, topics, timeout, {})
+            return await self._result(
+                operation, f"no message of the topic {' or '.join(topics)} has arrived in time")
 
-        async def create(operation: Operation) -> None:
-            given = calls() if callable(calls) else calls
-            if running_loop() and inspect.isawaitable(given):
-                given = await given
-            count = await children.create(journal, name, given, self._job._settings.encrypted)
-            if not count and not journal.is_current:
-                await self._save(operation, dict.fromkeys(children.COUNTS, 0), 0)
-            operation.may_finish = not count
+    async def invoke(self, name: str, call: Call[Any], timeout: Duration | None) -> Any:
+        if isinstance(call, Call) and not call.decode:
+            raise StepError(f"{name} cannot invoke a task that stores no result; give it `track`")
+        outcomes, _ = await (await self.children(name, [call], timeout))._page(-1)
+        if len(outcomes) != 1:
+            raise StepError(f"{name} invokes one child now, but is saved as a fan-out")
+        if error := children.to_error(name, outcomes[0]):
+            self.branches.ended_at = name
+            raise error
+        return call.decode(outcomes[0].result) if call.decode else None
 
+    async def children(self, name: str, calls: Any, timeout: Duration | None) -> children.Children:
         with self._operation(name, "fan-out") as operation:
-            if not operation.entry:
+            if not operation.entry and name not in self.journal.pending:
+                await self._create(operation, calls, timeout)
+            elif not operation.entry:
                 await self._start_wait(operation)
-                if name not in journal.pending:
-                    started_at = monotonic()
-                    await self._call(operation, lambda: create(operation), True)
-                    error = operation.error
-                    if type(error) is QueenError:  # the list may have won
-                        await self._halt(operation, error)
-                    self._fail(operation, started_at)
             if not operation.entry:
-                await self._await(operation, {"name": name, "join": True})
+                await self._await(operation, {**operation.names, "join": True})
             entry = await self._result(
                 operation, f"the children of step {name} have not finished in time")
         total, completed, dead, cancelled, removed = map(entry["value"].get, children.COUNTS)
@@ -158,77 +150,124 @@ class Steps:
                                  lambda after: self._request("read", f"{path}{after}"))
 
     async def progress(self, value: object) -> None:
-        if self.replay.suspension or self._job.interruption:
+        is_in_step = self._is_workflow and self.replay.enclosing()
+        if self._job.interruption or (self._attempt.suspension and not is_in_step):
             raise Unwind(f"{self._job} must stop")
-        await self._request("write", f'{{"op":"progress","value":{_encode("progress", value)}}}')
+        try:
+            text = f'{{"op":"progress","value":{to_stored(value)}}}'
+        except Exception as error:
+            raise StepError(f"the value of progress cannot be stored: {describe(error)}") from None
+        await self._request("write", None if self.journal.ahead else text)
 
-    async def _request(self, kind: str, text: str) -> Any:
-        response = await self.journal.request(kind, text)
-        self.replay.reacting = bool(self.replay.operations and self.replay.line())
-        return response
+    async def _request(self, kind: str, text: str | None) -> Any:
+        """Without `text`, it only takes the turn that the request took in an earlier attempt."""
+        operation = self.replay.open(kind, "request")
+        try:
+            if operation.task:  # the response may be immediate
+                await asyncio.sleep(0)
+            response = text and await self.journal.request(kind, text)
+            if not operation.parent:
+                await self.replay.finish(operation)
+            return response
+        except QueenError as error:
+            # A handler that caught this would take a branch that a replay does not.
+            if self._is_workflow and kind == "read" and not operation.parent:
+                self._attempt.halt(Halt("failed", error))
+            raise
+        finally:
+            self.replay.close(operation)
+
+    async def _drain(self, error: BaseException | None) -> None:
+        job, journal, replay = self._job, self.journal, self.replay
+        operations = list(replay.operations)
+        if error:  # a step that still runs may have survived a failure in its function
+            running = {each.name for each in operations}
+            journal.unsaved = [each for each in journal.unsaved if each.get("parent") in running]
+        owes_steps = not error and any(
+            each.state == "queued" and replay.is_held_back(each) for each in operations)
+        try:
+            if not job.interruption and (error or self._is_workflow or self._attempt.suspension):
+                await replay.drain()
+            if owes_steps:
+                job._interrupt(job.stopping)
+        finally:
+            if job.interruption:
+                await replay.abort()
 
     @contextmanager
-    def _operation(self, name: str, sort: str) -> Iterator[Operation]:
+    def _operation(self, name: str, sort: Sort) -> Iterator[Operation]:
         operation, replay = self._reach(name, sort), self.replay
-        replay.operations.add(operation)
         try:
-            if (task := operation.task) in self._too_late:
-                self._too_late.remove(task)
+            if (task := operation.task) in replay.cancelled_late:
+                replay.cancelled_late.remove(task)
                 if getattr(task, "cancelling", bool)():
                     raise asyncio.CancelledError
             yield operation
+        except Detached:
+            raise asyncio.CancelledError from None
         except (asyncio.CancelledError, Unwind):
-            if self._job.interruption:
-                replay.has_unwound, self._ended_at = True, name
-            if replay.stopped(operation):
-                if operation.parent:  # its function may catch this, and return a wrong value
-                    operation.parent.is_spoiled = True
-            elif not operation.is_stored and not (
-                    replay.reacting and (sort == "wait" or operation.wait)):  # it has lost a race
-                elapsed = math.ceil((monotonic() - self._began_at) * 1000)
-                operation.entry = {
-                    **operation.names, "kind": "abandoned", "value": {"elapsedMs": elapsed}}
-                self.journal.note_seen(operation.entry)
+            self._cancelled(operation)
             raise
         finally:
-            replay.operations.remove(operation)
-            replay.changed()
+            self.journal.ahead.discard(name)
+            if operation.task is task:  # or else the task of `_detach` has taken it over
+                replay.close(operation)
 
-    def _reach(self, name: str, sort: str) -> Operation:
-        journal = self.journal
+    def _reach(self, name: str, sort: Sort) -> Operation:
+        journal, branches = self.journal, self.branches
         if self._is_workflow and not journal.is_current:
-            raise QueenError("the broker is too old for workflows")
+            raise QueenError(too_old_for("workflows"))
         if self._job.interruption:
-            self.replay.has_unwound = True
+            self._attempt.enter("closed")
             raise Unwind(f"{self._job} must stop: {self._job.interruption}")
         try:
             check_name("the name of a step", name)
         except ValueError as error:
             raise StepError(str(error)) from None
-        if name in self._reached:
+        if name in branches.reached:
             raise StepError(f"the step name {name} is used twice in one attempt")
         if name not in journal.names and len(journal.names) >= MAX_NAMES:
             raise StepError(f"a job can have at most {MAX_NAMES} steps, so {name} cannot run")
-        journal.names.add(name)
-        parent, entry = _ENCLOSING.get(), journal.unreached.pop(name, None)
-        operation = self._reached[name] = Operation(
-            name, parent if parent in self.replay.operations else None,
-            asyncio.current_task() if running_loop() else None, entry, bool(entry))
+        if entry := journal.unreached.get(name):
+            self._check_kind(entry, name, sort)
+        operation = branches.reached[name] = self.replay.open(name, sort)
+        operation.entry = journal.reach(operation)
+        if parent := operation.parent:
+            parent.inner = parent.inner or []
+            parent.inner.append(operation)
         if entry and entry["kind"] == "abandoned":
             operation.due = monotonic() + entry["value"]["elapsedMs"] / 1000 + _MARGIN
-        elif entry and entry["kind"] not in ("failure", *_KINDS[sort]) and (
-                journal.is_current or sort == "fan-out"):
-            # An older library saves an empty fan-out as a step.
-            if sort != "fan-out" or entry["value"] != dict.fromkeys(children.COUNTS, 0):
-                raise StepError(f"{name} is a {sort} now, but is saved as a {entry['kind']}")
-        if sort != "wait":
-            self._ended_at = None
+        if sort in ("step", "fan-out"):
+            branches.ended_at = None
         return operation
 
+    def _check_kind(self, entry: Any, name: str, sort: Sort) -> None:
+        if entry["kind"] in ("failure", "abandoned", *_KINDS[sort]):
+            return
+        # An older library saves an empty fan-out as a step, and an older broker has no kinds.
+        if entry["value"] != _NO_CHILDREN if sort == "fan-out" else self.journal.is_current:
+            raise StepError(f"{name} is a {sort} now, but is saved as a {entry['kind']}")
+
+    def _cancelled(self, operation: Operation) -> None:
+        """The end of the attempt, or else the handler, has cancelled an operation."""
+        if self._job.interruption:
+            self.branches.ended_at = operation.name
+            self._attempt.enter("closed")
+        is_wait = operation.sort in ("wait", "receive") or operation.wait
+        has_lost_race = is_wait and self.replay.reacting_to
+        if self.replay.must_stop(operation):
+            operation.stop()
+        elif not (operation.is_saved or operation.state == "saving" or has_lost_race
+                  or operation.overrun):
+            elapsed = math.ceil((monotonic() - self._attempt.began_at) * 1000)
+            operation.entry = {
+                **operation.names, "kind": "abandoned", "value": {"elapsedMs": elapsed}}
+            self.journal.note_seen(operation.entry)
+
     async def _start(self, operation: Operation) -> None:
-        failures = len(self._failed)
+        failures = len(self.branches.failed)
         await self.replay.start(operation)
-        if failures and (error := self._left_branch(failures)):
+        if failures and (error := self.branches.deviation(failures)):
             await self._halt(operation, error)
 
     async def _start_wait(self, operation: Operation) -> None:
@@ -241,231 +280,214 @@ class Steps:
         await self._start(operation)
 
     async def _run(
-        self, operation: Operation, function: Callable[[], Any], retries: int, backoff: Backoff
+        self, step: Operation, function: Callable[[], Any], options: StepOptions
     ) -> None:
         """Gives the operation its entry."""
-        record = self.journal.pending.get(operation.name, {})
+        record = self.journal.pending.get(step.name, {})
         attempts = record.get("attempts") or 0
-        pause = record.get("remainingMs") if attempts else None
-        await self._start(operation)
+        rest = record.get("remainingMs") if attempts else None
+        await self._start(step)
         while True:
-            if pause is not None:
-                operation.due = monotonic() + pause / 1000
-                await self.replay.park(operation, "pausing")
+            if rest is not None:
+                step.due = monotonic() + rest / 1000
+                await self.replay.pause(step, "resting")
+            if overrun := step.overrun:
+                raise overrun
             started_at = monotonic()
-            value = await self._call(operation, function, bool(operation.task))
-            if not (error := operation.error):
-                return await self._save(operation, value, started_at)
+            try:
+                value = await self.functions.call(
+                    step, function, options.timeout, attempts < options.retries)
+            except Detached:
+                self._detach(step, started_at)
+                raise
+            if not (error := step.error):
+                return await self._save(step, value, started_at)
+            await self._check_failure(step, error)
             if isinstance(postponed := decisive(error), Postpone):  # in a step of a workflow
-                self._reset_inner(operation)
-                pause = postponed.delay * 1000
-                continue
-            attempts += 1
-            if (attempts > retries or isinstance(decisive(error), PermanentError)
-                    or self._saved_causes(error)):
-                return self._fail(operation, started_at)
-            log.warning("step %s of %s failed in attempt %d: %s", operation.name, self._job,
-                        attempts, describe(error), exc_info=error)
-            self._reset_inner(operation)
-            pause = retry_delay(backoff, attempts - 1)
-            if self.journal.is_current:
-                request = self.journal.send_save(
-                    to_json(to_failure(error)), **_fields(operation, "attempt", started_at),
-                    attempts=attempts, timeoutMs=pause)
-                try:
-                    pause = (await self.journal.response(request)).get("remainingMs", pause)
-                except QueenError as failure:
-                    await self._halt(operation, failure)
+                rest = postponed.delay * 1000
+            elif (attempts := attempts + 1) <= options.retries and self._may_retry(error):
+                log.warning("step %s of %s failed in attempt %d: %s", step.name, self._job,
+                            attempts, describe(error), exc_info=error)
+                rest = await self._save_attempt(step, error, started_at, attempts, options.backoff)
+            else:
+                return self._fail(step, error, started_at)
+            self.branches.reset_inner(step)
 
-    async def _call(self, operation: Operation, function: Callable[[], Any], awaits: bool) -> Any:
-        """Returns the function's value, or leaves its failure in the operation."""
-        value = operation.error = None
-        token = _ENCLOSING.set(operation)
-        try:
-            value = function()
-            if awaits and inspect.isawaitable(value):
-                value = await value
-        except Exception as error:
-            operation.error = error
-        finally:
-            _ENCLOSING.reset(token)
-        if self.journal.unsaved:  # the step's own outcome stands for those in its function
-            self.journal.unsaved = [
-                each for each in self.journal.unsaved if each.get("parent") != operation.name]
-        if operation.is_spoiled:
-            raise Unwind(f"the attempt ends in step {operation.name}")
-        if operation.error:
-            if self._job.interruption:
-                raise Unwind() if self._is_workflow else operation.error
-            if isinstance(decisive(operation.error), Postpone):
-                if not self._is_workflow:
-                    raise operation.error
-                if operation.parent not in self.replay.operations:  # or that would run again
-                    await self.replay.park(operation, "postponing")
-        return value
+    async def _check_failure(self, operation: Operation, error: BaseException) -> None:
+        """Raises if the function's error is not a failure of its own."""
+        if self._job.interruption:
+            raise Unwind() if self._is_workflow else error
+        if operation.overrun:
+            raise operation.overrun
+        if isinstance(postponed := decisive(error), Postpone):
+            if not self._is_workflow:
+                raise error
+            if operation.parent not in self.replay.operations:  # or that would run again
+                operation.due = monotonic() + postponed.delay
+                await self.replay.pause(operation, "postponed")
 
-    def _reset_inner(self, outer: Operation) -> None:
-        """Lets the next try of a step reach the operations in its function again."""
-        for operation in [each for each in self._reached.values() if each.parent is outer]:
-            self._reset_inner(operation)
-            del self._reached[operation.name]
-            if operation.entry and "seq" in operation.entry:
-                self.journal.unreached[operation.name] = operation.entry
-        self._failed = [each for each in self._failed if each.parent is not outer]
+    def _may_retry(self, error: BaseException) -> bool:
+        return not (is_permanent(decisive(error)) or self._attempt.handler.forbids_retry(error)
+                    or self.branches.saved_causes(error))
+
+    def _detach(self, step: Operation, started_at: float) -> None:
+        """Saves a cancelled step if it returns before the handler goes on without it."""
+        function = self.replay.detached[step]
+
+        async def finish() -> None:
+            try:
+                value = await function
+                self.functions.leave(step)
+                await self._save(step, value, started_at)
+            except (Exception, asyncio.CancelledError, Unwind):
+                if step.state == "running":
+                    self.functions.cut_off(step)
+                self._cancelled(step)
+            finally:
+                self.replay.detached.pop(step, None)
+
+        step.task = asyncio.create_task(finish())
+        step.task.add_done_callback(lambda _: self.replay.close(step))
 
     async def _save(self, operation: Operation, value: object, started_at: float) -> None:
         journal, name, parent = self.journal, operation.name, operation.parent
         try:
-            text = _encode(f"step {name}", value, _MAX_VALUE if journal.is_current else MAX_STORED)
-            request = journal.send_save(text, name, "step", parent.name if parent else None,
-                                        durationMs=_since(started_at))
-            operation.is_stored = True
-            operation.entry = await self._despite_timers(
+            text = to_stored(value, _MAX_VALUE if journal.is_current else MAX_STORED)
+        except Exception as error:
+            await self._save_unstorable(operation, describe(error), started_at)
+        request = journal.send_save(text, name, "step", parent.name if parent else None,
+                                    durationMs=_since(started_at))
+        operation.move("saving")
+        try:
+            operation.entry = await self.replay.despite_timers(
                 operation, journal.saved, request, "step", text)
         except QueenError as error:
+            operation.move("active")
+            if isinstance(error, StepError):
+                await self._save_unstorable(operation, str(error), started_at)
+            journal.record_cut_off(operation)
             await self._halt(operation, error)
+        operation.move("active")
 
-    def _fail(self, operation: Operation, started_at: float) -> None:
-        if error := operation.error:
-            value = to_failure(error)
-            operation.entry = {**_fields(operation, "failure", started_at), "value": value}
-            if self._is_workflow and all(error is not each.error for each in self._failed):
-                operation.error = rebuild(value).with_traceback(error.__traceback__)
-                operation.error.__cause__ = error.__cause__
+    async def _save_unstorable(self, step: Operation, cause: str, started_at: float) -> NoReturn:
+        """Records that the step has run."""
+        cause = cause[:500].encode(errors="replace").decode()
+        error = _unstorable(step.name, cause, self.journal.has_sagas)
+        self._attempt.halt(Halt("failed", error))
+        if self.journal.has_sagas:
+            with suppress(QueenError):
+                await self.journal.response(self.journal.send_save(
+                    to_json({"message": cause}), **_fields(step, "unstorable", started_at)))
+        await self._halt(step, error)
 
-    async def _halt(self, operation: Operation, error: BaseException) -> None:
-        """Raises. An `app.task` may catch the error, but can start no further step."""
-        self.replay.halt = self.replay.halt or error
+    async def _save_attempt(
+        self, step: Operation, error: BaseException, started_at: float, attempts: int,
+        backoff: Backoff,
+    ) -> int:
+        """Returns the milliseconds for which the step must rest."""
+        rest = retry_delay(backoff, attempts - 1)
+        if self.journal.is_current:
+            request = self.journal.send_save(
+                to_json(to_failure(error)), **_fields(step, "attempt", started_at),
+                attempts=attempts, timeoutMs=rest)
+            try:
+                rest = (await self.journal.response(request)).get("remainingMs", rest)
+            except QueenError as failure:
+                await self._halt(step, failure)
+        return rest
+
+    def _fail(self, operation: Operation, error: BaseException, started_at: float) -> None:
+        value, operation.error = to_failure(error), error
+        operation.entry = {**_fields(operation, "failure", started_at), "value": value}
+        if self._is_workflow and all(error is not each.error for each in self.branches.failed):
+            operation.error = rebuild(value).with_traceback(error.__traceback__)
+            operation.error.__cause__ = error.__cause__
+
+    async def _halt(self, operation: Operation, error: BaseException) -> NoReturn:
+        """An `app.task` may catch the error, but can start no further step."""
+        self._attempt.halt(Halt("failed", error))
         operation.error = error
-        self._failed.append(operation)
+        self.branches.failed.append(operation)
         if self._is_workflow or isinstance(error, Postpone):
-            await self.replay.park(operation, "starting")
+            await self.replay.pause(operation, "blocked")
         raise error
 
-    def _to_wait(self, name: str, signals: list[str], until: Duration | datetime) -> Any:
-        if not 0 < len(signals) <= _MAX_SIGNALS:
-            raise StepError(f"the wait {name} needs 1 to {_MAX_SIGNALS} signals")
-        if not self.journal.is_current and signals != [name]:
-            raise StepError("the broker is too old for wait_for_any")
-        wait: dict[str, Any] = {"name": name, "signals": signals}
+    async def _create(self, operation: Operation, calls: Any, timeout: Duration | None) -> None:
+        """Stores the children, or else gives the operation its entry."""
+        journal = self.journal
+        if timeout is not None and not journal.has_sagas:
+            raise StepError(too_old_for("the timeout of children"))
+        with self._checking(operation):
+            head = {"name": operation.name} | (
+                {} if timeout is None else {"timeoutMs": to_length(journal, timeout)})
+
+        async def create() -> int:
+            given = calls() if callable(calls) else calls
+            if running_loop() and inspect.isawaitable(given):
+                given = await given
+            return await children.create(journal, head, given, self._job._settings.encrypted)
+
+        await self._start_wait(operation)
+        started_at = monotonic()
+        count = await self.functions.call(operation, create)
+        if error := operation.error:
+            await self._check_failure(operation, error)
+            if type(error) is QueenError:  # the list may have won
+                await self._halt(operation, error)
+            self._fail(operation, error, started_at)
+        elif not count and journal.is_current:
+            journal.pending[operation.name] = operation.names  # its join can finish at once
+        elif not count:
+            await self._save(operation, _NO_CHILDREN, started_at)
+
+    @contextmanager
+    def _checking(self, operation: Operation) -> Iterator[None]:
+        """Encloses the checks of a wait's arguments."""
         try:
-            for each in signals:
-                check_name("the name of a signal", each)
-            if isinstance(until, datetime):
-                if until.utcoffset() is None:
-                    raise ValueError("the time of a sleep needs a time zone")
-                if self.journal.is_current:
-                    return {**wait, "until": until.isoformat(timespec="milliseconds")}
-                until = max(until.timestamp() - time(), 0)
-            if name not in self.journal.pending:  # or else its deadline is fixed
-                wait["timeoutMs"] = milliseconds("a wait", until, MAX_WAIT)
+            yield
         except ValueError as error:
             if not self._is_workflow:  # it may try again with another duration
-                del self._reached[name]
+                del self.branches.reached[operation.name]
             raise _InvalidWait(str(error)) from None
-        return wait
+
+    async def _wait(
+        self, operation: Operation, sources: list[str], until: Any, fields: dict[str, bool]
+    ) -> None:
+        if not operation.entry:
+            with self._checking(operation):
+                wait = to_wait(self.journal, operation, sources, until) | fields
+            await self._start_wait(operation)
+            await self._await(operation, wait)
 
     async def _await(self, operation: Operation, wait: dict[str, Any]) -> None:
-        operation.wait = {**wait, **operation.names}
-        operation.may_finish |= bool(
-            operation.name in self.journal.pending or wait.get("timeoutMs") == 0 or "until" in wait
-            or self.journal.signals.intersection(wait.get("signals", ())))
-        await self.replay.park(operation, "waiting")
+        operation.wait = wait
+        await self.replay.wait(operation)
         if operation.entry["kind"] == "rejected":
-            operation.error, operation.is_seen = StepError(operation.entry["value"]), False
-            self._fail(operation, monotonic())
+            self._fail(operation, StepError(operation.entry["value"]), monotonic())
 
     async def _result(self, operation: Operation, timeout: str | None = None) -> Any:
         """Returns the entry in its turn, or raises its error. `timeout` is the text of one."""
-        entry = operation.entry
-        if entry["kind"] in ("failure", "abandoned") and not (
-                entry["kind"] == "failure" and operation.is_stored):
-            await self.replay.finish(operation)
-        elif not operation.is_seen:
-            await self._despite_timers(operation, self.replay.finish, operation)
+        entry, replay = operation.entry, self.replay
+        if operation.is_saved and entry["kind"] != "abandoned":
+            await replay.despite_timers(operation, replay.finish, operation)
+        else:
+            await replay.finish(operation)
         if entry["kind"] == "failure":
             operation.error = operation.error or rebuild(entry["value"])
-            self._failed.append(operation)
+            self.branches.failed.append(operation)
             raise operation.error
         if entry["kind"] == "timeout" and timeout:
-            self._ended_at = operation.name
+            self.branches.ended_at = operation.name
             raise StepTimeoutError(timeout)
         if operation.parent:  # another try of that step needs it unchanged
             return deepcopy(entry)
         operation.entry = None
         return entry
 
-    async def _despite_timers(
-        self, operation: Operation, run: Callable[..., Awaitable[Any]], *arguments: object
-    ) -> Any:
-        """A step that has run must not seem to have timed out, because a replay would differ."""
-        while True:
-            try:
-                return await run(*arguments)
-            except asyncio.CancelledError:
-                if self.replay.reacting or self.replay.stopped(operation):
-                    raise
-                self._too_late.add(operation.task)
 
-    def _saved_causes(self, error: BaseException, implicit: bool = False) -> list[Operation]:
-        chain = set(map(id, causes(error, implicit)))
-        return [each for each in self._failed if id(each.error) in chain and _is_saved(each)]
-
-    def _left_branch(self, failures: int) -> BaseException | None:
-        """Checks that the first so many failures have led to the same step as before."""
-        for operation in filter(_is_saved, self._failed[:failures]):
-            following = operation.entry["value"].get("next")
-            if following and following not in self._reached and not operation.parent:
-                text = (f"the failure of step {operation.name} led to {following} in an earlier "
-                        "attempt, but not in this one")
-                if self._is_workflow:
-                    return StepError(text)
-                log.warning("%s runs the step again: %s", self._job, text)
-                error = Postpone(0)
-                error.__cause__ = operation.error
-                return error
-        return None
-
-    async def _record_failure(self, error: BaseException) -> None:
-        """Names the step at which the attempt has failed, and forgets what a task must repeat."""
-        direct = set(map(id, causes(error, False) if self._is_workflow else wrapped(error)))
-        failed = [each for each in self._failed if id(each.error) in direct]
-        saved = (list(filter(_is_saved, failed)) if failed or self._is_workflow
-                 else self._saved_causes(error, implicit=True))
-        self.is_final = self._is_workflow and bool(saved)
-        names = {} if self._is_workflow else {each.name: True for each in saved}
-        if not self._is_workflow and (saved or not failed and any(
-                isinstance(each, asyncio.TimeoutError) for each in causes(error, True))):
-            names |= {name: True for name, each in self._reached.items()
-                      if each.entry and each.entry["kind"] == "abandoned"}
-        kept = [name for name, each in self._reached.items()
-                if _is_saved(each) and each.entry["kind"] in FAILURES and name not in names]
-        if kept and not self._is_workflow:
-            self.advice = (f" (the failure of step {kept[0]} is saved; with save_failures=False, "
-                           "a retry runs every failed step again)")
-        # The broker shows the last name.
-        last: list[str | None] = [each.name for each in failed] or [self._ended_at]
-        for name in () if isinstance(decisive(error), Postpone) else filter(None, last):
-            names[name] = names.pop(name, False)
-        for name, forget in names.items():
-            await self._send_failure(name, forget)
-        if self.is_final or self._job.last_attempt or isinstance(error, PermanentError):
-            self._warn_of_unreached()
-
-    async def _send_failure(self, name: str, forget: bool) -> None:
-        with suppress(QueenError, Unwind):  # the job's own error says more
-            await self.journal.report_failure(name, forget)
-
-    def _warn_of_unreached(self) -> None:
-        records = {**self.journal.pending, **self.journal.unreached}
-        if names := [name for name, each in records.items()
-                     if name not in self._reached and not each.get("parent")]:
-            log.warning("%s has ended without reaching its saved steps %s; has the code changed?",
-                        self._job, ", ".join(names))
-
-
-def _is_saved(operation: Operation) -> bool:
-    return bool(operation.entry) and "seq" in operation.entry
+def _unstorable(name: str, cause: str, is_recorded: bool = True) -> StepError:
+    advice = "; the step has run, and runs again only if the job is retried with `forget`"
+    return StepError(f"the value of step {name} cannot be stored: {cause}{advice * is_recorded}")
 
 
 def _fields(operation: Operation, kind: str, started_at: float) -> dict[str, Any]:
@@ -474,10 +496,3 @@ def _fields(operation: Operation, kind: str, started_at: float) -> dict[str, Any
 
 def _since(started_at: float) -> int:
     return round((monotonic() - started_at) * 1000)
-
-
-def _encode(subject: str, value: object, limit: int = MAX_STORED) -> str:
-    try:
-        return to_stored(value, limit)
-    except Exception as error:
-        raise StepError(f"the value of {subject} cannot be stored: {describe(error)}") from None

@@ -49,6 +49,7 @@ class Task(Generic[P, R, E]):
         self._queues = queues
         self._function = function
         self._signature = signature.inspected
+        self._decode_result = signature.result if handler.stores_result else None
         self._handler = handler
         self._key = key
         self._registry = registry
@@ -97,13 +98,13 @@ class Task(Generic[P, R, E]):
         """Like `enqueue_many`, for async callers."""
         return list(map(self._enqueued, await self._producer.push_many(self._jobs(jobs), True)))
 
-    def call(self, /, *args: P.args, **kwargs: P.kwargs) -> Call:
-        """Describes a child for `Job.children`, and enqueues nothing."""
+    def call(self, /, *args: P.args, **kwargs: P.kwargs) -> Call[R]:
+        """Describes a child for `Job.children` or `Job.invoke`, and enqueues nothing."""
         if any(self._options.get(name) for name in ("delay", "at", "debounce", "connection")):
             raise ValueError("a child cannot have a delay, debounce or a connection")
         unused = [self._job(args, kwargs)]  # each further use is another child, with its own id
         return Call(lambda *options: self._producer.encode_child(
-            unused.pop() if unused else self._job(args, kwargs), *options))
+            unused.pop() if unused else self._job(args, kwargs), *options), self._decode_result)
 
     @overload
     def on_failure(self, hook: OnFailure, *, compensates: bool = ...) -> OnFailure: ...

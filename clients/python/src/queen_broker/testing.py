@@ -87,6 +87,9 @@ class RecordedJob:
     def __post_init__(self) -> None:
         self._steps = StoredSteps(self._join)
         self._origin = str(uuid4())
+        self._delivery: Job | None = None
+        self._overrun: str | None = None
+        """The error of a step that has not stopped after its timeout, in the current attempt."""
         self._failed = self
         """Of a notice: the job that has ended."""
         self._compensates = False
@@ -130,8 +133,11 @@ class RecordedJob:
         return self._notice
 
     def _cancel(self) -> None:
+        was_running = self.state == "running"
         if self.state in _UNFINISHED:
             self.state, self.waits_for = "cancelled", None
+        if was_running and self._delivery:
+            self._delivery._stop("cancelled")
         for child in self._all_children() if self.state != "completed" else ():
             child._cancel()
 
@@ -304,7 +310,11 @@ class Recorder:
         return QueueSettings(ordered, counts_failures=True,
                              retry_limit=options.get("retryLimit", 3), features=ALL_FEATURES)
 
-    def _link(self, job: RecordedJob, _: Job, kind: str, text: str) -> Future[Any]:
+    def _link(self, job: RecordedJob, delivery: Job, kind: str, text: str) -> Future[Any]:
+        if kind == "overrun":
+            job._overrun = text
+            delivery._interrupt("timeout")
+            return resolved({})
         try:
             with self._lock:
                 return resolved(json.loads(json.dumps(self._respond(job, kind, text))))
@@ -381,7 +391,11 @@ class Recorder:
     def _finish(
         self, job: RecordedJob, execution: Execution, outcome: Outcome, raise_errors: bool
     ) -> None:
+        if job._overrun:
+            outcome, job._overrun = failed(execution.job, job._overrun, "Timeout"), None
         name, write = outcome.get("wait", (None, None))
+        if write and "timeoutMs" in write:  # a step has postponed the job until the next run
+            outcome, name, write = RELEASED, None, None
         if write and job.state == "running":
             response = self._link(job, execution.job, "write", to_json(write)).result()
             if "error" in response:
@@ -473,7 +487,7 @@ class Recorder:
                     break
 
     def _delivery(self, job: RecordedJob, handler: Handler, payload: Any) -> Job:
-        delivery = Job(
+        delivery = job._delivery = Job(
             job.id, job.queue, job.partition or "Default", payload, job.headers, job.attempts,
             job.job_id, handler.task,
             has_steps=not job._steps.is_empty, _origin=job._origin,

@@ -6,8 +6,7 @@ from typing import Any
 
 from .errors import StepError
 from .job import CURRENT_JOB, Handler, Job
-from .journal import Link
-from .replay import ATTEMPT, Attempt
+from .states import ATTEMPT, Attempt, Link
 
 
 def call_as_job(job: Job, handler: Handler, link: Link, function: Callable[[], Any]) -> Any:

@@ -1,17 +1,22 @@
 """Hooks that create spans, if the application has OpenTelemetry's API."""
 import logging
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import cache
 from importlib import import_module
 from types import SimpleNamespace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .errors import Postpone, decisive, describe
-from .job import Job
 from .message import NewJob
+from .states import Operation
+
+if TYPE_CHECKING:
+    from .job import Job
 
 log = logging.getLogger(__name__)
+
+_NO_SPAN = nullcontext()
 
 
 @cache
@@ -43,7 +48,7 @@ def send_span(job: NewJob) -> Iterator[None]:
 
 
 @contextmanager
-def process_span(job: Job) -> Iterator[None]:
+def process_span(job: "Job") -> Iterator[None]:
     api = _api()
     carrier = {key: value for key, value in job.headers.items() if isinstance(value, str)}
     token = api.context.attach(api.propagate.extract(carrier, api.context.Context()))
@@ -55,8 +60,34 @@ def process_span(job: Job) -> Iterator[None]:
         api.context.detach(token)
 
 
+def step_span(job: "Job", step: Operation) -> AbstractContextManager[None]:
+    """Encloses one call of a step's function. A replay makes no call, and has no span."""
+    return _step_span(job, step) if "_trace" in vars(job) and step.sort == "step" else _NO_SPAN
+
+
 @contextmanager
-def in_trace_of(job: Job) -> Iterator[None]:
+def _step_span(job: "Job", step: Operation) -> Iterator[None]:
+    api = _api()
+    # A thread of the handler may lack its context.
+    has_parent = api.trace.get_current_span().get_span_context().is_valid
+    with api.tracer.start_as_current_span(
+        " ".join(filter(None, ("step", job.task, step.name))),
+        None if has_parent else vars(job)["_trace"],
+        attributes={"queen.task.name": job.task or "", "queen.step.name": step.name},
+        record_exception=False, set_status_on_exception=False,
+    ) as span:
+        try:
+            yield
+        except Exception as error:
+            if not job.interruption and not isinstance(decisive(error), Postpone):
+                cause = step.timeout_error or error
+                _mark(span, type(cause).__qualname__, describe(cause))
+                span.record_exception(error)
+            raise
+
+
+@contextmanager
+def in_trace_of(job: "Job") -> Iterator[None]:
     """Gives a log record the ids of the job's span, which has ended by then."""
     token = _api().context.attach(context) if (context := vars(job).get("_trace")) else None
     try:
@@ -67,7 +98,7 @@ def in_trace_of(job: Job) -> Iterator[None]:
 
 
 @contextmanager
-def _span(operation: str, kind: object, job: Job | NewJob) -> Iterator[None]:
+def _span(operation: str, kind: object, job: "Job | NewJob") -> Iterator[None]:
     attributes = {
         "messaging.system": "queen",
         "messaging.operation.name": operation,

@@ -84,7 +84,7 @@ class Transport:
     async def request(
         self, path: str, body: str | None = None, *, expect: str | None, method: str | None = None,
         deadline: float = math.inf, wait: float = 0, max_pause: float = _MAX_RETRY_AFTER,
-        on_headers: Callable[[], None] | None = None,
+        on_headers: Callable[[], None] | None = None, must_wait: Callable[[], bool] | None = None,
     ) -> Any:
         """Returns the parsed response, or None for 204. Raises BrokerError or UnavailableError.
 
@@ -95,12 +95,15 @@ class Transport:
         wait: How long the broker may hold the request.
         max_pause: The longest Retry-After that is obeyed.
         on_headers: Called when a response begins to arrive.
+        must_wait: No attempt is made while it returns true.
         """
         addresses = self._brokers.addresses
         path = path if path.startswith("/") else f"/api/v1/{path}"
         method = method or ("GET" if body is None else "POST")
         backoff = _FIRST_PAUSE
         for attempt in itertools.count(1):
+            while must_wait and must_wait():
+                await asyncio.sleep(_FIRST_PAUSE)
             broker = self._current
             address = addresses[broker]
             timeout = wait + min(max(deadline - monotonic(), _MIN_ATTEMPT), _MAX_ATTEMPT)

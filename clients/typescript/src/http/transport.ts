@@ -41,6 +41,8 @@ export interface Request extends RequestOptions {
   unparsed?: (text: string) => boolean;
   /** Called when a response begins to arrive. */
   onHeaders?: () => void;
+  /** No attempt is made while it returns true. */
+  mustWait?: () => boolean;
 }
 
 export class Transport {
@@ -75,6 +77,7 @@ export class Transport {
     const count = this.#links.length;
     let untrusted = 0;
     for (let attempt = 1; ; attempt++) {
+      while (request.mustWait?.() && !signal?.aborted) await pause(FIRST_PAUSE_MS, signal);
       const broker = this.#current;
       const link = this.#links[broker]!;
       try {

@@ -2,8 +2,12 @@
 import type { Saved } from '../arguments.js';
 import type { Message } from '../message.js';
 
-/** A task with its arguments, for `job.children`. */
-export interface Call {
+/** A task with its arguments, for `job.children` and `job.invoke`. */
+export interface Call<Result = unknown> {
+  /** Whether the task stores its result. */
+  readonly isTracked?: boolean;
+  /** Only carries the type. */
+  readonly '~result'?: Result;
   /** Applies the schema and the middleware. `isEncrypted` is called if the child's queue may have to be created. */
   encode(isEncrypted?: () => Promise<boolean>): Promise<Message>;
 }
@@ -36,10 +40,12 @@ export interface StepOptions {
   retries?: number;
   /** The delay before the first retry, which then doubles, and the longest delay. The default is 1 s and a minute. */
   backoffMs?: readonly [first: number, longest: number];
+  /** `job.signal`, as the step's function reads it, then aborts. If the function throws, that is a `StepOverrunError`. */
+  timeoutMs?: number;
 }
 
 export interface WaitOptions {
-  /** The wait then rejects with a `StepTimeoutError`. The default is 90 days. */
+  /** The wait then rejects with a `StepTimeoutError`. The default is 90 days, and the limit ten years. */
   timeoutMs?: number;
 }
 
@@ -48,12 +54,25 @@ export interface Signal<Name extends string = string, Value = unknown> {
   readonly value: Value;
 }
 
+export interface ReceivedMessage<Topic extends string = string, Value = unknown> {
+  readonly topic: Topic;
+  readonly value: Value;
+}
+
 /** The methods of a tracked job. A name may be used once in an attempt. */
 export interface JobSteps {
   /** Calls `run` unless an earlier attempt has saved its result. Returns the result as it is after a trip through JSON. */
   step<Value>(name: string, run: () => Value | PromiseLike<Value>, options?: StepOptions): Promise<Saved<Value>>;
   /** Creates the children once, and waits until all have finished in any way. A function is not called again then. */
-  children(name: string, calls: Calls): Promise<Children>;
+  children(name: string, calls: Calls, options?: WaitOptions): Promise<Children>;
+  /** Runs a tracked task as a child, and returns its result. Rejects with a `ChildFailedError` if it does not complete. */
+  invoke<Result>(name: string, call: Call<Result>, options?: WaitOptions): Promise<Result>;
+  /** Waits for the oldest unread message of `handle.send`, of one topic or several. */
+  receive<Value = unknown, Topic extends string = string>(
+    name: string,
+    topics: Topic | readonly Topic[],
+    options?: WaitOptions,
+  ): Promise<ReceivedMessage<Topic, Value>>;
   /** Overwrites the `progress` in the job's status. */
   progress(value: unknown): Promise<void>;
   /** Waits for the value of `handle.signal(name, value)`. */
@@ -64,8 +83,8 @@ export interface JobSteps {
     signals: readonly Name[],
     options?: WaitOptions,
   ): Promise<Signal<Name, Value>>;
-  /** Waits for up to 90 days. */
+  /** Waits for up to ten years. */
   sleep(name: string, durationMs: number): Promise<void>;
-  /** Waits until a time that is at most 90 days ahead. A time in the past means now. */
+  /** Waits until a time that is at most ten years ahead. A time in the past means now. */
   sleepUntil(name: string, time: Date): Promise<void>;
 }

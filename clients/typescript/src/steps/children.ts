@@ -1,7 +1,7 @@
 // Sends the children of a step, and reads their outcomes.
 import { randomUUID } from 'node:crypto';
 import { MAX_CHARACTERS, MAX_ITEMS, takeBatch } from '../batch.js';
-import { StepError } from '../errors.js';
+import { ChildFailedError, StepError } from '../errors.js';
 import type { Call, ChildOutcome } from './api.js';
 import { members, type ChildRow, type StepRequest, type StepResponse } from './protocol.js';
 
@@ -44,6 +44,13 @@ export async function sendChildren(send: Send, head: object, calls: Call[], asLi
     first += stored;
     if (first >= calls.length || (asList && status === 'exists')) return;
   }
+}
+
+/** Returns the error with which `invoke` rejects, if any. */
+export function toError(name: string, { state, jobId, error }: ChildOutcome): Error | undefined {
+  if (state === 'completed') return undefined;
+  const text = `the child ${jobId} of step ${name} is ${state}${error ? `: ${error}` : ''}`;
+  return new ChildFailedError(text, state);
 }
 
 export async function* readOutcomes(send: Send, name: string): AsyncIterable<ChildOutcome> {

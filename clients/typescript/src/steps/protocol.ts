@@ -69,6 +69,8 @@ export interface StepResponse extends Partial<Entry>, Resets {
   steps?: Entry[];
   pending?: Pending[];
   messages?: UnreadMessage[];
+  /** The job is cancelled, and the listing may be that of its successor. */
+  holderCancelled?: boolean;
   uncertain?: string[];
   timedOut?: string[];
   /** The lists of children in a listing of steps, and otherwise a page of one list. */
@@ -78,8 +80,11 @@ export interface StepResponse extends Partial<Entry>, Resets {
 
 export type ChildRow = Omit<ChildOutcome, 'state'> & { outcome: ChildOutcome['state'] };
 
-/** `write` and `create` have the members of a JSON object, and `read` has what follows the job's path. */
-export type StepRequest = [kind: 'write' | 'create' | 'read', text: string];
+/**
+ * `write` and `create` have the members of a JSON object, and `read` has what follows the job's path.
+ * `overrun` makes the worker time the attempt out with this error.
+ */
+export type StepRequest = [kind: 'write' | 'create' | 'read' | 'overrun', text: string];
 /** Makes a request for one job. A failure is a response too. */
 export type StepLink = (...request: StepRequest) => Promise<StepResponse>;
 

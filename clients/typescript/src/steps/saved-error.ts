@@ -1,5 +1,7 @@
 // The stored form of a step's error, which the Python library shares.
 import * as library from '../errors.js';
+import type { Workflow } from '../job.js';
+import type { Warn } from '../logger.js';
 
 export type ErrorClass = abstract new (...args: never[]) => Error;
 
@@ -8,6 +10,10 @@ export interface SavedError {
   readonly classes: string[];
   readonly message: string;
   readonly attributes: Record<string, unknown>;
+  /** The status of a failed request, by the property that holds it. */
+  readonly details?: Record<string, Pick<SavedError, 'attributes' | 'dropped'>>;
+  /** The properties whose values are not stored. */
+  readonly dropped?: string[];
   readonly stack?: string;
   /** What was thrown, if it was not an object. */
   readonly thrown?: { value?: unknown };
@@ -21,6 +27,19 @@ export interface SavedError {
 const MAX_TEXT_LENGTH = 4000;
 const MAX_ATTRIBUTES = 32;
 
+/** Where axios, got, ky and the AWS SDK keep the status. Headers, URLs and bodies can hold credentials. */
+const DETAILS = {
+  response: ['status', 'statusCode', 'statusText', 'statusMessage', 'ok'],
+  $metadata: ['httpStatusCode', 'requestId'],
+};
+/** Loggers read these, and the stored stack has their text. */
+const CAUSES = ['cause', 'errors'];
+
+/** The dropped properties of rebuilt objects, which an enclosing step may save again. */
+const droppedFrom = new WeakMap<object, string[]>();
+/** The unlisted classes of which each workflow has warned. */
+const unlisted = new WeakMap<object, Set<string>>();
+
 const BUILT_IN = [AggregateError, EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError];
 const KNOWN = [...Object.values<unknown>(library), ...BUILT_IN].filter(
   (each): each is ErrorClass => typeof each === 'function' && each.prototype instanceof Error,
@@ -30,6 +49,14 @@ const KNOWN = [...Object.values<unknown>(library), ...BUILT_IN].filter(
 function toScalar(value: unknown): unknown {
   if (typeof value === 'string') return Buffer.from(value.slice(0, MAX_TEXT_LENGTH)).toString();
   return value === null || typeof value === 'boolean' || Number.isFinite(value) ? value : undefined;
+}
+
+function toAttributes(object: Record<string, unknown>, keys: string[]): Pick<SavedError, 'attributes' | 'dropped'> {
+  const pairs = keys.map((key) => [key, toScalar(object[key])] as const);
+  const attributes = Object.fromEntries(pairs.filter(([, value]) => value !== undefined));
+  const isDropped = (key: string) => !(key in attributes) && !CAUSES.includes(key) && object[key] !== undefined;
+  const dropped = Object.keys(object).slice(0, MAX_ATTRIBUTES).filter(isDropped);
+  return { attributes, dropped: [...dropped, ...(droppedFrom.get(object) ?? [])] };
 }
 
 export function toSaved(error: unknown): SavedError {
@@ -42,20 +69,23 @@ export function toSaved(error: unknown): SavedError {
     for (let each: unknown = object; (each = Object.getPrototypeOf(each)) && each !== Object.prototype;) {
       classes.push(each.constructor.name);
     }
-    for (const key of ['name', 'code', ...Object.keys(object).slice(0, MAX_ATTRIBUTES)]) {
-      const value = toScalar(object[key]);
-      if (value !== undefined) attributes[key] = value;
+    const details: SavedError['details'] = {};
+    for (const [key, keys] of Object.entries(DETAILS)) {
+      const value = object[key];
+      if (value && typeof value === 'object') details[key] = toAttributes(value as typeof object, keys);
     }
-    return { classes, message, attributes, stack: library.report(error) };
+    const own = toAttributes(object, ['name', 'code', ...Object.keys(object).slice(0, MAX_ATTRIBUTES)]);
+    return { classes, message, ...own, details, stack: library.report(error) };
   } catch {
     return { classes, message: 'the step threw an error that cannot be read', attributes };
   }
 }
 
 /** Returns an instance of the nearest class that is listed, built in or the library's. No constructor of theirs runs. */
-export function rebuild({ classes, message, attributes, stack, thrown }: SavedError, listed: readonly ErrorClass[]) {
+export function rebuild(saved: SavedError, workflow: Workflow | undefined, warn: Warn): unknown {
+  const { classes, message, attributes, details = {}, dropped, stack, thrown } = saved;
   if (thrown) return thrown.value;
-  const known = [...listed, ...KNOWN];
+  const known = [...(workflow?.errors ?? []), ...KNOWN];
   const [nearest = Error] = classes.flatMap((name) => known.find((each) => each.name === name) ?? []);
   const error = Reflect.construct(Error, [message], nearest) as Error;
   const define = (key: string, value: unknown, enumerable: boolean) =>
@@ -65,5 +95,29 @@ export function rebuild({ classes, message, attributes, stack, thrown }: SavedEr
   for (const [key, value] of Object.entries(attributes)) define(key, value, key !== 'name');
   // Logs and metrics would otherwise lose the name of a class that is not listed.
   if (nearest.name !== classes[0] && error.name === 'Error') define('name', classes[0] ?? 'Error', false);
-  return error;
+  for (const [key, each] of Object.entries(details)) {
+    define(key, guard({ ...each.attributes }, `${key}.`, warn, each.dropped), true);
+  }
+  if (workflow && classes[0] && nearest.name !== classes[0]) warnOfUnlisted(workflow, classes[0], warn);
+  return guard(error, '', warn, dropped);
+}
+
+/** Makes the dropped properties warn when they are read. */
+function guard(object: object, prefix: string, warn: Warn, dropped: string[] = []): object {
+  const keys = dropped.filter((key) => !(key in object));
+  const advice = 'catch the error inside the step, and return or throw what the handler needs';
+  for (const key of keys) {
+    const get = () => void warn(`the saved error of a step has no ${prefix}${key}; ${advice}`);
+    const set = (value: unknown) => Object.defineProperty(object, key, { value, writable: true, enumerable: true });
+    Object.defineProperty(object, key, { get, set, configurable: true });
+  }
+  droppedFrom.set(object, keys);
+  return object;
+}
+
+function warnOfUnlisted(workflow: Workflow, name: string, warn: Warn): void {
+  const names = unlisted.get(workflow) ?? new Set();
+  if (!names.has(name))
+    warn(`instanceof ${name} is false for a step's error, unless the workflow lists it in \`errors\``);
+  unlisted.set(workflow, names.add(name));
 }

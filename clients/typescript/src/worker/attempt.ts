@@ -3,7 +3,16 @@ import { describe, lacksKey } from '../errors.js';
 import { idempotencyKey, type MessageIds, type Resets } from '../identity.js';
 import { Interrupted, type Handler, type Interruption, type Job } from '../job.js';
 import type { Logger } from '../logger.js';
-import type { Calls, Children, JobSteps, Signal, StepOptions, WaitOptions } from '../steps/api.js';
+import type {
+  Call,
+  Calls,
+  Children,
+  JobSteps,
+  ReceivedMessage,
+  Signal,
+  StepOptions,
+  WaitOptions,
+} from '../steps/api.js';
 import { RENEW, type StepLink, type StepRequest, type StepResponse } from '../steps/protocol.js';
 import { Steps } from '../steps/steps.js';
 
@@ -34,7 +43,10 @@ export function isFirstStart({ deliveryAttempt, hasSteps }: PoppedMessage): bool
 
 /** A job as plain data, which another process can receive. */
 export type JobData = Omit<Job, 'signal' | 'enqueuedAt' | 'idempotencyKey' | keyof JobSteps> &
-  Pick<Attempt, 'messageId' | 'origin' | 'enqueued' | 'hasSteps' | 'hasRetries' | 'oldBroker'>;
+  Pick<
+    Attempt,
+    'messageId' | 'origin' | 'enqueued' | 'hasSteps' | 'hasRetries' | 'oldBroker' | 'hasSagas' | 'isWorkflow'
+  >;
 
 /** One attempt to run a job. Handlers see it as a `Job`. */
 export class Attempt implements Job {
@@ -59,7 +71,13 @@ export class Attempt implements Job {
   readonly hasRetries: boolean;
   /** Whether the broker lacks the feature `workflows`. */
   oldBroker: boolean;
+  /** Whether it has the feature `sagas`. */
+  readonly hasSagas: boolean;
+  readonly isWorkflow: boolean;
+  stopping?: Interruption;
   interruption?: Interruption;
+  /** The error of a step that has not stopped after its timeout. */
+  overrun?: string;
   /** The OpenTelemetry trace of this attempt, for the log. */
   traceId?: string;
   readonly #link: StepLink;
@@ -87,6 +105,8 @@ export class Attempt implements Job {
     this.hasSteps = data.hasSteps;
     this.hasRetries = data.hasRetries;
     this.oldBroker = data.oldBroker;
+    this.hasSagas = data.hasSagas;
+    this.isWorkflow = data.isWorkflow;
     this.#link = link;
   }
 
@@ -99,7 +119,16 @@ export class Attempt implements Job {
     return new Date(this.enqueued);
   }
 
+  get log(): Logger {
+    return this.#log;
+  }
+
   get signal(): AbortSignal {
+    return this.#steps?.functions.signal ?? this.attemptSignal;
+  }
+
+  /** The signal that `signal` returns outside a step with a timeout. */
+  get attemptSignal(): AbortSignal {
     return (this.#controller ??= new AbortController()).signal;
   }
 
@@ -116,11 +145,13 @@ export class Attempt implements Job {
 
   /** Makes a request for this job's steps, and applies what the response says about the job. */
   async link(...request: StepRequest): Promise<StepResponse> {
+    if (request[0] === 'overrun') this.overrun ??= request[1];
     const response = await this.#link(...request);
     if (lacksKey(response)) return response; // its status is `lost` for older libraries, but the lease is live
     const { status, restarts, forgotten } = response;
     if (forgotten) this.#resets = { restarts, forgotten };
-    if (status === 'lost' || status === 'cancelled') this.interrupt(status === 'lost' ? 'lease_lost' : status);
+    if (status === 'lost') this.interrupt('lease_lost');
+    if (status === 'cancelled') this.withdraw(status);
     if ((status === 'saved' || status === 'exists') && request[1].endsWith(RENEW)) {
       this.failures = 0;
       this.lastAttempt = !this.hasRetries;
@@ -132,15 +163,26 @@ export class Attempt implements Job {
     return this.#withSteps((steps) => steps.step(name, run, options) as Promise<Saved<Value>>);
   }
 
-  children(name: string, calls: Calls): Promise<Children> {
-    return this.#withSteps((steps) => steps.children(name, calls));
+  children(name: string, calls: Calls, options?: WaitOptions): Promise<Children> {
+    return this.#withSteps((steps) => steps.children(name, calls, options?.timeoutMs));
+  }
+
+  invoke<Result>(name: string, call: Call<Result>, options?: WaitOptions): Promise<Result> {
+    return this.#withSteps((steps) => steps.invoke(name, call, options?.timeoutMs) as Promise<Result>);
+  }
+
+  receive<Value, Topic extends string>(name: string, topics: Topic | readonly Topic[], options?: WaitOptions) {
+    const list = [topics].flat();
+    return this.#withSteps(
+      (steps) => steps.receive(name, list, options?.timeoutMs) as Promise<ReceivedMessage<Topic, Value>>,
+    );
   }
 
   progress(value: unknown): Promise<void> {
     const written = this.#withSteps((steps) => steps.progress(value));
     // A handler need not await it.
     written.catch((error: unknown) => {
-      if (this.interruption || this.#steps!.scheduler.halted) return;
+      if (this.interruption || this.#steps!.replay.halted) return;
       this.#log.warn(`cannot write the progress of ${this.toString()}: ${describe(error)}`);
     });
     return written;
@@ -164,10 +206,23 @@ export class Attempt implements Job {
     return this.#withSteps((steps) => steps.sleepUntil(name, time));
   }
 
+  /** A workflow then ends when its running steps have. */
+  askToStop(reason: Interruption): void {
+    if (!this.stopping || reason === 'cancelled') this.stopping = reason;
+    if (this.isWorkflow) this.#steps?.replay.enter('stopping');
+  }
+
+  /** Stops a workflow between its steps, and interrupts any other handler. */
+  withdraw(reason: Interruption): void {
+    if (this.isWorkflow) this.askToStop(reason);
+    else this.interrupt(reason);
+  }
+
   interrupt(interruption: Interruption): void {
+    this.stopping ??= interruption;
     this.interruption ??= interruption;
     (this.#controller ??= new AbortController()).abort(new Interrupted(interruption));
-    this.#steps?.scheduler.schedule();
+    this.#steps?.interrupt();
   }
 
   toString(): string {

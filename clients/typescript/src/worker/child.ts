@@ -24,6 +24,7 @@ delete process.env[SUPERVISOR_VARIABLE];
 export interface ChildApi {
   /** `full` means that the process is over its memory limit, and must not get another job. */
   run(job: JobData, group: string): Promise<{ outcome: Outcome; full: boolean; traceId?: string }>;
+  askToStop(reason: Interruption): void;
   interrupt(interruption: Interruption): void;
   /** Runs the stop hooks and exits. */
   stop(): Promise<void>;
@@ -81,6 +82,7 @@ export async function serveSupervisor(app: Internals, maxMemoryMb = 0): Promise<
       current = undefined;
       return { outcome, full: maxBytes > 0 && process.memoryUsage.rss() > maxBytes, traceId: job.traceId };
     },
+    askToStop: (reason) => current?.askToStop(reason),
     interrupt: (interruption) => current?.interrupt(interruption),
     async stop() {
       await runStopHooks().catch((error: unknown) => log.error(`a stop hook has failed: ${report(error)}`));

@@ -1,4 +1,5 @@
 // The path of a message to its handler, which a worker, its child processes and the test mode share.
+import { ALL_FEATURES } from '../compat.js';
 import { describe } from '../errors.js';
 import type { Notice } from '../failures.js';
 import { originOf } from '../identity.js';
@@ -30,7 +31,7 @@ export function admit(
   message: PoppedMessage,
   settings: QueueSettings,
   link: StepLink,
-  hasWorkflows = true,
+  features = ALL_FEATURES,
 ): Admission {
   let task: string | undefined;
   let outcome: Outcome | undefined;
@@ -63,7 +64,9 @@ export function admit(
     lastAttempt: failures >= (retries ?? settings.retryLimit) || outOfDeliveries,
     hasSteps: message.hasSteps,
     hasRetries: retries === undefined ? settings.retryLimit > 0 && settings.maxDeliveries !== 1 : retries > 0,
-    oldBroker: !hasWorkflows,
+    oldBroker: !features.includes('workflows'),
+    hasSagas: features.includes('sagas'),
+    isWorkflow: handler?.workflow !== undefined,
   };
   const job = new Attempt(data, link);
   if (message.undecryptable) return { job, outcome: UNDECRYPTABLE };
@@ -129,7 +132,7 @@ export function callHandler(
     try {
       return await (workflow ? job.steps!.run(() => handler.run(job)) : handler.run(job));
     } catch (error) {
-      if (job.steps?.scheduler.halted?.outcome?.status !== 'postponed') throw error;
+      if (job.steps?.replay.halted?.outcome?.status !== 'postponed') throw error;
       return undefined;
     }
   };
@@ -149,6 +152,7 @@ export interface Runner {
   readonly kills: boolean;
   start(): Promise<void>;
   run(subscription: Subscription, job: Attempt, handler: Handler, done: Done): void;
+  askToStop(job: Attempt, reason: Interruption): void;
   interrupt(job: Attempt, interruption: Interruption): void;
   stop(): Promise<void>;
 }
@@ -162,6 +166,7 @@ export function localRunner(app: Internals): Runner {
     kills: false,
     start: () => (starting = app.registry.start().then((stop) => void (runStopHooks = stop))),
     run: (_, job, handler, done) => execute(app, job, handler, done),
+    askToStop: (job, reason) => job.askToStop(reason),
     interrupt: (job, interruption) => job.interrupt(interruption),
     async stop() {
       // A start hook may still be opening what a stop hook closes.

@@ -78,8 +78,9 @@ export function failure(error: string, errorType: string, { retries, backoffMs }
   };
 }
 
-export function timedOut(policy: Policy, failures: number): Outcome {
-  return failure(`the job timed out after ${policy.timeoutMs / 1000} s`, 'Timeout', policy, failures);
+/** `overrun` is the error of a step that has not stopped after its own timeout. */
+export function timedOut(policy: Policy, failures: number, overrun?: string): Outcome {
+  return failure(overrun ?? `the job timed out after ${policy.timeoutMs / 1000} s`, 'Timeout', policy, failures);
 }
 
 /** In strict mode, a mistake in an error's delay takes the place of that error. */

@@ -9,7 +9,7 @@ import { QueenError } from '../errors.js';
 import { failedTaskOf } from '../failures.js';
 import type { Interruption, Policy, Subscription } from '../job.js';
 import { IMPLICIT_QUEUE } from '../queues.js';
-import { now } from '../time.js';
+import { MAX_TIMER_MS, now } from '../time.js';
 import { INTERRUPT_MS, type Attempt } from './attempt.js';
 import { admit, UNKNOWN_TASK, type Runner } from './execution.js';
 import type { JobLog } from './job-log.js';
@@ -43,6 +43,8 @@ interface Execution {
   stuck: boolean;
   /** Another job has throttled the queue, so `rest` must not start. */
   held?: true;
+  /** Interrupts a workflow that has been cancelled or has lost its lease. */
+  grace?: NodeJS.Timeout;
 }
 
 export class Pool {
@@ -136,9 +138,12 @@ export class Pool {
     if (interruption === 'lease_lost') state.log.warn(`${job.toString()} has lost its lease`);
     if (interruption === 'timeout') {
       const kept = `; it keeps its slot until its handler returns, and its lease for at most ${graceMs / 1000} s`;
-      state.log.warn(`${job.toString()} timed out after ${policy.timeoutMs / 1000} s${runner.kills ? '' : kept}`);
+      const cause = job.overrun ? `must end: ${job.overrun}` : `timed out after ${policy.timeoutMs / 1000} s`;
+      state.log.warn(`${job.toString()} ${cause}${runner.kills ? '' : kept}`);
     }
-    runner.interrupt(job, interruption);
+    if (!job.isWorkflow || interruption === 'timeout') return runner.interrupt(job, interruption);
+    runner.askToStop(job, interruption);
+    execution.grace ??= setTimeout(() => this.#endGrace(job, interruption), Math.min(graceMs, MAX_TIMER_MS));
   }
 
   /** Fails the worker if no slot is left for other jobs. */
@@ -146,7 +151,7 @@ export class Pool {
     const execution = this.#find(leaseId, index);
     if (!execution) return;
     const { state } = this.#shared;
-    this.#logFailure(execution.job, timedOut(execution.policy, 0));
+    this.#logFailure(execution.job, timedOut(execution.policy, 0, execution.job.overrun));
     setTimeout(() => {
       execution.stuck = true;
       if ([...this.#running].filter(({ stuck }) => stuck).length >= this.concurrency) {
@@ -157,12 +162,12 @@ export class Pool {
     }, INTERRUPT_MS).unref();
   }
 
+  askToStop(): void {
+    for (const { job } of this.#running) this.#shared.runner.askToStop(job, 'shutdown');
+  }
+
   interruptRunning(): void {
-    const { state, runner } = this.#shared;
-    for (const { job } of this.#running) {
-      if (!job.interruption) state.log.warn(`${job.toString()} is interrupted, because the grace period has ended`);
-      runner.interrupt(job, 'shutdown');
-    }
+    for (const { job } of this.#running) this.#endGrace(job, 'shutdown');
   }
 
   /** Releases the running jobs without waiting for their handlers. */
@@ -177,6 +182,12 @@ export class Pool {
   get #canStart(): boolean {
     const hasSlot = this.#waiting.length > 0 && this.#running.size < this.concurrency;
     return (hasSlot || this.#continuing.length > 0) && this.#shared.runner.free;
+  }
+
+  #endGrace(job: Attempt, reason: Interruption): void {
+    const { state, runner } = this.#shared;
+    if (!job.interruption) state.log.warn(`${job.toString()} is interrupted, because the grace period has ended`);
+    runner.interrupt(job, reason);
   }
 
   #find(leaseId: string, index: number): Execution | undefined {
@@ -209,7 +220,7 @@ export class Pool {
       delivery.message,
       this.settings,
       keeper.linkOf(delivery),
-      this.features.includes('workflows'),
+      this.features,
     );
     if (state.stopped || !keeper.take(delivery, handler?.policy)) {
       keeper.release(sequence);
@@ -233,11 +244,12 @@ export class Pool {
 
   #end(execution: Execution, ending: Outcome): void {
     if (!this.#running.delete(execution)) return;
+    clearTimeout(execution.grace);
     const { state, keeper } = this.#shared;
     const { delivery, rest, job, policy, startedAt } = execution;
     // A handler that returns late has still done its work.
     const isLate = job.interruption === 'timeout' && ending.status !== 'completed';
-    const outcome = isLate ? timedOut(policy, job.failures) : ending;
+    const outcome = isLate ? timedOut(policy, job.failures, job.overrun) : ending;
     const durationMs = now() - startedAt;
     this.#shared.jobLog?.ended(job, outcome, durationMs);
     const freesSlot = rest.length === 0 && this.#freeSlots > this.#waitingJobs;

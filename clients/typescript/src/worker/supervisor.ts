@@ -112,9 +112,14 @@ export class Supervisor implements Runner {
       });
   }
 
+  askToStop(job: Attempt, reason: Interruption): void {
+    job.askToStop(reason);
+    this.#childOf(job)?.channel.notify('askToStop', reason);
+  }
+
   interrupt(job: Attempt, interruption: Interruption): void {
     job.interrupt(interruption);
-    const child = [...this.#children].find((each) => each.job === job);
+    const child = this.#childOf(job);
     if (!child) return;
     child.channel.notify('interrupt', interruption);
     child.killTimer ??= setTimeout(() => child.kill(), INTERRUPT_MS);
@@ -123,6 +128,10 @@ export class Supervisor implements Runner {
   async stop(): Promise<void> {
     for (const child of this.#children) if (!this.#idle.has(child)) child.kill();
     await Promise.all([...this.#children].map((child) => child.stop()));
+  }
+
+  #childOf(job: Attempt): Child | undefined {
+    return [...this.#children].find((each) => each.job === job);
   }
 
   #offer(child: Child): void {

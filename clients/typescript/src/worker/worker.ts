@@ -225,6 +225,7 @@ export class Worker {
     const { state, keeper, graceMs } = this.#shared;
     const pools = this.#pools;
     if (state.failure) keeper.channel.notify('setUnhealthy');
+    for (const pool of pools) pool.askToStop();
     state.log.info(`stopping; running jobs have ${graceMs / 1000} s to finish`);
     for (const pool of pools) pool.releaseWaiting();
     const linger = setTimeout(() => keeper.channel.notify('abortPops'), POP_LINGER_MS);

@@ -20,7 +20,7 @@ from django.utils import timezone
 from django.utils.json import normalize_json
 
 from ..background import complete
-from ..errors import JobNotFoundError, PermanentError, Postpone, decisive
+from ..errors import JobNotFoundError, Postpone, decisive, is_permanent
 from ..handle import JobStatus
 from ..job import current_job
 from ..task import Task
@@ -120,7 +120,7 @@ class QueenBackend(BaseTaskBackend):
         except (Exception, SystemExit) as error:
             cause = decisive(error)
             returns = job.waits_for or isinstance(cause, Postpone)
-            is_final = isinstance(cause, PermanentError) or not (
+            is_final = is_permanent(cause) or not (
                 job._attempt and job._attempt.handler.may_retry(cause))
             if not returns and (job.last_attempt or is_final):
                 await send(task_finished, state="dead", finished_at=timezone.now(),

@@ -13,7 +13,8 @@ from typing import Any
 from ..arguments import to_json
 from ..background import result_of
 from ..job import Job
-from ..journal import Link, lacks_key
+from ..journal import lacks_key
+from ..states import Link
 from ..message import START_RECORD
 from .outcome import RELEASED, UNDECRYPTABLE, Outcome, failed
 

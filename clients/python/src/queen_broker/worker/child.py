@@ -128,6 +128,8 @@ async def _serve(registry: Registry, connection: socket.socket, main_thread: _Ma
                     handler = subscriptions[job.queue, group].route(job.payload)
                     handler = main_thread.guarded(handler)
                     runner.start(execution := Execution(job, handler, link), report)
+                case "stop", reason if execution:
+                    runner.ask_to_stop(execution, reason)
                 case "interrupt", interruption if execution:
                     runner.interrupt(execution, interruption)
                 case "raise" if execution:

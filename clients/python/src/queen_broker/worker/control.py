@@ -87,6 +87,7 @@ class Control:
         state, pools, grace = self._state, self._pools, self._state.options.grace_seconds
         for pool in pools:
             pool.release_waiting()
+            pool.ask_to_stop()
             state.loop.call_later(grace, self._interrupt, pool)
         log.info("stopping; running jobs have %g s to finish", grace)
         await asyncio.wait(fetching, timeout=_POP_LINGER)

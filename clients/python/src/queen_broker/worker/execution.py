@@ -8,9 +8,8 @@ from typing import Any, Protocol
 from ..background import complete, running_loop
 from ..errors import drop_tracebacks
 from ..job import CURRENT_JOB, Handler, Interruption, Job
-from ..journal import Link
 from ..middleware import RunHooks, around
-from ..replay import ATTEMPT, Attempt
+from ..states import ATTEMPT, Attempt, Link
 from .at_most_once import run_at_most_once
 from .outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, completed_with, raised
 
@@ -95,7 +94,7 @@ class Execution:
             result = await self._call(wait, attempt.watch)
         except BaseException as raised:
             error = raised
-        attempt.has_ended = True
+        attempt.end("failed" if error else "returned")
         try:
             error = await self.job._steps.end(error) if self.job._steps else error
         finally:
@@ -105,10 +104,10 @@ class Execution:
         return result
 
     def _lacks_key(self) -> bool:
-        return self.job._steps is not None and self.job._steps.journal.is_undecryptable
+        return self.job._attempt is not None and self.job._attempt.lacks_key
 
     def _completed(self, result: object) -> Outcome:
-        if self.job._steps and (suspension := self.job._steps.replay.suspension):
+        if self.job._attempt and (suspension := self.job._attempt.suspension):
             return {"status": "suspended", "wait": suspension}
         if result is None or not self.handler.stores_result or self.job.job_id is None:
             return COMPLETED
@@ -127,5 +126,8 @@ class Runner(Protocol):
         """How many more executions it can take."""
 
     def start(self, execution: Execution, on_return: OnReturn) -> None: ...
+
+    def ask_to_stop(self, execution: Execution, reason: Interruption) -> None:
+        """Sets `job.stopping`. A workflow then ends when its running steps have."""
 
     def interrupt(self, execution: Execution, interruption: Interruption) -> None: ...

@@ -92,12 +92,14 @@ class Fetcher:
                 query["consumerGroup"] = group
             response = await self._state.transport.request(
                 f"pop/queue/{quote(self._queue, safe='')}?{urlencode(query)}",
-                expect="messages", wait=wait, on_headers=self._note_response)
+                expect="messages", wait=wait, on_headers=self._note_response,
+                must_wait=self._pool.has_steps_to_save)
         self._receive(response or {}, pop["leaseSeconds"], self._responded_at)
 
     async def _acknowledge_and_pop(self, send: Send) -> None:
         """A limited queue has no prefetched job, so this saves a free slot a round trip."""
-        if not (self._pool.limited and self._pool.accepts_jobs and self._pool.demand > 0):
+        if not (self._pool.limited and self._pool.accepts_jobs and self._pool.demand > 0
+                and not self._pool.has_steps_to_save()):
             await send("")
             return
         with self._pop() as pop:

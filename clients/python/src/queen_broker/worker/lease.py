@@ -43,6 +43,11 @@ class Lease:
     def live(self) -> bool:
         return monotonic() < self._expires_at
 
+    @property
+    def at_risk(self) -> bool:
+        """Whether a renewal is overdue, or has failed."""
+        return monotonic() > self._expires_at - self.seconds / 2
+
     def finish_one(self) -> None:
         """Records that one of the messages has been acknowledged."""
         self._messages -= 1

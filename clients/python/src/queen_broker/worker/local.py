@@ -38,6 +38,12 @@ class LocalRunner:
         else:
             self._threads.start(partial(self._run_in_thread, execution, on_return))
 
+    def ask_to_stop(self, execution: Execution, reason: Interruption) -> None:
+        if not execution.job.interruption:
+            execution.job._stop(reason)
+            if execution.job.interruption:  # it has no running step
+                self._to_handlers.post(self._cancel, execution)
+
     def interrupt(self, execution: Execution, interruption: Interruption) -> None:
         execution.job._interrupt(interruption)
         self._to_handlers.post(self._cancel, execution)

@@ -7,7 +7,7 @@ from typing import Any, Literal, TypedDict
 
 from ..arguments import to_stored
 from ..durations import retry_delay
-from ..errors import PermanentError, Postpone, Retry, Throttled, decisive, describe
+from ..errors import Postpone, Retry, Throttled, decisive, describe, is_permanent
 from ..job import Handler, Job
 from ..tracing import in_trace_of
 
@@ -57,12 +57,12 @@ def raised(job: Job, handler: Handler, error: BaseException) -> Outcome:
         if isinstance(cause, Throttled) and "limits" in job._settings.features:
             outcome["hold"] = "queue" if cause.queue else "partition"
         return outcome
-    is_final = job._steps is not None and job._steps.is_final
-    permanent = is_final or isinstance(cause, PermanentError) or not handler.may_retry(cause)
+    is_final = job._steps is not None and job._steps.branches.is_final
+    permanent = is_final or is_permanent(cause) or not handler.may_retry(cause)
     origin = cause.__cause__ or cause if isinstance(cause, Retry) else cause
     outcome = failed(job, error, type(origin).__name__, permanent=permanent)
     if job._steps and not permanent:
-        outcome["error"] += job._steps.advice
+        outcome["error"] += job._steps.branches.advice
     if isinstance(cause, Retry) and not permanent:
         outcome["delayMs"] = math.ceil(cause.delay * 1000)
     return outcome

@@ -16,7 +16,7 @@ from time import monotonic
 from typing import NamedTuple
 
 from ..errors import PermanentError, QueenError, UnknownTask
-from ..job import Handler
+from ..job import Handler, Interruption, Job
 from ..notices import NO_HOOK
 from ..registry import Subscription
 from . import job_log
@@ -54,6 +54,8 @@ class _Slot(Execution):
         self.overdue: Outcome | None = None
         """The outcome after a timeout, unless the handler returns."""
         self.successor: _Slot | _Refusal | None = None
+        self.grace: asyncio.TimerHandle | None = None
+        """Interrupts a workflow that has been cancelled or has lost its lease."""
         self.taken = 0
         """How many waiting jobs the successor has taken."""
         self.held = False
@@ -129,6 +131,7 @@ class Pool:
         self._due_at = math.inf
         self._unknown_tasks: dict[str, float] = {}
         turns.pools.append(self)
+        state.steps.on_overrun.append(self._end_overrun)
 
     @property
     def concurrency(self) -> int:
@@ -160,6 +163,12 @@ class Pool:
     def idle(self) -> bool:
         """Whether every job has finished and has been acknowledged."""
         return not self.busy and self.acks.pending == 0
+
+    def has_steps_to_save(self) -> bool:
+        """Whether a pop might take a job from this worker, whose save the broker then rejects."""
+        return self._state.steps.overdue or bool(self._state.tracked_leases) and any(
+            slot.handler.is_workflow and slot.job.lease.at_risk and not slot.job.interruption
+            for slot in self.running)
 
     def add(self, sequences: list[Sequence], lease: Lease) -> None:
         """Takes the sequences of one pop."""
@@ -219,16 +228,18 @@ class Pool:
         """Notifies the handlers whose job is cancelled or whose lease is lost."""
         for slot in self.running:
             job = slot.job
-            if job.lease is lease and not job.interruption and not job.may_start:
-                self.turns.runner.interrupt(slot, "cancelled" if job.cancelled else "lease_lost")
+            if job.lease is lease and not (job.interruption or slot.grace or job.may_start):
+                self._withdraw(slot, "cancelled" if job.cancelled else "lease_lost")
                 log.log(logging.INFO if job.cancelled else logging.WARNING, "%s has %s", job,
                         "been cancelled" if job.cancelled else "lost its lease")
 
+    def ask_to_stop(self) -> None:
+        for slot in self.running:
+            self.turns.runner.ask_to_stop(slot, "shutdown")
+
     def interrupt_running(self) -> None:
         for slot in self.running:
-            if not slot.job.interruption:
-                log.warning("%s is interrupted, because the grace period has ended", slot.job)
-                self.turns.runner.interrupt(slot, "shutdown")
+            self._end_grace(slot, "shutdown")
 
     def abandon_running(self) -> None:
         for slot in list(self.running):
@@ -237,6 +248,18 @@ class Pool:
     @property
     def _room(self) -> int:
         return min(self.concurrency - len(self.running) - self._stuck, self.turns.free_for(self))
+
+    def _withdraw(self, slot: _Slot, reason: Interruption) -> None:
+        if not slot.handler.is_workflow:
+            return self.turns.runner.interrupt(slot, reason)
+        self.turns.runner.ask_to_stop(slot, reason)
+        slot.grace = self._state.loop.call_later(
+            self._state.options.grace_seconds, self._end_grace, slot, reason)
+
+    def _end_grace(self, slot: _Slot, reason: Interruption) -> None:
+        if not slot.job.interruption:
+            log.warning("%s is interrupted, because the grace period has ended", slot.job)
+            self.turns.runner.interrupt(slot, reason)
 
     def _take(self) -> Sequence:
         sequence = self.claim()
@@ -332,6 +355,8 @@ class Pool:
             self._stuck -= 1
         if slot.successor and (successor := self._register(slot.successor)):
             successor.held = slot.held
+            if self._state.stopped:
+                self.turns.runner.ask_to_stop(successor, "shutdown")
             if not successor.job.may_start:
                 self.on_lease_change(successor.job.lease)
         elif self._state.options.processes:
@@ -342,6 +367,8 @@ class Pool:
 
     def _finish(self, slot: _Slot, outcome: Outcome) -> None:
         self.running.remove(slot)
+        if slot.grace:
+            slot.grace.cancel()
         job = slot.job
         if slot.started_at is not None:
             job.measure(slot.started_at, slot.ended_at or monotonic())
@@ -370,14 +397,18 @@ class Pool:
             if slot.started_at is not None and not slot.overdue:
                 slot.deadline = slot.started_at + slot.handler.timeout
             if slot.deadline <= now:
-                self._time_out(slot)
+                self._time_out(slot, f"the job timed out after {slot.handler.timeout:g} s")
         self._check_at(min((slot.deadline for slot in self.running), default=math.inf))
 
-    def _time_out(self, slot: _Slot) -> None:
+    def _end_overrun(self, job: Job, error: str) -> None:
+        for slot in self.running:
+            if slot.job is job and not slot.overdue:
+                self._time_out(slot, error)
+
+    def _time_out(self, slot: _Slot, error: str) -> None:
         slot.deadline = math.inf
         # A job may have waited all this time for an event loop that another handler blocks.
-        slot.overdue = RELEASED if slot.started_at is None else failed(
-            slot.job, f"the job timed out after {slot.handler.timeout:g} s", "Timeout")
+        slot.overdue = RELEASED if slot.started_at is None else failed(slot.job, error, "Timeout")
         self.turns.runner.interrupt(slot, "timeout")
         if not self._state.options.processes:  # a process is killed if need be
             grace = self._state.options.grace_seconds
@@ -388,6 +419,9 @@ class Pool:
     def _abandon(self, slot: _Slot) -> None:
         """Acknowledges the job of a handler that does not return. A thread cannot be killed."""
         if slot not in self.running:
+            return
+        if self._state.steps.overdue and not self._state.stopped:  # it may be waiting for its save
+            self._state.loop.call_later(_MAX_WAIT, self._abandon, slot)
             return
         log.warning("the handler of %s ignores its interruption, and is left behind", slot.job)
         self._stuck += 1

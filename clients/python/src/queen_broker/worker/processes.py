@@ -14,8 +14,8 @@ from typing import Any
 
 from ..errors import QueenError
 from ..job import Interruption, Job
-from ..journal import Link
 from ..registry import Registry
+from ..states import Link
 from .channel import Channel
 from .execution import CLEANUP_TIME, Execution, OnReturn
 from .options import Processes
@@ -166,6 +166,13 @@ class ProcessRunner:
     def start(self, execution: Execution, on_return: OnReturn) -> None:
         self.free -= 1
         self._executions.put_nowait((execution, on_return))
+
+    def ask_to_stop(self, execution: Execution, reason: Interruption) -> None:
+        if child := self._running.get(execution):
+            execution.job.stopping = reason  # only the child knows whether a step is running
+            child.channel.send(("stop", reason))
+        elif execution.handler.is_workflow:
+            execution.job._interrupt(reason)
 
     def interrupt(self, execution: Execution, interruption: Interruption) -> None:
         execution.job._interrupt(interruption)

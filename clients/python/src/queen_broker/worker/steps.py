@@ -3,7 +3,9 @@
 A lone write goes out at once, and those that arrive during a request share the next one.
 """
 import asyncio
+import math
 from collections import deque
+from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress
 from time import monotonic
@@ -21,20 +23,30 @@ from .progress import Progress, is_progress
 from .state import LEASE_PAUSE, WorkerState
 
 _UNAVAILABLE = {"status": "unavailable"}
+_OVERDUE = 0.5  # seconds after which a write is probably being resent; a guess
 
-_Write = tuple[Delivery, str, Future[Any]]
+_Write = tuple[str, Future[Any], float]
 
 
 class StepRequests:
     def __init__(self, state: WorkerState) -> None:
         self.progress = Progress(
             state, lambda job, text: asyncio.wrap_future(self.link(job, "progress", text)))
+        self.on_overrun: list[Callable[[Job, str], None]] = []
+        """Each receives a job whose step does not stop, and its error."""
         self._state = state
+        self._oldest = math.inf
+        """When the oldest unconfirmed write arrived."""
         self._mailbox = Mailbox(state.loop)
         self._unsent: deque[_Write] = deque()
         self._sending = False
         self._open: set[Future[Any]] = set()
         self._closed = False
+
+    @property
+    def overdue(self) -> bool:
+        """Whether writes are waiting for the broker to return."""
+        return monotonic() > self._oldest + _OVERDUE
 
     def link(self, job: Job, kind: str, text: str) -> Future[Any]:
         """A `Link`. Any thread may call it."""
@@ -57,7 +69,9 @@ class StepRequests:
 
     def _start(self, job: Delivery, kind: str, text: str, response: Future[Any]) -> None:
         async def send(path: str, body: str | None, expect: str) -> None:
-            response.set_result(await self._request(job, path, body, expect))
+            # After the length of a lease, the job must run again anyway.
+            deadline = monotonic() + job.lease.seconds
+            response.set_result(await self._request(path, body, expect, deadline))
 
         if self._closed:
             return
@@ -68,39 +82,44 @@ class StepRequests:
             queue, job_id, uid = (str(job.payload.get(key)) for key in ("queue", "jobId", "uid"))
             path = f"{job_path(queue, job_id)}/{text}&uid={quote(uid)}"
             self._state.spawn(send(path, None, "steps"))
+        elif kind == "overrun":
+            for each in self.on_overrun:
+                each(job, text)
+            response.set_result({})
         elif kind == "create":
             self._state.spawn(send("steps/children", f"{{{job.fence},{text[1:]}", "status"))
         elif kind == "write" and is_progress(text):  # it returns with the kind "progress"
             self.progress.add(job, text)
             response.set_result({"status": "saved"})
         else:
-            self._unsent.append((job, f"{{{job.fence},{text[1:]}", response))
+            self._unsent.append((f"{{{job.fence},{text[1:]}", response, monotonic()))
             if not self._sending:
                 self._sending = True
                 self._state.spawn(self._write_all())
 
     async def _write_all(self) -> None:
+        """A write outlasts any outage. The broker takes it unless another worker has the job."""
         while self._unsent:
-            await self._write(take(self._unsent, lambda write: len(write[1])))
-        self._sending = False
+            self._oldest = self._unsent[0][2]
+            await self._write(take(self._unsent, lambda write: len(write[0])))
+        self._sending, self._oldest = False, math.inf
 
     async def _write(self, batch: list[_Write]) -> None:
-        body = '{"items":[' + ",".join(item for _, item, _ in batch) + "]}"
-        response = await self._request(batch[-1][0], "steps", body, "results")
+        body = '{"items":[' + ",".join(item for item, _, _ in batch) + "]}"
+        response = await self._request("steps", body, "results", math.inf)
         # One item can fail a request.
         if len(batch) > 1 and (response.get("status") == "rejected" or lacks_key(response)):
             await self._write(batch[:len(batch) // 2])
             await self._write(batch[len(batch) // 2:])
             return
-        for (_, _, future), result in zip(batch, response.get("results", [response] * len(batch))):
+        results = response.get("results", [response] * len(batch))
+        for (_, future, _), result in zip(batch, results):
             future.set_result(result)
 
-    async def _request(self, job: Delivery, path: str, body: str | None, expect: str) -> Any:
-        """Gives up after the length of a lease, because the job must then run again anyway."""
+    async def _request(self, path: str, body: str | None, expect: str, deadline: float) -> Any:
         try:
             return await self._state.transport.request(
-                path, body, expect=expect, deadline=monotonic() + job.lease.seconds,
-                max_pause=LEASE_PAUSE)
+                path, body, expect=expect, deadline=deadline, max_pause=LEASE_PAUSE)
         except UnavailableError:
             return _UNAVAILABLE
         except BrokerError as error:

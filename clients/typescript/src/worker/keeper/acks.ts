@@ -98,7 +98,9 @@ export class Acks {
     try {
       type Result = { success: boolean; error: string | null };
       type Response = Result[] | { results: Result[]; next: PopBody | null } | undefined;
-      const askers = state.stopped ? [] : batch.filter((ack) => ack.next);
+      const askers = state.stopped
+        ? []
+        : batch.filter(({ next, lease }) => next && !this.#context.hasStepsToSave(lease.queue));
       const next = askers.at(-1)?.next;
       const head = members({
         consumerGroup: this.#group ?? null,

@@ -39,12 +39,16 @@ export interface Context {
   readonly policies: ReadonlyMap<number, Policy>;
   readonly holdMs: number;
   readonly consumerId: string;
+  /** Whether a pop might take a job from this worker, whose save the broker then rejects. */
+  hasStepsToSave(queue: string): boolean;
   abandoned(lease: Lease, index: number): void;
 }
 
 /** A job that the keeper has seen running. */
 interface Run {
-  readonly deadline: number;
+  deadline: number;
+  /** The error of a step that has not stopped after its timeout. */
+  overrun?: string;
   readonly reported: Set<Interruption>;
 }
 
@@ -72,7 +76,7 @@ export class Lease {
   #expiresAt: number;
   #renewAt: number;
   #staleAt = now() + MAX_WAIT_MS;
-  #lost = false;
+  #lostAt = Infinity;
 
   constructor(context: Context, acks: Acks, { request, text, cells, times, grantedAt }: Pop, summary: Summary) {
     this.id = summary.leaseId;
@@ -111,6 +115,19 @@ export class Lease {
     return [...this.#open].some(
       (index) => this.cells[index]! > 0 && now() < (this.#runs.get(index)?.deadline ?? Infinity),
     );
+  }
+
+  /** Whether a renewal is overdue or has failed, while the steps of a workflow may still finish. */
+  get endangersSteps(): boolean {
+    const { holdMs, policies } = this.#context;
+    const isAtRisk = now() > this.#expiresAt - this.lengthMs / 2 && now() < this.#lostAt + holdMs;
+    return isAtRisk && this.running.some((index) => policies.get(this.cells[index]!)?.isWorkflow);
+  }
+
+  /** Brings the timeout of a running job forward. */
+  timeOut(index: number, overrun: string): void {
+    const run = this.#runs.get(index);
+    if (run && now() < run.deadline) Object.assign(run, { deadline: now(), overrun });
   }
 
   /** Acknowledges the jobs that the host has marked as done. */
@@ -201,18 +218,19 @@ export class Lease {
       // Until a job ends, each start shows that the host is still filling free slots.
       if (this.#open.size === this.#summary.offsets.length) this.#staleAt = time + MAX_WAIT_MS;
     }
-    const { deadline, reported } = this.#runs.get(index)!;
+    const { deadline, overrun, reported } = this.#runs.get(index)!;
     const report = (interruption: Interruption) => {
       if (!reported.has(interruption)) this.#context.host.notify('interrupt', this.id, index, interruption);
       reported.add(interruption);
     };
     if (this.#cancelled.has(index)) report('cancelled');
-    if (this.#lost) report('lease_lost');
+    if (this.#lostAt < Infinity) report('lease_lost');
     if (time >= deadline) report('timeout');
-    if (time < deadline + this.#context.holdMs) return;
+    // During an outage, the handler may only be waiting for its save.
+    if (time < deadline + this.#context.holdMs || this.#context.steps.overdue) return;
     if (Atomics.compareExchange(this.cells, index, policyId, WITHDRAWN) !== policyId) return;
-    this.times[2 * index + 1] = policy.timeoutMs + time - deadline;
-    this.#endSequence(index, timedOut(policy, this.messages[index]!.failures ?? 0));
+    this.times[2 * index + 1] = Math.max(Date.now() - this.times[2 * index]!, 0);
+    this.#endSequence(index, timedOut(policy, this.messages[index]!.failures ?? 0, overrun));
     this.#context.abandoned(this, index);
   }
 
@@ -238,7 +256,7 @@ export class Lease {
       state.log.warn(`cannot renew lease ${this.id}: ${describe(error)}`);
       renewAt = now() + RETRY_MS;
     }
-    this.#lost = now() >= this.#expiresAt;
-    if (!this.#lost) this.#renewAt = renewAt;
+    if (now() >= this.#expiresAt) this.#lostAt = now();
+    else this.#renewAt = renewAt;
   }
 }

@@ -109,6 +109,7 @@ class Keeper implements KeeperApi, Context {
       waitMs,
       signal: state.stopping.signal,
       onHeaders: () => (grantedAt = now()),
+      mustWait: () => this.hasStepsToSave(queue),
     });
     return text ? this.#receive(request, text, grantedAt, body) : undefined;
   }
@@ -196,6 +197,10 @@ class Keeper implements KeeperApi, Context {
     this.state.closed.abort();
     await within(TICK_MS, this.flush()); // the acks that are given up log it
     this.#endHealth?.();
+  }
+
+  hasStepsToSave(queue: string): boolean {
+    return this.steps.overdue || [...this.#leases.values()].some((each) => each.queue === queue && each.endangersSteps);
   }
 
   abandoned(lease: Lease, index: number): void {

@@ -1,7 +1,7 @@
 // Follows the failures of steps that the handler has seen: which are saved, and which of them an error comes from.
 import { chainOf } from '../errors.js';
 import type { SavedError } from './saved-error.js';
-import type { Operation } from './scheduler.js';
+import type { Operation } from './states.js';
 
 export interface Failure {
   readonly operation: Operation;
@@ -18,7 +18,7 @@ export function isSaved({ state }: Failure): boolean {
   return state === 'saved' || state === 'stored';
 }
 
-export class Failures {
+export class Branches {
   readonly #all: Failure[] = [];
   readonly #write: (failure: Failure) => Promise<unknown>;
   #unsaved: Failure[] = [];
