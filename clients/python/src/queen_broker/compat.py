@@ -23,6 +23,7 @@ ALL_FEATURES: Features = frozenset([
     "sagas",
     "slidingWindows",
     "weights",
+    "workerDetails",
     "workers",
     "workflows",
 ])
