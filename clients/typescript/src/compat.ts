@@ -18,6 +18,7 @@ const FEATURES = {
   sagas: [],
   slidingWindows: ['rateWindow', 'partitionRateWindow'],
   weights: ['weights'],
+  workerDetails: [],
   workers: [],
   workflows: [],
 };

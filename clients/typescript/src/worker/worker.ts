@@ -179,15 +179,21 @@ export class Worker {
   #describe(): void {
     if (!this.#features.includes('workers')) return;
     const tasks = new Map<string, readonly string[]>();
-    let slots = 0;
-    for (const { subscription, concurrency } of this.#pools) {
+    for (const { subscription } of this.#pools) {
       tasks.set(subscription.queue, subscription.tasks ?? tasks.get(subscription.queue) ?? []);
-      if (subscription.noticesOf === undefined) slots += concurrency;
     }
+    const slotsOf = (counts: (subscription: Pool['subscription']) => boolean) => {
+      const slots = this.#pools.reduce((sum, pool) => sum + (counts(pool.subscription) ? pool.concurrency : 0), 0);
+      return Math.min(slots, this.#options.processes ?? Infinity);
+    };
     this.#shared.keeper.channel.notify('describe', {
       app: this.#app.ownership.owner,
-      slots: Math.min(slots, this.#options.processes ?? Infinity),
-      queues: [...tasks].map(([name, names]) => ({ name, tasks: names })),
+      slots: slotsOf(({ noticesOf }) => noticesOf === undefined),
+      queues: [...tasks].map(([name, names]) => ({
+        name,
+        tasks: names,
+        slots: this.#features.includes('workerDetails') ? slotsOf(({ queue }) => queue === name) : undefined,
+      })),
     });
   }
 
