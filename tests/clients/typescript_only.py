@@ -10,7 +10,7 @@ PRODUCER, CONSUMER = 3, 4
 
 def label(span):
     attributes = span["attributes"]
-    if not attributes:
+    if "messaging.system" not in attributes:
         return span["name"]
     return f"{attributes['messaging.operation.name']} {attributes['messaging.message.id']}"
 
@@ -35,7 +35,9 @@ class Tracing(Scenario):
              for name, span in spans.items()},
             {"request": (None, None),
              **{f"send {job}": ("request", None) for job in ("good", "bad", "slow")},
-             "process good": ("send good", None), "inside ada": ("process good", None),
+             "process good": ("send good", None), "step step charge": ("process good", None),
+             "inside ada": ("step step charge", None),
+             "step step fail": ("process bad", "PermanentError"),
              "process bad": ("send bad", "PermanentError"),
              "process slow": ("send slow", "timeout")})
         self.assertEqual([spans[name]["error"] for name in ("process bad", "process slow")],

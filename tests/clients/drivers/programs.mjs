@@ -187,13 +187,14 @@ class Interpreter {
     if (node.gate) await this.until(node.gate);
     if (node.delayMs !== undefined) await sleep(node.delayMs);
     if (outcome === 'halt') await this.until('never');
+    if (outcome === 'deaf') await new Promise(() => undefined);
     if (outcome === 'pause') await this.until(`${name}#${n}`);
     if (outcome === 'withdraw') await this.withdraw();
     if (outcome === 'overrun' || outcome === 'late') await this.overrun();
     this.report('left', { name, n, outcome });
     if (outcome === 'declined' || outcome === 'overrun') throw new Declined(`${name}#${n}`, 402);
     if (outcome === 'permanent') throw new PermanentError(`${name}#${n}`);
-    if (outcome === 'postpone') throw new Postpone(1);
+    if (outcome === 'postpone') throw new Postpone(node.postponeMs ?? 1);
     if (outcome === 'cancel') await this.cancel();
     if (node.size) return 'x'.repeat(node.size);
     return { unstorable: { big: 1n }, native: { toJSON: () => [1, 2] } }[outcome] ?? `${name}#${n}`;
@@ -217,7 +218,7 @@ class Interpreter {
   }
 
   invoke(node, name) {
-    return this.entry('invoke', name, this.child(node, name, 1));
+    return this.entry('invoke', name, this.child(node, name, 1), node.options);
   }
 
   async children(node, name) {

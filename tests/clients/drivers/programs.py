@@ -10,6 +10,7 @@ import json
 import os
 import time
 import weakref
+from contextlib import suppress
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
@@ -232,6 +233,9 @@ class Interpreter:
                 await self.pause(node["delayMs"] / 1000)
             if outcome == "halt":
                 await self.hold("never")
+            while outcome == "deaf":
+                with suppress(BaseException):
+                    await self.pause(60)
             if outcome == "pause":
                 await self.hold(f"{name}#{n}")
             if outcome == "withdraw":
@@ -247,7 +251,7 @@ class Interpreter:
         if outcome == "permanent":
             raise PermanentError(f"{name}#{n}")
         if outcome == "postpone":
-            raise Postpone(0.001)
+            raise Postpone(node.get("postponeMs", 1) / 1000)
         if outcome == "cancel":
             await self.cancel()
         if "size" in node:
@@ -273,7 +277,8 @@ class Interpreter:
         return list(await self.entry("receive", name, node["topics"], **to_python(node["options"])))
 
     async def op_invoke(self, node: dict, name: str, _: str) -> object:
-        return await self.entry("invoke", name, self.child(node, name, 1))
+        return await self.entry("invoke", name, self.child(node, name, 1),
+                                **to_python(node.get("options", {})))
 
     async def op_children(self, node, name, _):
         def calls():

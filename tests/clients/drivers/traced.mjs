@@ -12,10 +12,12 @@ const tracer = provider.getTracer('application');
 const [url, queue] = process.argv.slice(2);
 const app = new App(url, { logger: { info() {}, warn() {}, error() {} } });
 const stop = new AbortController();
-const task = app.task('step', { queue, timeoutMs: 500 }, async (_, { id, signal }) => {
+const task = app.task('step', { queue, timeoutMs: 2000, track: true }, async (_, job) => {
+  const { id, signal } = job;
   await Promise.resolve(); // the context must survive an await
-  if (id === 'good') return tracer.startSpan(`inside ${propagation.getActiveBaggage().getEntry('user').value}`).end();
-  if (id === 'bad') throw new PermanentError('step is hopeless');
+  const inside = () => tracer.startSpan(`inside ${propagation.getActiveBaggage().getEntry('user').value}`).end();
+  if (id === 'good') return job.step('charge', inside);
+  if (id === 'bad') await job.step('fail', () => Promise.reject(new PermanentError('step is hopeless')));
   stop.abort();
   await once(signal, 'abort');
 });

@@ -3,6 +3,7 @@ import asyncio
 import json
 import logging
 import sys
+from contextlib import suppress
 from typing import Any
 
 from opentelemetry import baggage, context, trace
@@ -31,10 +32,16 @@ url, queue, kind = sys.argv[1:]
 app = App(url)
 
 
+def inside() -> None:
+    tracer.start_span(f"inside for {baggage.get_baggage('user')}").end()
+
+
 def step() -> None:
     job = current_job()
     if job.id == "good":
-        tracer.start_span(f"inside for {baggage.get_baggage('user')}").end()
+        job.step("charge", inside)
+        with suppress(ZeroDivisionError):
+            job.step("divide", lambda: 1 / 0)
     elif job.id == "bad":
         raise PermanentError("step is hopeless")
     elif job.id == "postponed":
@@ -43,7 +50,7 @@ def step() -> None:
 
 async def step_async() -> None:
     await asyncio.sleep(0)  # the context must survive an await
-    step()
+    await asyncio.to_thread(step)
 
 
 def slow() -> None:
@@ -71,7 +78,7 @@ def describe(span: Any) -> dict[str, object]:
     }
 
 
-task = app.task(queue=queue, name="step")(step_async if kind == "async" else step)
+task = app.task(queue=queue, name="step", track=True)(step_async if kind == "async" else step)
 late = app.task(queue=queue, timeout=0.5, retries=0)(slow_async if kind == "async" else slow)
 context.attach(baggage.set_baggage("user", "ada"))
 with tracer.start_as_current_span("request"):

@@ -18,6 +18,7 @@ def step(name, *first, retries=None, backoffMs=(0, 0), timeoutMs=None, **fields)
         `cancel` (cancels its job), `unstorable`, and `native` (a value whose JSON form differs).
         `pause` waits for the gate `name#n`, and `withdraw` cancels its job and waits until the
         worker knows. `overrun` fails a moment after the step's timeout, and `late` returns then.
+        `deaf` ignores every interruption. `postponeMs` is the delay of `postpone`.
     gate: The function waits until the test opens this gate, or a step or mark of this name has run.
         The gate `failed` opens when the handler has failed.
     delayMs: The function takes this long.

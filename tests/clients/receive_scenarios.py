@@ -1,0 +1,100 @@
+"""Messages, single children, long waits, and the races in which they take part."""
+from support.flows import FlowScenario, also
+from support.programs import (
+    DAY, attempt, children, choose, invoke, loop, nap, progress, race, receive, sleep, step,
+    together, wait,
+)
+
+YEAR = 365 * DAY
+
+
+@also(plain=True, captured=True)
+class Sequences(FlowScenario):
+    def test_each_message_is_received_once_and_in_order(self) -> None:
+        for task in ("workflow", "task"):
+            flow = self.submit(loop(3, receive("next", ["add", "remove"])), receive("end", "pay"),
+                               attempt([receive("none", "add", 0)]), task=task)
+            for n, topic in enumerate(["pay", "remove", "add"]):
+                flow.call("send", topic, n)
+            flow.suspended("next.2")
+            flow.call("send", "remove", 3)
+            self.assertEqual(flow.result(), [[[["remove", 1]], [["add", 2]], [["remove", 3]]],
+                                             ["pay", 0], ["caught", "StepTimeoutError", []]])
+
+    def test_invoke_returns_the_result_of_its_child_or_raises_its_error(self) -> None:
+        flow = self.submit(invoke("a"), invoke("b", dead=[1]))
+        self.assertRegex(flow.error(), "(?s)of step b is dead.*a bad row")
+        self.assertEqual((flow.status()["failedStep"], len(flow.find("failed"))), ("b", 1))
+        flow.open("fixed")
+        flow.call("retry", children=True)
+        self.assertEqual((flow.result(), len(flow.find("row", name="a"))), ([2, 2], 1))
+
+    def test_invoke_has_a_timeout_and_needs_a_tracked_task(self) -> None:
+        slow = invoke("a", task="task", program=[nap()], options={"timeoutMs": 1})
+        self.assertEqual(self.submit(attempt([slow])).result()[0][1], "StepTimeoutError")
+        self.assertIn("`track`", self.submit(invoke("a", task="untracked", program=[])).error())
+
+    def test_a_replay_writes_no_old_progress(self) -> None:
+        flow = self.submit(progress(1), step("a", body=[progress(2)]), wait("first"),
+                           wait("second"), progress(3))
+        flow.suspended("first")
+        flow.signal("first")
+        self.assertEqual(flow.suspended("second")["progress"], 2)
+        flow.signal("second")
+        self.assertEqual(flow.finished("completed")["progress"], 3)
+
+
+class Years(FlowScenario):
+    captured = True
+
+    def test_a_sleep_may_last_ten_years_and_a_wait_lasts_90_days_by_default(self) -> None:
+        sleeping, waiting = self.app.submit_all([[sleep("a", 10 * YEAR)], [wait("a")]])
+        self.app.run()
+        self.app.skip(90 * DAY)
+        self.assertEqual([each.status()["state"] for each in (sleeping, waiting)],
+                         ["scheduled", "dead"])
+        self.app.skip(10 * YEAR - 90 * DAY)
+        sleeping.result()
+
+
+@also(captured=True)
+class Races(FlowScenario):
+    def test_a_receive_that_has_lost_a_race_takes_no_message(self) -> None:
+        flow = self.submit(race([receive("lost", "vote")], [wait("remind")]),
+                           step("mail", "declined", retries=1, backoffMs=[900] * 2),
+                           receive("first", "vote"), nap(), receive("second", "vote"))
+        flow.suspended()
+        flow.signal("remind")
+        for n in (1, 2):
+            flow.call("send", "vote", n)
+        self.assertEqual(flow.wake().result()[2:], [["vote", 1], None, ["vote", 2]])
+
+    def test_a_receive_can_win_against_a_branch_with_many_steps_and_waits(self) -> None:
+        flow = self.submit(race([receive("end", "cancel")], [loop(3, step("bill"), wait("year"))]))
+        flow.signal("year.0")
+        flow.wait("reached", name="year.1")
+        flow.call("send", "cancel", "now")
+        self.assertEqual(flow.result(), [[0, [["cancel", "now"]]]])
+
+    def test_receives_of_one_topic_that_are_all_awaited_each_get_a_message(self) -> None:
+        flow = self.submit(together([receive("a", "vote")], [step("s"), receive("b", "vote")]))
+        flow.suspended()
+        for n in (1, 2):
+            flow.call("send", "vote", n)
+        self.assertEqual(flow.result(), [[[["vote", 2]], ["s#1", ["vote", 1]]]])
+
+    def test_a_branch_that_reads_or_reports_keeps_its_win_after_the_deadline(self) -> None:
+        for pay in ([step("pay"), progress(3)], [children("pay", 1, outcomes=True)],
+                    [invoke("pay")]):
+            flow = self.submit(choose(race(pay, [sleep("deadline", DAY)]),
+                                      {0: [step("ship")], 1: [step("refund")]}), nap())
+            flow.wait("reached", name="nap")
+            flow.suspended()
+            flow.signal("deadline")
+            self.assertEqual(flow.wake().result()[0][1], ["ship#1"])
+
+    def test_a_deadline_fires_beside_a_step_that_keeps_postponing(self) -> None:
+        for delay in (1, DAY):
+            flow = self.submit(race([step("poll", then="postpone", postponeMs=delay)],
+                                    [sleep("deadline", 100)]))
+            self.assertEqual(flow.result(), [[1, [None]]])

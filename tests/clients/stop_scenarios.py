@@ -1,0 +1,140 @@
+"""How a cancellation, a shutdown, an outage or a timeout stops a workflow's steps."""
+import itertools
+
+from support.flows import FlowScenario, also
+from support.programs import (
+    HOUR, attempt, hold, mark, nap, nest, race, step, together,
+)
+from support.scenario import slow
+
+OVERRUN = "StepOverrunError step {} timed out after 0.02 s"
+
+
+@also(plain=True)
+class Stopping(FlowScenario):
+    def own_saga(self, **queue_options: object) -> None:
+        self.own_app(**queue_options).settings["sagas"] = {"workflow": {}}
+
+    def test_a_shutdown_finishes_a_step_with_its_inner_steps_and_starts_no_other(self) -> None:
+        flow = self.own_app().submit(nest("pay", step("a", gate="go"), step("b")), step("ship"))
+        task = self.submit(step("a", gate="go"), step("b"), task="task")
+        worker = self.app.work()
+        self.app.events.wait("ran", 2)
+        worker.process.terminate()
+        self.app.events.wait_for_log("stopping;")
+        flow.open("go")
+        task.open("go")
+        self.assertEqual(worker.exit_status(), 0)
+        self.assertEqual(task.result(), ["a#1", "b#1"])
+        self.assertEqual((flow.status()["state"], flow.effects()), ("waiting", ["a", "b"]))
+        self.assertEqual([each["name"] for each in self.app.broker.steps(flow.queue, flow.id)[
+            "steps"]], ["a", "b", "pay"])
+
+    def test_a_cancellation_lets_a_step_finish_in_a_child_process(self) -> None:
+        self.own_saga()
+        flow = self.submit(nest("pay", step("a", "withdraw"), step("b")), step("ship"))
+        self.app.work(processes=1, concurrency=1)
+        [hook] = flow.wait("compensated")
+        self.assertEqual((hook["steps"], hook["uncertain"]), (["a", "b", "pay"], []))
+
+    def test_a_step_that_outlasts_the_grace_period_or_cannot_be_stored_is_uncertain(self) -> None:
+        self.own_saga()
+        cancelled, unstorable = self.app.submit_all(
+            [[step("a"), nest("pay", step("card", each))] for each in ("halt", "unstorable")])
+        self.app.work(graceMs=0)
+        cancelled.wait("ran", name="card")
+        cancelled.call("cancel")
+        for flow in (cancelled, unstorable):
+            hook = flow.wait("compensated")[0]
+            self.assertEqual((hook["steps"], sorted(hook["uncertain"])), (["a"], ["card", "pay"]))
+
+    def test_a_cancellation_interrupts_a_workflow_at_once_outside_its_steps(self) -> None:
+        flow = self.submit(step("a"), hold("never"))
+        flow.wait("held")
+        flow.call("cancel")
+        self.assertEqual(flow.wait("ended")[0]["interruption"], "cancelled")
+        self.assertFalse([each for each in self.app.events.find("log")
+                          if flow.id in each["text"] and "grace period" in each["text"]])
+
+    @slow
+    def test_a_worker_pops_nothing_until_it_has_resent_its_saves(self) -> None:
+        self.own_app(leaseTime=1).start()
+        self.app.work(proxy := self.app.proxy())
+        flow = self.submit(step("a", gate="go"), step("b"))
+        flow.wait("ran")
+        proxy.is_down = True
+        flow.open("go")
+        self.app.events.wait_for_log("lost its lease")
+        proxy.inject("steps", itertools.repeat((503, {}, {"error": "starting"}), 4))
+        proxy.is_down = False
+        self.assertEqual(flow.result(), ["a#1", "b#1"])
+
+
+@also(plain=True, captured=True)
+class Unstorable(FlowScenario):
+    def test_a_step_whose_value_cannot_be_stored_runs_again_only_after_forget(self) -> None:
+        for task in ("workflow", "task"):
+            flow = self.submit(step("card", "unstorable"), task=task)
+            flow.error()
+            flow.call("retry")
+            self.assertRegex(flow.error(), "card cannot be stored.*forget")
+            self.assertEqual((flow.effects(), flow.status()["failedStep"]), (["card"], "card"))
+            flow.call("retry", forget=["card"])
+            self.assertEqual(flow.result(), ["card#2"])
+
+
+@also(plain=True, captured=True)
+class StepTimeouts(FlowScenario):
+    def test_a_fallback_starts_when_the_step_has_stopped_and_a_replay_keeps_it(self) -> None:
+        flow = self.submit(attempt([step("card", "overrun", timeoutMs=20)], [step("wallet")]),
+                           nap()).wake()
+        self.assertEqual(flow.result()[0], ["caught", OVERRUN.format("card"), ["wallet#1"]])
+        self.assertEqual([each["name"] for each in flow.find("left")], ["card", "wallet"])
+
+    def test_a_late_value_is_saved_and_a_timeout_is_retried(self) -> None:
+        flow = self.submit(step("a", "late", timeoutMs=20),
+                           step("b", "overrun", timeoutMs=20, retries=1),
+                           step("c", "overrun", timeoutMs=20))
+        self.assertEqual((flow.result(), len(flow.find("began"))), (["a#1", "b#2", "c#2"], 2))
+
+    def test_a_timeout_ends_the_steps_inside_its_step(self) -> None:
+        resting = step("a", then="declined", retries=10**6, backoffMs=[HOUR] * 2, delayMs=1)
+        bodies = [[step("a", "late"), step("b")], [attempt([step("a", "overrun")], [step("b")])],
+                  [resting]]
+        if not self.plain:
+            bodies.append([together([step("a", "overrun")], [hold("never")])])
+        for body in bodies:
+            flow = self.submit(attempt([nest("pay", *body, timeoutMs=20)], [step("wallet")]))
+            self.assertEqual(flow.result(), [["caught", OVERRUN.format("pay"), ["wallet#1"]]])
+            self.assertNotIn("b", flow.effects())
+            self.assertEqual(flow.find("left")[-1]["name"], "wallet")
+
+
+@slow
+@also(plain=True)
+class StubbornSteps(FlowScenario):
+    def test_a_step_that_will_not_stop_ends_the_attempt_without_a_fallback(self) -> None:
+        for work in ({"graceMs": 0}, {"processes": 1, "concurrency": 1}):
+            self.own_app().settings["sagas"] = {"workflow": {}}
+            self.app.tasks["workflow"]["retries"] = 0
+            card = step("card", "deaf", timeoutMs=20, retries=1)
+            flow = self.submit(attempt([card], [step("wallet")]))
+            self.app.work(**work)
+            self.assertIn("step card timed out after 0.02 s, and has not stopped", flow.error())
+            self.assertEqual(flow.wait("compensated")[0]["uncertain"], ["card"])
+            self.assertEqual(flow.effects(), ["card"])
+
+
+@also(captured=True)
+class LeftBehind(FlowScenario):
+    def test_the_retry_of_a_step_waits_for_the_steps_that_it_has_started(self) -> None:
+        both = together([step("charge", gate="flaky", delayMs=100)], [step("flaky", "declined")])
+        flow = self.submit(nest("pay", both, retries=1))
+        self.assertEqual(flow.result(), [[[["charge#1"], ["flaky#2"]]]])
+
+    def test_a_cancellation_waits_for_every_running_step(self) -> None:
+        flow = self.submit(race([step("a", "withdraw", gate="b")],
+                                [step("b", "withdraw", delayMs=50)]), mark("after"))
+        flow.wait("ended")
+        self.assertEqual([each["outcome"] for each in flow.find("left")], ["withdraw"] * 2)
+        self.assertEqual(flow.find("marked"), [])

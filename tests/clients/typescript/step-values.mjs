@@ -1,0 +1,72 @@
+// What a workflow gets of its steps' errors and of its arguments when it wakes.
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { it } from 'node:test';
+import { inspect } from 'node:util';
+import { App } from 'queen-broker';
+import { capture } from 'queen-broker/testing';
+import { z } from 'zod';
+
+class HttpError extends Error {}
+
+/** Runs a workflow through one sleep of a second. */
+async function run(options, handler, args = {}) {
+  const warnings = [];
+  const app = new App('http://127.0.0.1:1', { logger: { info() {}, warn: (text) => warnings.push(text), error() {} } });
+  const jobs = capture(app);
+  await app.workflow('order', options, handler).enqueue(args);
+  await jobs.run({ throwOnFailure: false });
+  jobs.skip(1000);
+  await jobs.run({ throwOnFailure: false });
+  return { ...jobs.enqueued[0], warnings };
+}
+
+function caught(options, read) {
+  const headers = { authorization: 'secret' };
+  const error = Object.assign(new HttpError('declined'), { config: { headers }, response: { status: 402, headers } });
+  return run(options, async (_, job) => {
+    const saved = await job.step('pay', () => job.step('card', () => Promise.reject(error))).catch((each) => each);
+    await job.sleep('pause', 1000);
+    return read(saved);
+  });
+}
+
+export default function () {
+  it('keeps the status of a failed request, and nothing secret', async () => {
+    const read = (error) => [error.response.status, inspect(error, { depth: 9 }).includes('secret')];
+    const { result, warnings } = await caught({ errors: [HttpError] }, read);
+    assert.deepEqual([result, warnings], [[402, false], []]);
+  });
+
+  it('warns of an unlisted class once, and of a dropped property when it is read', async () => {
+    const { warnings } = await caught({}, (error) => [error.config, error.response.headers]);
+    assert.equal(warnings.length, 3);
+    assert.match(warnings.join(), /instanceof HttpError is false.*has no config; catch.*has no response.headers/);
+  });
+
+  it('does not retry a step after an error in noRetryOn', async (t) => {
+    const charge = t.mock.fn(() => Promise.reject(new HttpError()));
+    const { state } = await run({ noRetryOn: [HttpError] }, (_, job) => job.step('card', charge, { retries: 3 }));
+    assert.deepEqual([state, charge.mock.callCount()], ['dead', 1]);
+  });
+
+  it('names the remedy for arguments that have become invalid', async () => {
+    let isDue = false;
+    const schema = z.object({ at: z.string().refine(() => !isDue) });
+    const handler = (_, job) => {
+      isDue = true;
+      return job.sleep('pause', 1000);
+    };
+    assert.match((await run({ schema }, handler, { at: 'noon' })).errors[0], /args\.at.*job wakes.*into a step/);
+  });
+
+  it('warns of arguments that convert differently each time', async () => {
+    const schema = z.object({
+      id: z.string().default(randomUUID),
+      at: z.number().default(Date.now),
+      day: z.coerce.date(),
+    });
+    const { warnings } = await run({ schema }, (_, job) => job.sleep('pause', 1000), { day: '2030-01-02' });
+    assert.match(warnings.join(), /convert differently each time \(id, at\)/);
+  });
+}
