@@ -20,7 +20,7 @@ class Reports(Scenario):
     def test_a_worker_reports_its_tasks_its_longest_jobs_and_its_end(self):
         proxy = self.proxy()
         proxy.inject("workers", itertools.repeat(OFTEN))
-        worker = self.worker(12, via=proxy, name="shop", declare={
+        worker = self.worker(12, via=proxy, name="shop", timeoutMs=900_000, declare={
             "new": {"queue": self.queue, "handler": "step", "aliases": ["old"]}})
         worker.send([{"args": {"n": "first", "gate": "work"}, "jobId": "first"}])
         self.events.wait("start")
@@ -36,6 +36,7 @@ class Reports(Scenario):
         self.assertEqual(len(report["jobs"]), 10)
         self.assertEqual([report["jobs"][0][key] for key in ("queue", "taskName", "jobId")],
                          [self.queue, "step", "first"])
+        self.assertEqual(report["jobs"][0]["timeoutMs"], 900_000)
         self.assertEqual(self.broker.job(self.queue, "first")["worker"]["pid"], worker.pid)
         pop = next(path for path in proxy.paths if "/pop/" in path)
         self.assertEqual(parse_qs(urlsplit(pop).query)["consumerId"], [report["id"]])

@@ -23,6 +23,7 @@ _INTERVAL = 8  # seconds, unless the broker names another
 _MAX_QUEUES = 100
 _MAX_JOBS = 10
 _MAX_TASK_BYTES = 20_000
+_MAX_TIMEOUT = 10**9  # seconds; JSON has no infinity
 
 
 class Reports:
@@ -69,7 +70,8 @@ class Reports:
             "slots": self._slots([pool for pool in self._pools if not pool.subscription.source]),
             "jobs": [{"queue": (job := slot.job).queue, "taskName": job.task, "jobId": job.job_id,
                       "partitionId": job.partition_id, "offset": job.offset,
-                      "startedAt": _to_text(time() - monotonic() + slot.created_at)}
+                      "startedAt": _to_text(time() - monotonic() + slot.created_at),
+                      **self._timeout(slot.handler.timeout)}
                      for slot in longest[:_MAX_JOBS]]})
         return await self._state.transport.request(
             "workers", body, expect="intervalMs", deadline=monotonic())
@@ -92,6 +94,11 @@ class Reports:
             queues.append({"name": name, "tasks": listed, "moreTasks": len(listed) < len(tasks),
                            **self._load(name)})
         return queues
+
+    def _timeout(self, seconds: float) -> dict[str, int]:
+        if "workerDetails" not in self._features:
+            return {}
+        return {"timeoutMs": round(min(seconds, _MAX_TIMEOUT) * 1000)}
 
     def _load(self, queue: str) -> dict[str, int]:
         if "workerDetails" not in self._features:

@@ -150,6 +150,12 @@ export class Lease {
     return (JSON.parse(`{${this.ackMembers(index)}}`) as { taskName?: string }).taskName;
   }
 
+  /** The timeout of a running job, in whole milliseconds. */
+  timeoutOf(index: number): number | undefined {
+    const policy = this.#context.policies.get(this.cells[index]!);
+    return policy && Math.ceil(policy.timeoutMs);
+  }
+
   /** The members of an ack that name the job and this lease, and describe its run. */
   ackMembers(index: number): string {
     const { labels, labelIndexes, offsets, queuedAt } = this.#summary;

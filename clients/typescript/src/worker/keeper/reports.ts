@@ -73,9 +73,12 @@ export class Reports {
     const queues = this.#description?.queues.map((queue) =>
       queue.slots === undefined ? queue : { ...queue, running: counts.get(queue.name) ?? 0 },
     );
+    // A broker that does not know a queue's slots does not know a job's timeout either.
+    const hasDetails = queues?.some(({ slots }) => slots !== undefined);
     const jobs = longest.map(({ lease, index, at }) => {
       const { jobId, partitionId, offset } = lease.messages[index]!;
-      return { queue: lease.queue, taskName: lease.taskOf(index), jobId, partitionId, offset, startedAt: new Date(at) };
+      const run = { startedAt: new Date(at), timeoutMs: hasDetails ? lease.timeoutOf(index) : undefined };
+      return { queue: lease.queue, taskName: lease.taskOf(index), jobId, partitionId, offset, ...run };
     });
     const origin = {
       id,
