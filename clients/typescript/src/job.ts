@@ -79,7 +79,7 @@ export interface Handler {
   readonly storesResult?: boolean;
   readonly workflow?: Workflow;
   readonly atMostOnce?: boolean;
-  readonly warn?: Warn;
+  readonly warn: Warn;
   /** Whether a step that has failed runs again in every attempt, because its failure is not saved. */
   readonly repeatsFailures?: boolean;
   /** Whether the task's options allow a retry after this error. */

@@ -8,7 +8,9 @@ import type { Table } from './options.js';
 import type { JobFilter } from './queue.js';
 import type { Limit } from './queues.js';
 import type { ScheduleOptions } from './schedules.js';
+import type { StepOptions, WaitOptions } from './steps/api.js';
 import type { EnqueueOptions, TaskDefaults, TaskOptionsWithSchema, WorkflowOptions } from './task.js';
+import type { CaptureOptions, RunOptions } from './testing.js';
 import type { WorkOptions } from './worker/worker.js';
 
 const HANDLER: Table<HandlerOptions> = { timeoutMs: 'ms', retries: 'number', backoffMs: 'msPair', expiresMs: 'ms' };
@@ -102,6 +104,14 @@ export const HOOK: Table<HookOptions> = { compensates: 'boolean' };
 export const FAILED_FILTER: Table<Pick<JobFilter, 'task'>> = { task: 'string' };
 
 export const JOB_FILTER: Table<JobFilter> = { ...FAILED_FILTER, state: 'string', limit: 'number', withArgs: 'boolean' };
+
+export const STEP: Table<StepOptions> = { retries: 'number', backoffMs: 'msPair', timeoutMs: 'ms' };
+
+export const WAIT: Table<WaitOptions> = { timeoutMs: 'ms' };
+
+export const CAPTURE: Table<CaptureOptions> = { eager: 'boolean' };
+
+export const RUN: Table<RunOptions> = { throwOnFailure: 'boolean' };
 
 const LIMIT: Table<Limit> = { running: 'number', rate: 'string', burst: 'number', window: 'string' };
 

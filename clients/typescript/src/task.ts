@@ -207,7 +207,7 @@ function toHandler(
   handle: (args: never, job: Job) => unknown,
   options: Checked<TaskOptionsWithSchema>,
   workflow?: Workflow,
-): Handler {
+): Omit<Handler, 'warn'> {
   const { schema, track, retryOn, noRetryOn } = options;
   const argsOf = (job: Job) => (job.payload as Envelope).args;
   const converted = schema && argumentsOf(name, schema, workflow !== undefined);

@@ -1,12 +1,15 @@
 // The test mode: `import { capture } from 'queen-broker/testing'`. It needs no broker and no database.
 import { randomUUID } from 'node:crypto';
 import type { App } from './app.js';
+import type { Duration } from './durations.js';
 import { BrokerError, checkRange, JobFailedError, QueenError } from './errors.js';
 import type { Notice } from './failures.js';
 import type { JobAction, JobPost, JobReport, JobRequest, JobStatus, RetryOptions, UnreadMessage } from './handle.js';
 import { internalsOf, type Internals } from './internals.js';
 import type { Subscription } from './job.js';
 import type { Message, OutgoingJob, Receipt } from './message.js';
+import { CAPTURE, RUN } from './option-tables.js';
+import { checkOptions, toMs } from './options.js';
 import { IMPLICIT_QUEUE, TASK_QUEUE } from './queues.js';
 import { MAX_WAIT_MS, members, type StepLink, type StepResponse } from './steps/protocol.js';
 import { CapturedQueue } from './testing-queue.js';
@@ -55,9 +58,10 @@ export interface CaptureOptions {
 }
 
 /** Records the jobs of `app` instead of sending them, until `restore` is called. */
-export function capture(app: App<boolean>, { eager = false }: CaptureOptions = {}): Capture {
+export function capture(app: App<boolean>, options: CaptureOptions = {}): Capture {
   const internals = internalsOf(app);
   if (!internals) throw new TypeError('capture needs an App');
+  const { eager = false } = checkOptions('capture', options, CAPTURE, internals.producer.warn);
   return new Capture(internals, eager);
 }
 
@@ -106,7 +110,8 @@ class Capture {
    * It skips delays, but a job that is postponed or given a delay meanwhile waits for the next call. So do the
    * jobs that `Throttled` holds. It also runs the failure hooks.
    */
-  async run({ throwOnFailure = true }: RunOptions = {}): Promise<void> {
+  async run(options: RunOptions = {}): Promise<void> {
+    const { throwOnFailure = true } = checkOptions('run', options, RUN, this.#app.producer.warn);
     const earlier = new Set(this.enqueued);
     const tried = new Set<CapturedJob>();
     const isHeld = ({ queue, partition = 'Default' }: CapturedJob) =>
@@ -132,7 +137,8 @@ class Capture {
   }
 
   /** Lets time pass for the jobs that sleep or wait. They continue in the next `run`. */
-  skip(durationMs: number): void {
+  skip(duration: Duration): void {
+    const durationMs = toMs('the duration of skip', duration, this.#app.producer.warn);
     checkRange('durationMs', durationMs, 0, Number.MAX_SAFE_INTEGER);
     this.#time += durationMs;
     for (const job of this.enqueued) this.#steps.get(job)!.wake();

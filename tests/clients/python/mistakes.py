@@ -11,7 +11,7 @@ from typing import Any
 from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
 
-from queen_broker import App, Debounce, Limit, Throttled
+from queen_broker import App, Debounce, Limit, Throttled, current_job
 from queen_broker.testing import capture
 
 from .case import WorkerCase
@@ -99,6 +99,8 @@ class Warnings(unittest.TestCase):
                 (task.options, {"at": "2030-01-31T09:00"}, "at must be .* with a time zone"),
                 (task.schedule, {"tz": "UTC"}, "mean timezone"),
                 (task.schedule, {"timezone": timezone(timedelta(hours=1))}, "timezone must be"),
+                (app.job("q", "a").result, {"timeout_ms": 5}, "mean timeout"),
+                (app.queues["q"].jobs, {"withArgs": True}, "mean with_args"),
                 (Limit, {"max": 5}, "mean rate"), (Debounce, {"maxWait": 5}, "mean max_wait"),
             ]:
                 with self.subTest(options):
@@ -114,6 +116,22 @@ class Forms(Case):
         self.assertEqual([job.delay for job in self.jobs.enqueued], list(delays.values()))
         task.options(at="2001-01-01T00:00Z", expires="1970-01-01T01:00:07+01:00").enqueue()
         self.assertEqual(self.jobs.enqueued[-1].payload["expiresAt"], 7000)
+
+    def test_a_workflow_sleeps_for_a_duration_as_text_and_until_a_saved_date(self) -> None:
+        @self.app.workflow
+        def flow() -> None:
+            job = current_job()
+            self.assertRaisesRegex(TypeError, "mean retries", job.step, "a", dict, max_retries=1)
+            self.assertRaisesRegex(TypeError, "option retries", job.step, "a", dict, retries="1")
+            job.sleep("first", "5m")
+            job.sleep_until("second", job.step(
+                "due", lambda: datetime.now(timezone.utc) + timedelta(days=1), timeout="1m"))
+
+        handle = flow.enqueue()
+        for duration, waits_for in [(0, "first"), ("4m", "first"), ("1m", "second"), ("1d", None)]:
+            self.jobs.skip(duration)
+            self.jobs.run()
+            self.assertEqual(handle.status().waits_for, waits_for)
 
     def test_throttled_takes_any_retry_after_header(self) -> None:
         self.assertEqual([Throttled(each).delay for each in ("30", None)], [30, 10])

@@ -35,6 +35,9 @@ const MISTAKES = [
   [/no option max_retries; did you mean retries/, (app) => app.workflow('t', { max_retries: 1 })],
   [/no option lifo$/, (app) => app.consumer('q', { lifo: true }, fail)],
   [/no option limiter; did you mean limit\?/, (app) => app.queue('q', { limiter: { max: 1 } })],
+  [/waitFor has no option timeout; did you mean timeoutMs/, run((job) => job.waitFor('a', { timeout: 5000 }))],
+  [/options of receive must be an object/, run((job) => job.receive('a', 'topic', 5000))],
+  [/step has no option attempts; did you mean retries/, run((job) => job.step('a', () => 1, { attempts: 2 }))],
   [/option track of task t must be true or false/, (app) => app.task('t', { track: 'false' })],
   [/options of task t must be an object, not a function/, (app) => app.task('t', fail)],
   [/delayMs .* without a unit, which counts as milliseconds/, enqueue({}, { delayMs: '30' })],
@@ -93,6 +96,27 @@ export default function () {
     assert.equal(jobs.enqueued.at(-1).payload.expiresAt, 7000);
     await assert.rejects(task.enqueue({}, { at: '2030-01-31T09:00' }), /at must be .* with a time zone/);
     await assert.rejects(task.enqueue({}, { delayMs: 'soon' }), /option delayMs/);
+  });
+
+  it('sleeps for a duration as text, and until a saved date', async (t) => {
+    const app = createApp(t, { strict: true });
+    const jobs = capture(app);
+    await run(async (job) => {
+      await job.sleep('first', '5m');
+      await job.sleepUntil(
+        'second',
+        await job.step('due', () => new Date(Date.now() + 86_400_000), { timeoutMs: '1m' }),
+      );
+    })(app, jobs);
+    for (const [duration, waitsFor] of [
+      ['4m', 'first'],
+      ['1m', 'second'],
+      ['1d', undefined],
+    ]) {
+      jobs.skip(duration);
+      await jobs.run();
+      assert.equal(jobs.enqueued[0].waitsFor, waitsFor);
+    }
   });
 
   it('never turns a missing Retry-After header into a delay of 0', () => {

@@ -5,6 +5,7 @@ from concurrent.futures import Future
 from typing import TypeVar
 
 from .background import complete
+from .options import checked
 from .producer import Producer
 from .queue_requests import QueueRequests
 from .queue_state import ListedJob, QueueBackend, QueueCounts, State, WorkerInfo
@@ -14,6 +15,7 @@ T = TypeVar("T")
 _Operation = Callable[[QueueBackend], Awaitable[T]]
 
 
+@checked
 class Queue:
     """A queue that the App declares is empty until its first use. For any other queue that does not
     exist, the methods raise BrokerError (404)."""
@@ -21,6 +23,7 @@ class Queue:
     def __init__(self, producer: Producer, registry: Registry, name: str) -> None:
         self.name = name
         self._producer = producer
+        self._mistakes = producer.mistakes
         self._registry = registry
 
     def pause(self) -> None:

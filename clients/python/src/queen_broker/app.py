@@ -241,7 +241,7 @@ class App(_Parts):
                 retries, backoff, None if expires is None else limit("expires", expires),
                 is_workflow=is_workflow, decode=signature.arguments, retry_on=retried,
                 no_retry_on=fatal, saves_failures=save_failures, at_most_once=at_most_once,
-                find_job=self.job)
+                mistakes=self._mistakes, find_job=self.job)
             queues = [queue, *other_queues]
             task = Task(task_name, queues, function, signature, handler, key, self._registry,
                         self._producer, enqueued)
@@ -289,7 +289,8 @@ class App(_Parts):
 
         def declare(function: OnJob) -> OnJob:
             is_async = inspect.iscoroutinefunction(function)
-            handler = Handler(function, is_async, limit("timeout", timeout), group=group)
+            handler = Handler(function, is_async, limit("timeout", timeout), group=group,
+                              mistakes=self._mistakes)
             self._registry.note_module()
             self._registry.consumers.append(Subscription(queue, group, handler))
             return function

@@ -7,6 +7,7 @@ from typing import Any
 from .errors import Postpone, QueenError, StepError, Unwind, causes, decisive, wrapped
 from .failures import advice_on_dropped
 from .journal import FAILURES, Journal
+from .message import START_RECORD
 from .states import Operation
 
 log = logging.getLogger(__name__)
@@ -89,7 +90,7 @@ class Branches:
     def warn_of_unreached(self) -> None:
         records = {**self._journal.pending, **self._journal.unreached}
         if names := [name for name, each in records.items()
-                     if name not in self.reached and not each.get("parent")]:
+                     if name not in self.reached and name != START_RECORD and not each.get("parent")]:
             log.warning("%s has ended without reaching its saved steps %s; has the code changed?",
                         self._job, ", ".join(names))
 

@@ -17,6 +17,7 @@ from .arguments import to_json, to_stored
 from .durations import Duration, limit, parse_time
 from .errors import BrokerError, JobFailedError, JobNotFoundError, QueenError, WaitTimeoutError
 from .message import Receipt, check_name, job_path
+from .options import checked
 from .producer import Producer
 from .states import ATTEMPT
 from .transport import Transport
@@ -115,6 +116,7 @@ def _unread(listing: Any) -> list[UnreadMessage]:
     return [UnreadMessage(each["id"], each["topic"], each["value"]) for each in listing["messages"]]
 
 
+@checked
 class JobHandle(Generic[R]):
     """A tracked job. Its methods raise JobNotFoundError if the broker does not know the job."""
 
@@ -129,6 +131,7 @@ class JobHandle(Generic[R]):
         self.duplicate = receipt is not None and receipt.duplicate
         """Whether the job existed already, possibly from a resend."""
         self._producer = producer
+        self._mistakes = producer.mistakes
         self._decode = decode
         self._path = job_path(queue, job_id)
         # The receipt of a staged job, until a broker has reported the job.

@@ -9,10 +9,11 @@ from typing import Any, Literal, NamedTuple, TypeVar, overload
 
 from .background import blocking
 from .children import Children
-from .durations import MAX_WAIT, Backoff, Duration, check_retries, limit, parse_time
+from .durations import MAX_WAIT, Backoff, Duration, Time, check_retries, limit, parse_time
 from .errors import ArgumentError, Retry, StepError, StepOverrunError, leaves
 from .identity import Resets, idempotency_key
 from .message import Call
+from .options import Mistakes, checked
 from .queues import QueueSettings
 from .states import Attempt
 from .steps import StepOptions, Steps
@@ -42,6 +43,7 @@ class ReceivedMessage(NamedTuple):
     value: Any
 
 
+@checked
 @dataclass(eq=False)
 class Job:
     """One delivery of a message.
@@ -123,6 +125,10 @@ class Job:
         return vars(self).get("_used_steps")
 
     @property
+    def _mistakes(self) -> Mistakes | None:
+        return self._attempt.handler.mistakes if self._attempt else None
+
+    @property
     def waits_for(self) -> str | None:
         """The name of the step for which the job is about to be suspended."""
         suspension = self._attempt.suspension if self._attempt else None
@@ -153,8 +159,8 @@ class Job:
         retries, backoff: As for a task, but for this step alone, before the handler sees a failure.
         timeout: Each call is then interrupted. If it raises, the step fails with StepOverrunError.
         """
-        return blocking(self.step_async(
-            name, function, returns=returns, retries=retries, backoff=backoff, timeout=timeout))
+        options = _step_options(retries, backoff, timeout)
+        return blocking(self._tracked().step(name, function, options, returns))
 
     @overload
     async def step_async(self, name: str, function: Callable[[], Awaitable[T] | T], *,
@@ -174,12 +180,7 @@ class Job:
     async def step_async(self, name: str, function: Callable[[], Any], *, returns: object = None,
                          retries: int = 0, backoff: Backoff = _STEP_BACKOFF,
                          timeout: Duration | None = None) -> Any:
-        options = _NO_OPTIONS
-        if retries or timeout is not None:
-            check_retries(retries, backoff)
-            if not (length := limit("timeout", timeout)):
-                raise ValueError("the timeout of a step must be positive")
-            options = StepOptions(retries, backoff, length if length < math.inf else None)
+        options = _step_options(retries, backoff, timeout)
         return await self._tracked().step(name, function, options, returns)
 
     @overload
@@ -269,11 +270,11 @@ class Job:
     async def sleep_async(self, name: str, duration: Duration) -> None:
         await self._tracked().wait(name, [name], duration, True)
 
-    def sleep_until(self, name: str, time: datetime) -> None:
+    def sleep_until(self, name: str, time: Time) -> None:
         """Like `sleep`, until a time with a zone. A time in the past means now."""
         blocking(self.sleep_until_async(name, time))
 
-    async def sleep_until_async(self, name: str, time: datetime) -> None:
+    async def sleep_until_async(self, name: str, time: Time) -> None:
         await self._tracked().wait(name, [name], time, True)
 
     def _tracked(self) -> Steps:
@@ -325,6 +326,15 @@ def current_job() -> Job:
     return CURRENT_JOB.get()
 
 
+def _step_options(retries: int, backoff: Backoff, timeout: Duration | None) -> StepOptions:
+    if not retries and timeout is None:
+        return _NO_OPTIONS
+    check_retries(retries, backoff)
+    if not (length := limit("timeout", timeout)):
+        raise ValueError("the timeout of a step must be positive")
+    return StepOptions(retries, backoff, length if length < math.inf else None)
+
+
 def task_name(payload: Any) -> str | None:
     """Returns None if the payload is not a task."""
     is_task = isinstance(payload, dict) and isinstance(payload.get("args"), dict)
@@ -353,6 +363,7 @@ class Handler:
     saves_failures: bool = True
     is_hook: bool = False
     at_most_once: bool = False
+    mistakes: Mistakes | None = None
     decode: Callable[[Any], Any] = dict
     """Converts a task's arguments."""
     find_job: Callable[[str, str], object] | None = None

@@ -101,7 +101,8 @@ def route(notice: Any, tasks: Mapping[str, Handler], of_app: Sequence[DeclaredHo
         return finish() if later or any(map(inspect.isawaitable, results)) else None
 
     return Handler(lambda job: call(job) if is_async else complete(call(job)), is_async,
-                   DEFAULT_TIMEOUT, retries=_RETRIES, backoff=_BACKOFF, is_hook=True)
+                   DEFAULT_TIMEOUT, retries=_RETRIES, backoff=_BACKOFF, is_hook=True,
+                   mistakes=task.mistakes if task else None)
 
 
 async def _start(job: Job, compensates: bool, is_async: bool) -> str:

@@ -30,7 +30,6 @@ _SPELLINGS = {
     "cron": "pattern crontab schedule",
     "dead_letter_retention_seconds": "remove_on_fail",
     "delay": "countdown",
-    "eager": "task_always_eager",
     "expires": "expires_at expires_in ttl",
     "job_id": "task_id deduplication",
     "job_retention_seconds": "result_expires",

@@ -4,7 +4,7 @@ from time import time
 from typing import Any
 
 from .compat import too_old_for
-from .durations import LONGEST_WAIT, MAX_WAIT, Duration, milliseconds
+from .durations import LONGEST_WAIT, MAX_WAIT, Duration, Time, is_time, milliseconds, to_time
 from .errors import StepError
 from .journal import Journal
 from .message import check_name
@@ -14,7 +14,7 @@ _MAX_SOURCES = 100  # the signals or topics of a wait; the broker's limit
 
 
 def to_wait(
-    journal: Journal, operation: Operation, sources: list[str], until: Duration | datetime
+    journal: Journal, operation: Operation, sources: list[str], until: Duration | Time
 ) -> dict[str, Any]:
     """`sources` are signals, or the topics of a receive. Raises StepError or ValueError."""
     name, noun = operation.name, "topic" if operation.sort == "receive" else "signal"
@@ -27,6 +27,8 @@ def to_wait(
     for each in sources:
         check_name(f"the name of a {noun}", each)
     wait: dict[str, Any] = {**operation.names, f"{noun}s": sources}
+    if isinstance(until, str) and is_time(until):
+        until = to_time("the time of a sleep", until)
     if isinstance(until, datetime):
         if until.utcoffset() is None:
             raise ValueError("the time of a sleep needs a time zone")

@@ -1,5 +1,6 @@
 // What a handler sees of steps.
 import type { Saved } from '../arguments.js';
+import type { Duration, Time } from '../durations.js';
 import type { Message } from '../message.js';
 
 /** A task with its arguments, for `job.children` and `job.invoke`. */
@@ -39,14 +40,14 @@ export interface StepOptions {
   /** How often the step alone is retried before the handler sees its failure. The default is 0. */
   retries?: number;
   /** The delay before the first retry, which then doubles, and the longest delay. The default is 1 s and a minute. */
-  backoffMs?: readonly [first: number, longest: number];
+  backoffMs?: readonly [first: Duration, longest: Duration];
   /** `job.signal`, as the step's function reads it, then aborts. If the function throws, that is a `StepOverrunError`. */
-  timeoutMs?: number;
+  timeoutMs?: Duration;
 }
 
 export interface WaitOptions {
   /** The wait then rejects with a `StepTimeoutError`. The default is 90 days, and the limit ten years. */
-  timeoutMs?: number;
+  timeoutMs?: Duration;
 }
 
 export interface Signal<Name extends string = string, Value = unknown> {
@@ -84,7 +85,7 @@ export interface JobSteps {
     options?: WaitOptions,
   ): Promise<Signal<Name, Value>>;
   /** Waits for up to ten years. */
-  sleep(name: string, durationMs: number): Promise<void>;
+  sleep(name: string, durationMs: Duration): Promise<void>;
   /** Waits until a time that is at most ten years ahead. A time in the past means now. */
-  sleepUntil(name: string, time: Date): Promise<void>;
+  sleepUntil(name: string, time: Time): Promise<void>;
 }

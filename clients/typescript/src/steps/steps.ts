@@ -1,11 +1,13 @@
 // The operations of one attempt. Each returns its stored entry if there is one, and otherwise runs and is saved.
 import { setImmediate } from 'node:timers/promises';
 import { tooOldFor } from '../compat.js';
+import { toTime, type Time } from '../durations.js';
 import { checkRange, describe, isPermanent, isPostpone, QueenError, StepError, StepTimeoutError } from '../errors.js';
 import { chainOf, withAdvice, wrappedBy } from '../errors.js';
 import { toPolicy, type Handler, type Workflow } from '../job.js';
 import type { Logger } from '../logger.js';
 import { checkName, toStored } from '../message.js';
+import type { Checked } from '../options.js';
 import type { Attempt } from '../worker/attempt.js';
 import { backoff, RELEASED, type Outcome } from '../worker/outcome.js';
 import type { Call, Calls, ChildCounts, Children, ReceivedMessage, Signal, StepOptions } from './api.js';
@@ -13,7 +15,7 @@ import { Branches, isSaved, type Failure } from './branches.js';
 import { readOutcomes, sendChildren, toError } from './children.js';
 import { Functions } from './functions.js';
 import { Journal } from './journal.js';
-import { LONGEST_WAIT_MS, MAX_NAMES, MAX_WAIT_MS } from './protocol.js';
+import { LONGEST_WAIT_MS, MAX_NAMES, MAX_WAIT_MS, START_RECORD } from './protocol.js';
 import type { Entry, Pending, StepRequest, StepResponse, Wait } from './protocol.js';
 import { Replay } from './replay.js';
 import { rebuild, toSaved, type SavedError } from './saved-error.js';
@@ -116,7 +118,7 @@ export class Steps {
     return outcome;
   }
 
-  async step(name: string, run: () => unknown, options?: StepOptions): Promise<unknown> {
+  async step(name: string, run: () => unknown, options?: Checked<StepOptions>): Promise<unknown> {
     const entry = await this.#perform(name, 'step', async (step, pending) => {
       const { retries = 0, backoffMs = DEFAULT_BACKOFF_MS } = options ? checked(() => toPolicy(options)) : {};
       const timeoutMs = options?.timeoutMs === Infinity ? undefined : options?.timeoutMs;
@@ -191,11 +193,11 @@ export class Steps {
     }));
   }
 
-  async sleepUntil(name: string, time: Date): Promise<void> {
+  async sleepUntil(name: string, time: Time): Promise<void> {
     await this.#wait(name, 'wait', () => {
-      const until = time.toISOString();
-      if (!this.#job.oldBroker) return { signals: [name], sleep: true, until };
-      return { timeoutMs: this.#toLength(Math.max(time.getTime() - Date.now(), 0)) };
+      const until = new Date(toTime('the time of sleepUntil', time));
+      if (!this.#job.oldBroker) return { signals: [name], sleep: true, until: until.toISOString() };
+      return { timeoutMs: this.#toLength(Math.max(until.getTime() - Date.now(), 0)) };
     });
   }
 
@@ -475,7 +477,7 @@ export class Steps {
   #warnOfUnreached(): void {
     if (!this.#job.hasSteps) return;
     const isSkipped = ({ name, parent }: Pending | Entry) =>
-      !this.#reached.has(name) && !this.#journal.names.has(parent!);
+      name !== START_RECORD && !this.#reached.has(name) && !this.#journal.names.has(parent!);
     const names = this.#journal.records.filter(isSkipped).map(({ name }) => name);
     if (names.length === 0 || this.#job.oldBroker) return;
     const listed = names.slice(0, 10).join(', ') + (names.length > 10 ? ` and ${names.length - 10} more` : '');

@@ -1,8 +1,11 @@
 import type { Saved } from '../arguments.js';
+import type { Duration, Time } from '../durations.js';
 import { describe, lacksKey } from '../errors.js';
 import { idempotencyKey, type MessageIds, type Resets } from '../identity.js';
 import { Interrupted, type Handler, type Interruption, type Job } from '../job.js';
 import type { Logger } from '../logger.js';
+import { STEP, WAIT } from '../option-tables.js';
+import { checkOptions, toMs } from '../options.js';
 import type {
   Call,
   Calls,
@@ -160,21 +163,25 @@ export class Attempt implements Job {
   }
 
   step<Value>(name: string, run: () => Value | PromiseLike<Value>, options?: StepOptions): Promise<Saved<Value>> {
-    return this.#withSteps((steps) => steps.step(name, run, options) as Promise<Saved<Value>>);
+    return this.#withSteps(
+      (steps) =>
+        steps.step(name, run, checkOptions('step', options, STEP, this.#handler.warn)) as Promise<Saved<Value>>,
+    );
   }
 
   children(name: string, calls: Calls, options?: WaitOptions): Promise<Children> {
-    return this.#withSteps((steps) => steps.children(name, calls, options?.timeoutMs));
+    return this.#withSteps((steps) => steps.children(name, calls, this.#timeoutOf('children', options)));
   }
 
   invoke<Result>(name: string, call: Call<Result>, options?: WaitOptions): Promise<Result> {
-    return this.#withSteps((steps) => steps.invoke(name, call, options?.timeoutMs) as Promise<Result>);
+    return this.#withSteps((steps) => steps.invoke(name, call, this.#timeoutOf('invoke', options)) as Promise<Result>);
   }
 
   receive<Value, Topic extends string>(name: string, topics: Topic | readonly Topic[], options?: WaitOptions) {
     const list = [topics].flat();
     return this.#withSteps(
-      (steps) => steps.receive(name, list, options?.timeoutMs) as Promise<ReceivedMessage<Topic, Value>>,
+      (steps) =>
+        steps.receive(name, list, this.#timeoutOf('receive', options)) as Promise<ReceivedMessage<Topic, Value>>,
     );
   }
 
@@ -189,20 +196,23 @@ export class Attempt implements Job {
   }
 
   waitFor<Value>(name: string, options?: WaitOptions): Promise<Value> {
-    return this.#withSteps(async (steps) => (await steps.waitForAny(name, [name], options?.timeoutMs)).value as Value);
+    return this.#withSteps(
+      async (steps) => (await steps.waitForAny(name, [name], this.#timeoutOf('waitFor', options))).value as Value,
+    );
   }
 
   waitForAny<Value, Name extends string>(name: string, signals: readonly Name[], options?: WaitOptions) {
     return this.#withSteps(
-      (steps) => steps.waitForAny(name, signals, options?.timeoutMs) as Promise<Signal<Name, Value>>,
+      (steps) =>
+        steps.waitForAny(name, signals, this.#timeoutOf('waitForAny', options)) as Promise<Signal<Name, Value>>,
     );
   }
 
-  sleep(name: string, durationMs: number): Promise<void> {
-    return this.#withSteps((steps) => steps.sleep(name, durationMs));
+  sleep(name: string, durationMs: Duration): Promise<void> {
+    return this.#withSteps((steps) => steps.sleep(name, toMs('the duration of sleep', durationMs, this.#handler.warn)));
   }
 
-  sleepUntil(name: string, time: Date): Promise<void> {
+  sleepUntil(name: string, time: Time): Promise<void> {
     return this.#withSteps((steps) => steps.sleepUntil(name, time));
   }
 
@@ -227,6 +237,10 @@ export class Attempt implements Job {
 
   toString(): string {
     return `job ${this.jobId ?? this.id} of ${this.task === undefined ? '' : `task ${this.task} in `}queue ${this.queue}`;
+  }
+
+  #timeoutOf(method: string, options?: WaitOptions): number | undefined {
+    return checkOptions(method, options, WAIT, this.#handler.warn)?.timeoutMs;
   }
 
   /** A handler may await an operation long after it has failed, or never. That must not end the process. */

@@ -87,7 +87,7 @@ export function timedOut(policy: Policy, failures: number, overrun?: string): Ou
 function checkDelay(error: unknown, warn: Handler['warn']): unknown {
   const mistake = mistakeOf(error);
   try {
-    if (mistake) warn?.(mistake);
+    if (mistake) warn(mistake);
     return error;
   } catch (rejection) {
     return rejection;

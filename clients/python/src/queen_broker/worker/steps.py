@@ -13,6 +13,7 @@ from typing import Any
 from urllib.parse import quote
 
 from ..background import Mailbox
+from ..compat import too_old_for
 from ..errors import BrokerError, UnavailableError, is_invalid
 from ..job import Job
 from ..journal import lacks_key, new_response
@@ -124,7 +125,7 @@ class StepRequests:
             return _UNAVAILABLE
         except BrokerError as error:
             if error.unknown_route:
-                return {"status": "failed", "error": f"the broker is too old for steps: {error}"}
+                return {"status": "failed", "error": too_old_for(f"steps: {error}")}
             return {"status": "rejected" if is_invalid(error) else "failed", "error": str(error),
                     "code": error.code, "tooLarge": error.status == 413,
                     "notFound": error.status == 404}

@@ -2,7 +2,7 @@
 // request share the next one.
 import { setImmediate } from 'node:timers/promises';
 import { sendHalves, takeBatch } from '../../batch.js';
-import { isUnknownRoute } from '../../compat.js';
+import { isUnknownRoute, tooOldFor } from '../../compat.js';
 import { BrokerError, describe, hasStatus, lacksKey, UnavailableError } from '../../errors.js';
 import { objectWith } from '../../http/response.js';
 import { jobPath } from '../../message.js';
@@ -84,7 +84,7 @@ export class StepRequests {
     try {
       return await transport.request(path, { body, expect: objectWith(field), deadline, urgent: true, signal });
     } catch (error) {
-      const cause = `${isUnknownRoute(error) ? 'the broker is too old for steps: ' : ''}${describe(error)}`;
+      const cause = isUnknownRoute(error) ? tooOldFor(`steps: ${describe(error)}`) : describe(error);
       if (error instanceof UnavailableError || signal.aborted) return { status: 'lost' };
       return {
         status: hasStatus(error, 400, 413) ? 'rejected' : 'failed',
