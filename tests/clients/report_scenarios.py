@@ -33,6 +33,7 @@ class Reports(Scenario):
         self.assertRegex(report["library"], rf"^{LANGUAGE}/\d")
         [queue] = report["queues"]
         self.assertCountEqual(queue["tasks"], ["step", "new", "old"])
+        self.assertEqual((queue["running"], queue["slots"]), (12, 12))
         self.assertEqual(len(report["jobs"]), 10)
         self.assertEqual([report["jobs"][0][key] for key in ("queue", "taskName", "jobId")],
                          [self.queue, "step", "first"])
