@@ -21,7 +21,7 @@ LANGUAGE sql IMMUTABLE STRICT AS $$
                 * (queen._bucket_bound(b.bucket) - queen._bucket_bound(b.bucket - 1)))::bigint
     FROM (SELECT bucket, c.n, sum(c.n) OVER (ORDER BY bucket) AS so_far, sum(c.n) OVER () * p_fraction AS wanted
           FROM reverse(p_histogram::text) digits, generate_series(0, (length(digits) - 1) / 12) bucket,
-               LATERAL (SELECT reverse(substr(digits, 12 * bucket + 1, 12))::float8 AS n) c
+               LATERAL (SELECT reverse(substr(digits, 12 * bucket + 1, 12))::float8 AS n OFFSET 0) c
           WHERE c.n > 0) b
     WHERE b.so_far >= b.wanted ORDER BY b.bucket LIMIT 1
 $$;
