@@ -4,9 +4,6 @@ import re
 from clock import Clock
 from harness import DAY, HOUR, Broker, Case, Queue, column, fence
 
-broker: Broker
-clock: Clock
-
 
 def setUpModule() -> None:
     global broker, clock
