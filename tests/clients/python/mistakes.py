@@ -23,6 +23,7 @@ from queen_broker import App
 app = App(push_timeout=60)  # a request that is repeated logs a warning
 app.push(sys.argv[1], "before")
 if not os.fork():
+    app.push(sys.argv[1], "child")
     sys.exit()
 os.wait()
 app.push(sys.argv[1], "after")
@@ -178,5 +179,6 @@ class WithBroker(WorkerCase):
         self.assertEqual(timer["timezone"], "Europe/Rome")
 
     def test_the_exit_of_a_forked_child_leaves_the_connection_of_its_parent(self) -> None:
-        status = self.run_program("-c", FORKING, self.queue).wait(60)
+        # Python 3.12 warns of every fork in a process with threads.
+        status = self.run_program("-Wignore::DeprecationWarning", "-c", FORKING, self.queue).wait(60)
         self.assertEqual((status, (self.folder / "stderr").read_text()), (0, ""))

@@ -89,8 +89,8 @@ class Branches:
 
     def warn_of_unreached(self) -> None:
         records = {**self._journal.pending, **self._journal.unreached}
-        if names := [name for name, each in records.items()
-                     if name not in self.reached and name != START_RECORD and not each.get("parent")]:
+        if names := [name for name, each in records.items() if name != START_RECORD
+                     and name not in self.reached and not each.get("parent")]:
             log.warning("%s has ended without reaching its saved steps %s; has the code changed?",
                         self._job, ", ".join(names))
 

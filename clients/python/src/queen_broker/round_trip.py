@@ -50,7 +50,7 @@ class _Shape:
         if alternatives := self._alternatives:
             # A union leaves a value alone that has one of its JSON types.
             plain = [each for each in alternatives
-                     if each._kind in (str, int, float) and each._kind is type(to_plain(value))]
+                     if each._kind in (str, int, float) and isinstance(to_plain(value), each._kind)]
             changes = [each.change(value) for each in plain or alternatives]
             return changes[0] if all(changes) else None
         if self._fields:
