@@ -116,6 +116,21 @@ class Identity(IdentityScenario):
         flow.call("result")
         self.events("hook", superseded=True)
 
+    def test_a_task_that_forgets_a_failure_by_itself_keeps_the_key(self) -> None:
+        self.start()
+        flow = self.submit(attempt([step("charge", "declined")], [step("log")], rethrow=True),
+                           task="task")
+        flow.result()
+        first, second = flow.find("ran", name="charge")
+        self.assertEqual(first["key"], second["key"])
+
+    def test_a_hook_knows_which_steps_are_uncertain(self) -> None:
+        self.start()
+        self.submit(step("book"), attempt([step("slow", "overrun", timeoutMs=20)]),
+                    step("charge", "unstorable"))
+        [hook] = self.events("hook")
+        self.assertEqual((list(hook["steps"]), hook["uncertain"]), (["book"], ["charge", "slow"]))
+
     def test_a_hook_knows_which_waits_have_timed_out(self) -> None:
         self.start()
         flow = self.submit(wait("answered"), sleep("pause", 0), attempt([wait("ignored", 0)]),

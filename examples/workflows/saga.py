@@ -1,0 +1,21 @@
+"""An order that is undone if it fails or is cancelled."""
+from services import app, payments, reservations, ship, shipments
+
+from queen_broker import FailedJob, current_job
+
+
+@app.workflow(queue="workflows")
+def order(item: str, address: str) -> None:
+    job = current_job()
+    job.step("reserve", lambda: reservations.create(item, job.idempotency_key("reserve")))
+    job.step("charge", lambda: payments.create(item, job.idempotency_key("charge")), retries=3)
+    job.wait_for("packed", timeout="7d")
+    job.step("ship", lambda: ship(item, address, job.idempotency_key("ship")))
+
+
+@order.on_failure(compensates=True)
+def undo_order(job: FailedJob) -> None:
+    # A crash can hide a step from `job.steps`, so each service looks its key up.
+    shipments.undo(job.idempotency_key("ship"))
+    payments.undo(job.idempotency_key("charge"))
+    reservations.undo(job.idempotency_key("reserve"))

@@ -1,0 +1,112 @@
+"""Runs the programs of examples/workflows."""
+import os
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+from support.broker import eventually, shared_broker
+from support.scenario import LANGUAGE, WORK
+
+ROOT = Path(os.environ["QUEEN_CLIENTS_ROOT"])
+EXAMPLES = ROOT / "examples/workflows"
+WORKERS = {"python": [sys.executable, EXAMPLES / "worker.py"],
+           "typescript": ["node", WORK / "typescript/tests/workflows/worker.mjs"]}
+QUEUE = "workflows"
+PAID = ["reservation: book", "payment: book"]
+UNDONE = ["payment undone: book", "reservation undone: book"]
+
+
+class Examples(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.broker = shared_broker()
+        cls.broker.configure(QUEUE, ordering="none")
+        cls.output = cls.enterClassContext(tempfile.NamedTemporaryFile())
+        with open(cls.output.name, "a") as appended:
+            worker = cls.enterClassContext(subprocess.Popen(
+                WORKERS[LANGUAGE], env={**os.environ, "QUEEN_URL": cls.broker.url},
+                stdout=appended))
+        cls.addClassCleanup(worker.kill)
+
+    def start(self, task: str, **args: object) -> None:
+        self.output.truncate(0)
+        self.broker.call("push", {"items": [
+            {"queue": QUEUE, "jobId": self.id(), "payload": {"task": task, "args": args}}]})
+
+    def post(self, route: str, **body: object) -> None:
+        self.broker.call(f"jobs/{QUEUE}/{self.id()}/{route}", body or {"value": None})
+
+    def await_status(self, **fields: object) -> None:
+        eventually(lambda: fields.items() <= self.broker.job(QUEUE, self.id()).items())
+
+    def let_time_out(self, wait: str) -> None:
+        self.await_status(waitsFor=wait)
+        self.broker.sql(f"update queen.job_steps set deadline = now() where name = '{wait}'; "
+                        f"update queen.log_timers set deliver_at = now() where queue = '{QUEUE}'")
+
+    def assert_effects(self, *expected: str) -> None:
+        def effects() -> list[str]:
+            return Path(self.output.name).read_text().splitlines()
+
+        eventually(lambda: len(effects()) >= len(expected))
+        self.assertEqual(effects(), list(expected))
+
+    def test_an_order_ships(self) -> None:
+        self.start("order", item="book", address="here")
+        self.post("signals/packed")
+        self.await_status(state="completed")
+        self.assert_effects(*PAID, "shipment: book")
+
+    def test_an_order_is_undone_after_a_failure_and_after_its_restart_is_cancelled(self) -> None:
+        self.start("order", item="book", address="")
+        self.post("signals/packed")
+        self.await_status(compensation="compensated")
+        self.post("retry", restart=True)
+        self.await_status(waitsFor="packed")
+        self.broker.call(f"jobs/{QUEUE}/{self.id()}", method="DELETE")
+        self.assert_effects(*PAID, *UNDONE, *PAID, *UNDONE)
+
+    def test_the_manual_shows_that_saga(self) -> None:
+        source = (EXAMPLES / ("saga.py" if LANGUAGE == "python" else "saga.mjs")).read_text()
+        self.assertIn(source[source.index("app.workflow"):],
+                      (ROOT / "docs/workers/sagas.md").read_text())
+
+    def test_a_subscription_renews_until_it_is_cancelled(self) -> None:
+        self.start("subscription", customer="c")
+        self.let_time_out("year 1")
+        self.await_status(waitsFor="year 2")
+        self.post("messages/cancel")
+        self.await_status(state="completed")
+        self.assert_effects("payment: year 1", "payment: year 2",
+                            "mail to c: Your subscription will not renew")
+
+    def test_an_approval_comes_after_a_reminder(self) -> None:
+        self.start("approval", approver="a")
+        self.let_time_out("after Please decide")
+        self.await_status(waitsFor="after Reminder")
+        self.post("signals/approved")
+        self.await_status(result="approved")
+        self.assert_effects("mail to a: Please decide", "mail to a: Reminder")
+
+    def test_a_cart_applies_its_messages_in_order(self) -> None:
+        self.start("cart", customer="c")
+        for topic, item in [("add", "pen"), ("add", "book"), ("remove", "pen"), ("add", "pen"),
+                            ("checkout", None)]:
+            self.post(f"messages/{topic}", value=item)
+        self.await_status(result=["book", "pen"])
+        self.assert_effects("payment: book, pen")
+
+    def test_a_cart_expires(self) -> None:
+        self.start("cart", customer="c")
+        self.let_time_out("change 0")
+        self.await_status(result=[])
+        self.assert_effects("mail to c: Your cart has expired")
+
+    def test_an_agent_asks_its_user_and_calls_a_tool(self) -> None:
+        self.start("agent", user="u", goal="hotels in")
+        self.await_status(waitsFor="reply 0")
+        self.post("messages/reply", value="Oslo")
+        self.await_status(result="3 results for hotels in Oslo")
+        self.assert_effects("mail to u: Which city?")
