@@ -237,7 +237,7 @@ class Steps:
             parent.inner.append(operation)
         if entry and entry["kind"] == "abandoned":
             operation.due = monotonic() + entry["value"]["elapsedMs"] / 1000 + _MARGIN
-        if sort in ("step", "fan-out"):
+        if sort in ("step", "fan-out") and not self._attempt.ended:
             branches.ended_at = None
         return operation
 
