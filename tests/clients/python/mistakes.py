@@ -180,5 +180,5 @@ class WithBroker(WorkerCase):
 
     def test_the_exit_of_a_forked_child_leaves_the_connection_of_its_parent(self) -> None:
         # Python 3.12 warns of every fork in a process with threads.
-        status = self.run_program("-Wignore::DeprecationWarning", "-c", FORKING, self.queue).wait(60)
-        self.assertEqual((status, (self.folder / "stderr").read_text()), (0, ""))
+        parent = self.run_program("-Wignore::DeprecationWarning", "-c", FORKING, self.queue)
+        self.assertEqual((parent.wait(60), (self.folder / "stderr").read_text()), (0, ""))
