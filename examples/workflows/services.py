@@ -1,7 +1,7 @@
 """The App, and stand-ins for other services. They print their effects."""
 from queen_broker import App, PermanentError
 
-app = App()
+app = App(strict=True)
 
 
 class Ledger:

@@ -132,7 +132,7 @@ class Steps:
         if error := children.to_error(name, outcomes[0]):
             self.branches.ended_at = name
             raise error
-        return call.decode(outcomes[0].result) if call.decode else None
+        return call.decode(outcomes[0].result)
 
     async def children(self, name: str, calls: Any, timeout: Duration | None) -> children.Children:
         with self._operation(name, "fan-out") as operation:
