@@ -5,7 +5,8 @@ import subprocess
 
 from support.flows import Flow, FlowScenario, also
 from support.programs import (
-    attempt, bug, children, collect, hold, progress, sleep, step, together, wait,
+    attempt, bug, children, collect, hold, nest, progress, race, receive, sleep, step, together,
+    version, wait,
 )
 from support.scenario import only, released_libraries
 
@@ -106,15 +107,15 @@ class Requests(FlowScenario):
 
 
 class RollingDeploy(FlowScenario):
-    """The released library declares `workflow` as a tracked task."""
+    """The library of 0.1.0 declares `workflow` as a tracked task."""
 
     def setUp(self):
-        released_libraries()
+        released_libraries("0.1.0")
         self.own_app().start()
 
     def work_released(self):
         tasks = {**self.app.tasks, "workflow": self.app.tasks["task"]}
-        return self.app.work(released=True, declare=tasks, graceMs=0)
+        return self.app.work(released="0.1.0", declare=tasks, graceMs=0)
 
     def test_the_released_library_runs_no_step_of_a_job_with_a_saved_failure(self):
         flow = self.submit(attempt([step("card", "declined")], [step("wallet")]), wait("go"),
@@ -158,3 +159,32 @@ class RollingDeploy(FlowScenario):
         self.assertEqual([flow.effects() for flow in flows], [["a", "b"]] * 10)
         self.assertEqual(parent.result(), [[1, 1, 0]])
         self.assertEqual([len(flow.find("row")) for flow in flows], [0, 0, 0, 2, 0] * 2)
+
+
+class RollingDeployOfWorkflows(FlowScenario):
+    def test_0_2_0_skips_jobs_with_new_records_and_the_jobs_that_it_suspends_resume(self) -> None:
+        released_libraries("0.2.0")
+        unstorable, received = self.own_app().submit_all([
+            [step("card", "unstorable")],
+            [version([receive("r", "topic"), wait("go")], []), step("ship")]])
+        new = self.app.work()
+        received.call("send", "topic", 1)
+        received.suspended("go")
+        unstorable.error()
+        new.stop()
+        received.open("deployed")  # the older worker has code without the receive
+        received.signal("go")
+        unstorable.call("retry")
+        older = self.submit(attempt([step("card", "declined")], [nest("pay", step("wallet"))]),
+                            race([wait("never")], [children("rows", 1)]), wait("go"), step("ship"))
+        old = self.app.work(proxy := self.app.proxy(), released="0.2.0", graceMs=0)
+        older.wait("reached", name="go")
+        older.suspended()
+        for flow in (unstorable, received):  # a second read shows that an attempt has ended
+            self.app.until(lambda: sum(f"{flow.id}/steps" in each for each in proxy.paths) > 1)
+        old.stop()
+        self.assertEqual((unstorable.effects(), received.effects()), (["card"], []))
+        self.app.work()
+        older.signal("go")
+        older.result()
+        self.assertEqual(older.effects(), ["card", "wallet", "ship"])

@@ -49,12 +49,12 @@ class Application:
     def client(self):
         return self.drivers[0] if self.drivers else self.start()
 
-    def start(self, via=None, language=LANGUAGE, released=False, stderr=None, **settings):
+    def start(self, via=None, language=LANGUAGE, released=None, stderr=None, **settings):
         settings = {**self.settings, **({"urls": [via.url]} if via else {}), **settings}
         self.drivers.append(Driver(language, settings, self.events, stderr, released=released))
         return self.drivers[-1]
 
-    def work(self, via=None, *, language=LANGUAGE, released=False, declare=None, **work):
+    def work(self, via=None, *, language=LANGUAGE, released=None, declare=None, **work):
         return self.start(via, language, released, declare=declare or self.tasks,
                           work={"concurrency": _CONCURRENCY, **work})
 

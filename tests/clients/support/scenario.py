@@ -15,7 +15,7 @@ from .broker import RUN, TIMEOUT, Broker, eventually, shared_broker
 from .proxy import Proxy
 
 WORK = Path(os.environ["QUEEN_CLIENTS_WORK"])
-RELEASED = WORK / "released"
+RELEASES = {"0.1.0": "e983ab5a", "0.2.0": "f71ee0b8"}
 LANGUAGE = os.environ.get("QUEEN_CLIENTS_LANGUAGE")
 DRIVERS = {
     "python": [sys.executable, Path(__file__).parent.parent / "drivers/driver.py"],
@@ -30,12 +30,13 @@ def slow(test):
 
 
 @functools.cache
-def released_libraries():
-    """Prepares the released libraries for `Driver`. Skips the test if git does not have them."""
-    status = subprocess.call([RUN, WORK, "released"])
+def released_libraries(version: str) -> Path:
+    """Prepares a release's libraries for `Driver`. Skips the test if git does not have them."""
+    status = subprocess.call([RUN, WORK, "released", RELEASES[version]])
     if status == 77:
         raise unittest.SkipTest("git does not have the released commit")
     assert status == 0
+    return WORK / f"released-{RELEASES[version]}"
 
 
 def only(language):
@@ -107,16 +108,16 @@ class Events:
 class Driver:
     """A process that uses a library."""
 
-    def __init__(self, language, settings, events, stderr=None, env=None, released=False):
+    def __init__(self, language, settings, events, stderr=None, env=None, released=None):
         self._events = events
         self._sent = 0
         self._called = 0
         command, env = DRIVERS[language], {**os.environ, **(env or {})}
         env.pop("NODE_EXTRA_CA_CERTS", None)  # parsing them would double the cost of a start
         if released and language == "python":
-            env["PYTHONPATH"] = str(RELEASED / "python/src")
+            env["PYTHONPATH"] = str(released_libraries(released) / "python/src")
         elif released:
-            command = ["node", RELEASED / "typescript/tests/driver.mjs"]
+            command = ["node", released_libraries(released) / "typescript/tests/driver.mjs"]
         self.process = subprocess.Popen(
             command, env={**env, "SETTINGS": json.dumps(settings)},
             stdin=subprocess.PIPE, stdout=events.writer, stderr=stderr, text=True)
@@ -187,7 +188,7 @@ class Scenario(unittest.TestCase):
     def tearDown(self):
         self.assertEqual(self.broker.ignored_fields(), [])
 
-    def driver(self, *, language=LANGUAGE, via=None, stderr=None, env=None, released=False,
+    def driver(self, *, language=LANGUAGE, via=None, stderr=None, env=None, released=None,
                **settings):
         defaults = {"urls": [(via or self.broker).url], "tasks": [self.queue], **self.settings}
         driver = Driver(language, defaults | settings, self.events, stderr, env, released)
