@@ -209,7 +209,7 @@ export class Steps {
     for await (const outcome of children.total === 1 ? children.outcomes() : []) {
       const error = toError(name, outcome);
       if (error) throw this.#endAt(name, error);
-      return outcome.result ?? null;
+      return outcome.result ?? undefined; // as from a handle
     }
     throw new StepError(`${name} invokes one child now, but is saved as a list of children`);
   }

@@ -69,6 +69,11 @@ export const found: Promise<number | null> = job.step('find', () => [1].at(1));
 export const missing: Promise<number | undefined> = job.step('find', () => [1].at(1));
 // @ts-expect-error: the handler would get {}
 export const map: Promise<Map<string, number>> = job.step('map', () => new Map<string, number>());
+const count = app.task('count', { track: true }, async () => 1);
+export const invoked: Promise<number> = job.invoke('count', count.call({}));
+// @ts-expect-error: the child returns a number
+export const mistyped: Promise<string> = job.invoke('count', count.call({}));
+export const received: Promise<{ topic: 'add' | 'pay' }> = job.receive('event', ['add', 'pay']);
 
 declare const transactions: [NodePgDatabase, Knex.Transaction, Transaction<object>, TransactionSql];
 export const connections: SqlConnection[] = [...transactions, (sql, params) => Promise.resolve(sql + params.length)];

@@ -41,6 +41,7 @@ class Acks:
         """How many of the pending acks hold the whole queue."""
         self.with_pop: Callable[[Send], Awaitable[object]] = lambda send: send("")
         """The fetcher replaces this, so that a pop can share the request."""
+        self.pop_must_wait: Callable[[], bool] | None = None
         self._state = state
         self._group = group
         self._unsent: deque[Ack] = deque()
@@ -135,7 +136,8 @@ class Acks:
         while True:
             try:
                 return await self._state.transport.request(
-                    "ack/batch", body, expect="results" if pop else None, max_pause=LEASE_PAUSE)
+                    "ack/batch", body, expect="results" if pop else None, max_pause=LEASE_PAUSE,
+                    must_wait=self.pop_must_wait if pop else None)
             except QueenError as error:
                 deadline = deadline or monotonic() + batch[0][0].lease.seconds
                 if pop or is_invalid(error) or monotonic() > deadline:

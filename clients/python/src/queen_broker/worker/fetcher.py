@@ -50,6 +50,7 @@ class Fetcher:
         self._max_batch = _MAX_BATCH
         self._responded_at = 0.0
         pool.acks.with_pop = self._acknowledge_and_pop
+        pool.acks.pop_must_wait = pool.has_steps_to_save
 
     async def run(self) -> None:
         """Returns when the worker stops."""

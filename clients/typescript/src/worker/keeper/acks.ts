@@ -112,6 +112,7 @@ export class Acks {
         expect: (body) => isList(body) || (next !== undefined && objectWith('results')(body)),
         unparsed: allSucceeded,
         urgent: true,
+        mustWait: next && (() => this.#context.hasStepsToSave(next.request.queue)),
         signal,
       });
       const { results, next: popped } = response && 'results' in response ? response : { results: response };
