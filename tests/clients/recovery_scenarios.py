@@ -8,7 +8,7 @@ from support.programs import (
     attempt, bug, children, collect, hold, nest, progress, race, receive, sleep, step, together,
     version, wait,
 )
-from support.scenario import only, released_libraries
+from support.scenario import only, released_libraries, slow
 
 
 @also(plain=True)
@@ -161,6 +161,7 @@ class RollingDeploy(FlowScenario):
         self.assertEqual([len(flow.find("row")) for flow in flows], [0, 0, 0, 2, 0] * 2)
 
 
+@slow
 class RollingDeployOfWorkflows(FlowScenario):
     def test_0_2_0_skips_jobs_with_new_records_and_the_jobs_that_it_suspends_resume(self) -> None:
         released_libraries("0.2.0")

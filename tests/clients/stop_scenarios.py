@@ -30,6 +30,7 @@ class Stopping(FlowScenario):
         self.assertEqual([each["name"] for each in self.app.broker.steps(flow.queue, flow.id)[
             "steps"]], ["a", "b", "pay"])
 
+    @slow
     def test_a_cancellation_lets_a_step_finish_in_a_child_process(self) -> None:
         self.own_saga()
         flow = self.submit(nest("pay", step("a", "withdraw"), step("b")), step("ship"))
@@ -131,6 +132,15 @@ class LeftBehind(FlowScenario):
         both = together([step("charge", gate="flaky", delayMs=100)], [step("flaky", "declined")])
         flow = self.submit(nest("pay", both, retries=1))
         self.assertEqual(flow.result(), [[[["charge#1"], ["flaky#2"]]]])
+
+    def test_a_step_that_fails_never_runs_both_an_inner_fallback_and_what_it_replaces(self) -> None:
+        pay = attempt([step("card", "declined")], [step("wallet")])
+        for retries in (0, 1):
+            both = together([pay], [step("flaky", "declined")])
+            flow = self.submit(nest("order", both, retries=retries))
+            flow.result()
+            self.assertIn([each for each in flow.effects() if each in ("card", "wallet")],
+                          [["card", "card"], ["card", "wallet"]])
 
     def test_a_cancellation_waits_for_every_running_step(self) -> None:
         flow = self.submit(race([step("a", "withdraw", gate="b")],

@@ -38,6 +38,8 @@ class Workflows(FlowScenario):
         self.check(range(5 + self.count()))
 
     def test_no_cancellation_deploy_or_outage_repeats_or_hides_a_step(self) -> None:
+        if self.plain and not self.captured:
+            self.skipTest("the slow test covers plain handlers with a broker")
         self.check(range(5, 5 + self.count()), is_gentle=True)
 
     @slow

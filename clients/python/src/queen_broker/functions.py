@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from .background import running_loop
-from .errors import StepOverrunError, Unwind
+from .errors import StepOverrunError, Unwind, causes
 from .journal import Journal
 from .replay import Replay
 from .states import ENCLOSING, Attempt, Operation
@@ -65,8 +65,7 @@ class Functions:
                 if step.error is not error:
                     step.error.__cause__ = error
             if step.inner and step.error and (will_retry or step.timeout_error):
-                self._journal.drop_failures_in(step)
-                await self._replay.join(step)
+                await self._join(step, step.error)
         except Detached:
             raise
         except BaseException:
@@ -102,6 +101,16 @@ class Functions:
 
     def give_up(self, step: Operation) -> None:
         self._attempt.link(self._job, "overrun", f"{step.timeout_error}, and has not stopped")
+
+    async def _join(self, step: Operation, error: BaseException) -> None:
+        """No retry or fallback may run beside the steps that the function has left behind.
+
+        A branch may still go on from a failure that it has caught, which must then be saved.
+        """
+        chain = set(map(id, causes(error, implicit=True)))
+        fatal = {each.name for each in step.inner or () if id(each.error) in chain}
+        self._journal.drop_failures_in(step, None if step.timeout_error else fatal)
+        await self._replay.join(step)
 
     def _runs_apart(self, step: Operation) -> bool:
         """Whether a timeout or a sibling may cancel the function. Another task is expensive."""

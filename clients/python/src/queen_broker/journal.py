@@ -102,9 +102,10 @@ class Journal:
             entry["value"]["after"] = self._seen
             self.unsaved.append(entry)
 
-    def drop_failures_in(self, step: Operation) -> None:
+    def drop_failures_in(self, step: Operation, only: set[str] | None = None) -> None:
         """The step's own outcome stands for those in its function."""
-        self.unsaved = [each for each in self.unsaved if each.get("parent") != step.name]
+        self.unsaved = [each for each in self.unsaved if each.get("parent") != step.name
+                        or (only is not None and each["name"] not in only)]
 
     def record_cut_off(self, step: Operation) -> None:
         """Lists a step as uncertain for the failure hooks, until its value is saved.

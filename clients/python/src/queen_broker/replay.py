@@ -98,7 +98,7 @@ class Replay:
             return True
         # The handler has ended. A step that it had called would have started in a straight run.
         was_called = operation.state == "queued" and attempt.ended == "returned"
-        may_finish = (operation.parent or was_called) and not self.is_held_back(operation)
+        may_finish = self._is_in_step(operation) or was_called and not self.is_held_back(operation)
         return operation.task is not attempt.hooks_task and (
             attempt.phase == "closed" or not may_finish)
 
@@ -199,7 +199,7 @@ class Replay:
         return bool(self._job.stopping == "cancelled")
 
     def _is_in_step(self, operation: Operation) -> bool:
-        return operation.parent in self.operations
+        return operation.parent is not None and operation.parent.state == "running"
 
     def _is_alone(self) -> bool:
         return len(self.operations) == 1 and self._attempt.phase == "open" and not (

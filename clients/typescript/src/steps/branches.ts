@@ -70,6 +70,11 @@ export class Branches {
     if (step) this.#unfollowed = this.#unfollowed.filter(({ operation }) => operation.parent !== step);
   }
 
+  dropOriginsOf(error: unknown): void {
+    const origins = this.originsOf(error);
+    this.#unsaved = this.#unsaved.filter((failure) => !origins.includes(failure));
+  }
+
   /** Returns the failures that are `error` or its causes. If several steps have thrown one value, the last counts. */
   originsOf(error: unknown, causesOf: (error: unknown) => Set<unknown> = chainOf): Failure[] {
     const byError = new Map(this.#all.map((failure) => [failure.error, failure]));

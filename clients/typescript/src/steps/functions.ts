@@ -78,7 +78,10 @@ export class Functions {
   async #toFailure(step: Operation, cause: unknown, willRetry: boolean): Promise<unknown> {
     const { timeoutError } = step;
     if (step.inner && (willRetry || timeoutError)) {
-      this.#leave(step);
+      // A branch may still go on from a failure that it has caught, which must then be saved.
+      if (timeoutError) this.#branches.leave(step);
+      else this.#branches.dropOriginsOf(cause);
+      this.#replay.leave(step);
       await this.#replay.join(step);
     }
     return timeoutError && timeoutError !== cause ? Object.assign(timeoutError, { cause }) : cause;
