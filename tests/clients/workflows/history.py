@@ -12,6 +12,7 @@ ERRORS = ("Declined", "PermanentError", "StepTimeoutError", "StepError taken", "
           "ChildFailedError")
 VALUES = ("value", "pause", "withdraw", "late")
 """The outcomes with which a step's function returns."""
+UNCERTAIN = ("unstorable", "overrun", "cancelled")
 
 
 class Violation(AssertionError):
@@ -24,9 +25,9 @@ def require(condition, text):
 
 
 class History:
-    """`events` are those of drivers/programs.py, and the operator's: `signalled`, `died`, `retried`
-    and `tick`. `stopped` has the ids of the processes that were killed, or shut down without a
-    grace period."""
+    """`events` are those of the drivers, and the operator's: `signalled`, `died`, `retried`,
+    `outage` and `tick`. `stopped` has the ids of the processes that were killed, or shut down
+    without a grace period."""
 
     def __init__(self, case, events, stopped, retries):
         self.case, self.retries = case, retries
@@ -47,7 +48,7 @@ class History:
                 self._cut_off.add(at)
             if (not ended or ended[0]["interruption"] or lost_its_lease or at in self._cut_off
                     or "cannot be stored" in ended[0].get("error", "") or self.rejected(at=at)
-                    or self.find("withdrawn", at=at)):
+                    or self.find("withdrawn", at=at) or self.find("outage", attempt, following)):
                 self._interrupted.add(at)
 
     def find(self, event, after=None, before=None, **fields):
@@ -161,7 +162,7 @@ class History:
                 if outcome in VALUES:
                     require(name in hook["steps"] and name not in hook["uncertain"],
                             f"the hook has not got the value of {name}")
-                elif outcome in ("unstorable", "overrun", "cancelled"):
+                elif outcome in UNCERTAIN:
                     require(name in hook["steps"] + hook["uncertain"],
                             f"the hook does not know that {name} may have had its effect")
             require(all(self.find("ran", None, hook, name=name) or self.find("entered", name=name)
@@ -259,9 +260,9 @@ class History:
             kind, at = event["event"], event.get("at")
             if kind == "retried" or (kind == "failed" and self.has_saved_a_step(at)):
                 failures = 0
+            failures += kind == "failed"  # the ack of an interrupted attempt may have counted
             if kind != "failed" or at in self._interrupted:
                 continue
-            failures += 1
             died = self.find("died", event, self.first("began", event))
             if self.case.task == "task":
                 require(not died and failures == 1, f"a task has kept its failure {event['error']}")

@@ -10,7 +10,7 @@ from support.flows import FINISHED, Application
 from support.programs import HOUR, step
 
 from .generate import Options, generate
-from .history import VALUES, History, Violation
+from .history import UNCERTAIN, VALUES, History, Violation
 
 RETRIES = 2
 LEASE = 2
@@ -68,9 +68,12 @@ class Run:
             return len(hooks) > len(self._deaths) and (
                 not self._hook or status.get("compensation") == "compensated")
         if hooks and self.flow.find("outage"):  # a late save causes another notice
-            values = {each["name"] for each in self.flow.find("left") if each["outcome"] in VALUES}
+            left, last = self.flow.find("left"), hooks[-1]
+            values = {each["name"] for each in left if each["outcome"] in VALUES}
+            others = {each["name"] for each in left if each["outcome"] in UNCERTAIN}
             return (any(each["event"] == "ended" for each in self.attempt())
-                    and values <= set(hooks[-1]["steps"]))
+                    and values <= set(last["steps"])
+                    and others <= {*last["steps"], *last["uncertain"]})
         return status["state"] == "completed" or bool(hooks)
 
     def finish_cancelled(self) -> bool:
@@ -225,14 +228,14 @@ class _Workers:
 
     def _outage(self, runs: list[Run]) -> None:
         """It outlasts the leases. Half of the steps end at its start, and the others at its end."""
-        logged = self._logs("lost its lease")
+        logged = self._logs("cannot renew lease")
         self._proxy.is_down = True
-        for run in runs:
-            run.note("outage")
         self._resume(runs[::2])
         self._app.events.until(logged)
         time.sleep(LEASE / 2)  # the rest of the simulated outage
         self._resume(runs)
+        for run in runs:
+            run.note("outage")
         self._proxy.is_down = False
 
     def _resume(self, runs: list[Run]) -> None:
