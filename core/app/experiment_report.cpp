@@ -36,19 +36,22 @@ void write_metric(json::Writer& writer, const Experiment::Metric& metric,
     writer.end_object();
 }
 
-void write_prefixes(json::Writer& writer, const Experiment::Prefixes& prefixes) {
+void write_customers(json::Writer& writer, const Experiment::Customers& customers) {
     std::array<double, 2> totals{};
-    for (const auto& [prefix, arms] : prefixes) {
+    for (const auto& [prefix, arms] : customers) {
         totals = {totals[0] + arms[0].messages, totals[1] + arms[1].messages};
     }
     writer.begin_array();
-    for (const auto& [prefix, arms] : prefixes) {
+    for (const auto& [prefix, arms] : customers) {
         writer.begin_object().key("prefix").string(prefix);
         for (const std::size_t arm : {0U, 1U}) {
             const double messages = arms[arm].messages;
             writer.key(kArms[arm]).begin_object();
             writer.key("share").number(messages / std::max(totals[arm], 1.0)).key("lagMs");
             messages > 0 ? writer.number(1e3 * arms[arm].lag_seconds / messages) : writer.null();
+            const Waits& waits = arms[arm].waits;
+            writer.key("waitP95Ms");
+            waits.count() > 0 ? writer.number(waits.milliseconds(0.95)) : writer.null();
             writer.end_object();
         }
         writer.end_object();
@@ -66,7 +69,7 @@ void write_group(json::Writer& writer, const Experiment::GroupSamples& group,
     for (std::size_t i = 0; i < Experiment::kMetrics.size(); ++i) {
         write_metric(writer, Experiment::kMetrics[i], group.samples[i], analysis.differences[i]);
     }
-    write_prefixes(writer.end_object().key("prefixes"), group.prefixes);
+    write_customers(writer.end_object().key("prefixes"), group.customers);
     writer.end_object();
 }
 

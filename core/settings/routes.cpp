@@ -27,12 +27,13 @@ void read_split(const Fields& split, RouteSettings& route) {
         }
     }
     if (const Node* node = split.find("decide")) {
-        constexpr std::array<std::string_view, 4> kMetrics{"throughput", "lag", "claimTime",
+        constexpr std::array<std::string_view, 5> kMetrics{"throughput", "wait", "lag", "claimTime",
                                                            "calls"};
         route.decide = node->text;
         if (std::ranges::count(kMetrics, route.decide) == 0 || split.find("period") == nullptr) {
-            split.reject("decide",
-                         "decide needs a period, and must be throughput, lag, claimTime or calls");
+            split.reject(
+                "decide",
+                "decide needs a period, and must be throughput, wait, lag, claimTime or calls");
         }
     }
     if (const Node* node = split.find("period")) {
@@ -83,7 +84,7 @@ constinit const std::string_view kRouteSchema =
     R"("split":{"type":"object","additionalProperties":false,"required":["a","b"],"properties":{)"
     R"("a":{"type":"string"},"b":{"type":"string"},)"
     R"("period":{"type":"string","pattern":"^[0-9]+(ns|us|ms|s|m|h|d)$"},)"
-    R"("decide":{"enum":["throughput","lag","claimTime","calls"]},)"
+    R"("decide":{"enum":["throughput","wait","lag","claimTime","calls"]},)"
     R"("percent":{"type":"integer","minimum":0,"maximum":100,"default":50}}}}})";
 
 std::vector<RouteSettings> read_routes(Layers& layers, const Node& list) {

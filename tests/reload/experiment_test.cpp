@@ -40,6 +40,11 @@ public:
         experiment.record({{"key", "tenant", "orders"}, group}, experiment.arm_at(now), done,
                           now - ago);
     }
+    /// Records a claim in a keyed queue.
+    void deliver(const Work& done, std::vector<Experiment::Deliveries::Part> parts) {
+        experiment.record({{"key", "tenant", "orders"}, "g"}, experiment.arm_at(now), done, now,
+                          {true, true, std::move(parts)});
+    }
     ExperimentAnalysis analysis() { return analyze(experiment.results(now), {"old", "new"}); }
 
     Experiment experiment;
@@ -162,18 +167,58 @@ TEST(ExperimentVerdicts, FewerClaimsDoNotWinWhileLagIsUndecidedUnlessTheUserChos
     EXPECT_EQ(analyze(results, {"old", "new"}).verdict.outcome, Outcome::a);
 }
 
-TEST(ExperimentPrefixes, EachArmHasItsOwnSums) {
+TEST(ExperimentCustomers, EachKeyAndArmHasItsOwnSums) {
     Simulation simulation;
     simulation.run(2, [&](std::size_t arm) {
-        const Experiment::PrefixWork parts[] = {{"noisy", 90, 9},
-                                                {"small", 10, arm == 0 ? 5.0 : 1.0}};
-        simulation.experiment.record({{"key", "tenant", "orders"}, "g"}, arm, work(100),
-                                     simulation.now, parts);
+        simulation.deliver(work(100),
+                           {{"cust-1", 90, simulation.now - 100ms},
+                            {"cust-2", 10, simulation.now - (arm == 0 ? 500ms : 100ms)}});
     });
-    const auto prefixes = simulation.experiment.results(simulation.now).groups.at(0).prefixes;
-    EXPECT_EQ(prefixes.at("noisy")[1].messages, 180);
-    EXPECT_EQ(prefixes.at("small")[0].lag_seconds, 10);
-    EXPECT_EQ(prefixes.at("small")[1].lag_seconds, 2);
+    const auto customers = simulation.experiment.results(simulation.now).groups.at(0).customers;
+    EXPECT_EQ(customers.at("cust-1")[1].messages, 180);
+    EXPECT_EQ(customers.at("cust-2")[0].lag_seconds, 10);
+    EXPECT_EQ(customers.at("cust-2")[1].lag_seconds, 2);
+    EXPECT_NEAR(customers.at("cust-2")[0].waits.milliseconds(0.95), 500, 5);
+}
+
+TEST(ExperimentCustomers, AJobThatStillWaitsCountsAgainstTheArmThatLeftIt) {
+    Simulation simulation;
+    std::vector<Experiment::Deliveries::Part> left;
+    simulation.run(20, [&](std::size_t arm) {
+        left.insert(left.end(),
+                    {{"small-1", 1, simulation.now - 10ms}, {"small-2", 1, simulation.now - 10ms}});
+        simulation.deliver(work(100), {{"flood", 98, simulation.now - 1s}});
+        if (arm == 1) {
+            simulation.deliver({}, std::exchange(left, {}));
+        }
+    });
+    EXPECT_THAT(simulation.analysis().verdict.text,
+                MatchesRegex("new is better: .*× lower p95 wait of the median customer"));
+}
+
+TEST(ExperimentVerdicts, ThroughputAgainstWaitsIsATradeOff) {
+    Simulation simulation;
+    for (int pair = 0; pair < 20; ++pair) {
+        simulation.run(1, [&](std::size_t arm) {
+            const WallTime stored = simulation.now - (arm == 0 ? 800ms : 50ms);
+            simulation.deliver(work(arm == 0 ? 300 : 100), {{"a", 1, stored}, {"b", 1, stored}});
+        });
+        ASSERT_NE(simulation.analysis().verdict.outcome, Outcome::a) << pair;
+    }
+    EXPECT_EQ(simulation.analysis().verdict.outcome, Outcome::mixed);
+    EXPECT_THAT(
+        simulation.analysis().verdict.text,
+        MatchesRegex(
+            "a trade-off: new has 16.* lower p95 wait.*, and old has 3× higher throughput"));
+}
+
+TEST(ExperimentVerdicts, EqualArmsUnderABacklogHaveNoDifference) {
+    Simulation simulation;
+    simulation.run(20, [&](std::size_t) {
+        simulation.deliver(work(100, 300),
+                           {{"a", 50, simulation.now - 5min}, {"b", 50, simulation.now - 5min}});
+    });
+    EXPECT_EQ(simulation.analysis().verdict.outcome, Outcome::no_difference);
 }
 
 TEST(ExperimentVerdicts, EachGroupGetsItsOwnAndItNamesTheLosses) {

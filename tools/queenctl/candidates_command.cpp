@@ -206,22 +206,24 @@ void print_prefixes(std::ostream& out, json::Value prefixes) {
     if (prefixes.size() < 2) {
         return;
     }
-    TextTable table({{"PREFIX"},
+    TextTable table({{"CUSTOMER"},
                      {"SHARE A", true},
                      {"SHARE B", true},
                      {"LAG A (ms)", true},
-                     {"LAG B (ms)", true}});
+                     {"LAG B (ms)", true},
+                     {"P95 WAIT A (ms)", true},
+                     {"P95 WAIT B (ms)", true}});
     for (std::size_t i = 0; i < prefixes.size(); ++i) {
         const json::Value row = prefixes.at(i);
         const auto share = [&](const char* arm) {
             return format_number(100 * number(row[arm]["share"])) + "%";
         };
-        const auto lag = [&](const char* arm) {
-            return row[arm]["lagMs"].is(json::Kind::number)
-                       ? format_number(number(row[arm]["lagMs"]))
-                       : "-";
+        const auto time = [&](const char* arm, const char* name) {
+            return row[arm][name].is(json::Kind::number) ? format_number(number(row[arm][name]))
+                                                         : "-";
         };
-        table.add({to_plain(row["prefix"]), share("a"), share("b"), lag("a"), lag("b")});
+        table.add({to_plain(row["prefix"]), share("a"), share("b"), time("a", "lagMs"),
+                   time("b", "lagMs"), time("a", "waitP95Ms"), time("b", "waitP95Ms")});
     }
     table.print(out << "\n");
 }

@@ -16,6 +16,12 @@ std::uint64_t seed_of(std::string_view route) {
     return seed;
 }
 
+template <class Map>
+typename Map::mapped_type& entry_of_customer(Map& customers, const std::string& name) {
+    const bool listed = customers.size() < Experiment::kMaxCustomers || customers.contains(name);
+    return customers[listed ? name : "*"];
+}
+
 } // namespace
 
 Experiment::Experiment(std::string_view route, Nanoseconds period, WallTime start,
@@ -32,9 +38,13 @@ std::size_t Experiment::arm_at(WallTime time) const noexcept {
     return (splitmix(seed_ + number / 2) ^ number) & 1U;
 }
 
+bool Experiment::is_measured(WallTime time) const noexcept {
+    return time.time_since_epoch() % period_ >= discarded();
+}
+
 void Experiment::record(const plugin::Scope& scope, std::size_t arm, const Work& work,
-                        WallTime time, std::span<const PrefixWork> prefixes) {
-    const bool measured = time.time_since_epoch() % period_ >= discarded() && arm_at(time) == arm;
+                        WallTime time, const Deliveries& deliveries) {
+    const bool measured = is_measured(time) && arm_at(time) == arm;
     const std::int64_t pair = pair_at(time);
     const KeyView key(scope.queue.tenant, scope.queue.name, scope.group);
 
@@ -51,19 +61,53 @@ void Experiment::record(const plugin::Scope& scope, std::size_t arm, const Work&
         }
         found = groups_.emplace(Key(key), Group()).first;
     }
+    Group& group = found->second;
     if (measured && pair == pair_) {
-        Work& sum = found->second.arms[arm];
+        Work& sum = group.arms[arm];
         sum.messages += work.messages;
         sum.lag_seconds += work.lag_seconds;
         sum.claim_seconds += work.claim_seconds;
         sum.calls += work.calls;
-        Prefixes& known = found->second.prefixes;
-        for (const PrefixWork& part : prefixes) {
-            const bool listed = known.size() < kMaxPrefixes || known.contains(part.prefix);
-            Work& total = known[std::string(listed ? part.prefix : "*")][arm];
-            total.messages += part.messages;
-            total.lag_seconds += part.lag_seconds;
+    }
+    for (const Deliveries::Part& part : deliveries.parts) {
+        if (group.names.add(part.partition, deliveries.keyed, deliveries.unordered)) {
+            group.customers.clear();
+            group.waits.clear();
         }
+    }
+    for (const Deliveries::Part& part : deliveries.parts) {
+        const std::string customer = with_priority(group.names.of(part.partition), part.priority);
+        if (measured) {
+            Received& total = entry_of_customer(group.customers, customer)[arm];
+            total.messages += part.messages;
+            total.lag_seconds +=
+                part.messages *
+                std::max(std::chrono::duration<double>(time - part.stored_at).count(), 0.0);
+        }
+        if (!part.redelivered && part.stored_at >= start_ && is_measured(part.stored_at)) {
+            add_wait(group, customer, part, time);
+        }
+    }
+}
+
+void Experiment::add_wait(Group& group, const std::string& customer, const Deliveries::Part& part,
+                          WallTime now) const {
+    const std::size_t arm = arm_at(part.stored_at);
+    const Nanoseconds wait = std::min<Nanoseconds>(
+        now - part.stored_at, period_ - part.stored_at.time_since_epoch() % period_);
+    entry_of_customer(group.customers, customer)[arm].waits.add(wait, part.messages);
+    if (const std::int64_t pair = pair_at(part.stored_at); pair == pair_ || pair == pair_ - 1) {
+        entry_of_customer(group.waits[pair][arm], customer).add(wait, part.messages);
+    }
+}
+
+void Experiment::add_wait_samples(Group& group) const {
+    while (!group.waits.empty() && group.waits.begin()->first < pair_ - 1) {
+        const auto& [a, b] = group.waits.begin()->second;
+        if (!a.empty() && !b.empty() && group.customers.size() > 1) {
+            group.samples[kWait].add(typical_wait(a), typical_wait(b));
+        }
+        group.waits.erase(group.waits.begin());
     }
 }
 
@@ -79,6 +123,7 @@ void Experiment::advance(std::int64_t pair) {
         if (active && group.whole_pair) {
             add_samples(group);
         }
+        add_wait_samples(group);
         group.whole_pair = true;
         group.arms = {};
         // Short-lived groups must not take the place of those that stay.
@@ -91,7 +136,7 @@ void Experiment::advance(std::int64_t pair) {
 void Experiment::add_samples(Group& group) const {
     const Work& a = group.arms[0];
     const Work& b = group.arms[1];
-    auto& [throughput, lag, claim_time, calls] = group.samples;
+    auto& [throughput, wait, lag, claim_time, calls] = group.samples;
     // An empty period counts as half a message, so that an arm that never delivers has a ratio.
     const double seconds = std::chrono::duration<double>(period_ - discarded()).count();
     throughput.add(std::max(a.messages, 0.5) / seconds, std::max(b.messages, 0.5) / seconds);
@@ -113,7 +158,7 @@ Experiment::Results Experiment::results(WallTime now) {
     for (const auto& [key, group] : groups_) {
         const auto& [tenant, queue, name] = key;
         results.groups.push_back(
-            {tenant, queue, name, group.samples, group.prefixes, group.backlogged});
+            {tenant, queue, name, group.samples, group.customers, group.backlogged});
     }
     return results;
 }

@@ -1,6 +1,7 @@
 #pragma once
 #include "base/clock.hpp"
 #include "base/estimate.hpp"
+#include "model/customers.hpp"
 
 #include <queen/plugin/candidates.hpp>
 
@@ -19,6 +20,9 @@ namespace queen::broker {
 /// only on the route and the wall clock, so all brokers choose the same arm. The start of a period
 /// is discarded, because the arm inherits stale candidates and the other arm's backlog.
 ///
+/// A job's wait counts for the period in which it was stored, up to the end of that period. A job
+/// that one arm keeps waiting is therefore not charged to the arm that delivers it.
+///
 /// Invariant: the groups' `arms` hold the work of the pair `pair_` only.
 /// Locks: `mutex_` is a leaf.
 /// @thread any
@@ -26,20 +30,23 @@ class Experiment {
 public:
     /// Bounds the memory and the size of a report. A guess.
     static constexpr std::size_t kMaxGroups = 100;
-    /// The further prefixes of a group count together, as "*".
-    static constexpr std::size_t kMaxPrefixes = 32;
+    /// The further customers of a group count together, as "*".
+    static constexpr std::size_t kMaxCustomers = 50;
 
     struct Metric {
         std::string_view key, name, unit;
         bool higher_is_better;
     };
     /// In the order in which they decide a verdict.
-    static constexpr std::array<Metric, 4> kMetrics{{
+    static constexpr std::array<Metric, 5> kMetrics{{
         {"throughput", "throughput", "msg/s", true},
+        {"wait", kTypicalWait, "ms", false},
         {"lag", "mean delivery lag", "ms", false},
         {"claimTime", "claim time per message", "ms", false},
         {"calls", "claims and probes per message", "", false},
     }};
+
+    static constexpr std::size_t kThroughput = 0, kWait = 1, kLag = 2, kFirstCost = 3;
 
     /// The cost and the yield of one or more database calls.
     struct Work {
@@ -48,18 +55,29 @@ public:
         double claim_seconds = 0;
         double calls = 0;
     };
-    /// What one prefix of partition names received.
-    struct PrefixWork {
-        std::string_view prefix;
-        double messages, lag_seconds;
+    /// The messages of one claim.
+    struct Deliveries {
+        struct Part {
+            std::string_view partition;
+            std::uint32_t messages;
+            WallTime stored_at;
+            std::int32_t priority = 0;
+            bool redelivered = false;
+        };
+        bool keyed, unordered;
+        std::vector<Part> parts;
     };
-    /// For each prefix and arm, over all measured time.
-    using Prefixes = std::map<std::string, std::array<Work, 2>, std::less<>>;
+    /// What a customer received from one arm, over all measured time.
+    struct Received {
+        double messages = 0, lag_seconds = 0;
+        Waits waits{};
+    };
+    using Customers = std::map<std::string, std::array<Received, 2>, std::less<>>;
     using Samples = std::array<PairedSamples, kMetrics.size()>;
     struct GroupSamples {
         std::string tenant, queue, group;
         Samples samples;
-        Prefixes prefixes{};
+        Customers customers{};
         /// The pairs in which the messages of both arms had waited for longer than a period. Such
         /// lag is not the work of either arm, and leaves out the messages that still wait.
         std::size_t backlogged = 0;
@@ -85,7 +103,7 @@ public:
 
     /// Counts work that `arm` finished at `time`, if that is in the measured part of its period.
     void record(const plugin::Scope& scope, std::size_t arm, const Work& work, WallTime time,
-                std::span<const PrefixWork> prefixes = {});
+                const Deliveries& deliveries = {});
     /// The samples of the pairs that have ended.
     Results results(WallTime now);
 
@@ -94,7 +112,11 @@ private:
         bool whole_pair = false; ///< the group was known when the current pair began
         std::array<Work, 2> arms{};
         Samples samples{};
-        Prefixes prefixes{};
+        CustomerNames names{};
+        Customers customers{};
+        /// By pair and arm. A pair stays open during the next, which delivers the jobs that it
+        /// left.
+        std::map<std::int64_t, std::array<CustomerWaits, 2>> waits{};
         std::size_t backlogged = 0;
     };
     using Key = std::tuple<std::string, std::string, std::string>; ///< tenant, queue, group
@@ -106,7 +128,11 @@ private:
 
     std::int64_t pair_at(WallTime time) const noexcept;
     void advance(std::int64_t pair);
+    bool is_measured(WallTime time) const noexcept;
+    void add_wait(Group& group, const std::string& customer, const Deliveries::Part& part,
+                  WallTime now) const;
     void add_samples(Group& group) const;
+    void add_wait_samples(Group& group) const;
 
     const std::uint64_t seed_;
     const Nanoseconds period_;

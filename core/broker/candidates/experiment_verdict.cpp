@@ -12,35 +12,67 @@ using Labels = std::array<std::string, 2>;
 constexpr double kRisk = 0.05;
 /// "No difference" needs intervals that exclude a larger ratio than this. A guess.
 constexpr double kLargestMissedRatio = 1.5;
-constexpr std::size_t kLagMetric = 1, kFirstCostMetric = 2; ///< in Experiment::kMetrics
+
+/// Which of Experiment::kMetrics may decide.
+using Deciding = std::array<bool, Experiment::kMetrics.size()>;
+
+/// The largest ratio, in either direction, that the interval includes.
+double largest_ratio(const Difference& difference) {
+    const auto& ratio = difference.ratio;
+    return ratio ? std::max(ratio->high, 1 / ratio->low) : HUGE_VAL;
+}
+
+/// Higher throughput is no win while customers may wait much longer for it.
+std::optional<ExperimentVerdict> weigh_throughput(std::span<const Difference> differences,
+                                                  const Labels& labels, const Deciding& deciding) {
+    const Difference& throughput = differences[Experiment::kThroughput];
+    const std::size_t metric = deciding[Experiment::kWait] ? Experiment::kWait : Experiment::kLag;
+    const Difference& wait = differences[metric];
+    if (!deciding[Experiment::kThroughput] || !deciding.at(metric) || !throughput.better()) {
+        return std::nullopt;
+    }
+    if (const auto trade_off = describe_trade_off(throughput, wait, labels)) {
+        return ExperimentVerdict{Outcome::mixed, *trade_off};
+    }
+    if (metric == Experiment::kWait && !wait.better() &&
+        largest_ratio(wait) > kLargestMissedRatio) {
+        return ExperimentVerdict{Outcome::not_enough_data,
+                                 "not enough data: " + wait.metric + " is undecided; " +
+                                     labels.at(*throughput.better()) + " has " +
+                                     describe_win(throughput, {})};
+    }
+    return std::nullopt;
+}
 
 ExperimentVerdict verdict_of(std::span<const Difference> differences, std::size_t pairs,
-                             const Labels& labels, std::string_view deciding) {
+                             const Labels& labels, const Deciding& deciding) {
     if (pairs < kMinExperimentPairs) {
         return {Outcome::not_enough_data, "not enough data: " + std::to_string(pairs) +
                                               " of at least " +
                                               std::to_string(kMinExperimentPairs) + " pairs"};
     }
-    double missed = 1;     // the largest ratio, in either direction, that an interval includes
+    if (const auto verdict = weigh_throughput(differences, labels, deciding)) {
+        return *verdict;
+    }
+    double missed = 1;
     std::string undecided; // the first metric that could still differ by much
     for (std::size_t i = 0; i < differences.size(); ++i) {
         const Difference& difference = differences[i];
-        if (!deciding.empty() && Experiment::kMetrics.at(i).key != deciding) {
+        if (!deciding.at(i)) {
             continue;
         }
         if (const auto winner = difference.better()) {
             const std::string win = describe_win(difference, differences);
             // A saving in claims is no win while throughput or lag may be much worse.
-            if (!undecided.empty() && i >= kFirstCostMetric) {
+            if (!undecided.empty() && i >= Experiment::kFirstCost) {
                 return {Outcome::not_enough_data, "not enough data: " + undecided +
                                                       " is undecided; " + labels[*winner] +
                                                       " has " + win};
             }
             return {*winner == 0 ? Outcome::a : Outcome::b, labels[*winner] + " is better: " + win};
         }
-        const auto& ratio = difference.ratio;
-        missed = ratio ? std::max({missed, ratio->high, 1 / ratio->low}) : HUGE_VAL;
-        if (undecided.empty() && missed > kLargestMissedRatio && i < kFirstCostMetric) {
+        missed = std::max(missed, largest_ratio(difference));
+        if (undecided.empty() && missed > kLargestMissedRatio && i < Experiment::kFirstCost) {
             undecided = difference.metric;
         }
     }
@@ -72,10 +104,11 @@ ExperimentVerdict overall_verdict(const std::vector<GroupAnalysis>& groups, cons
     };
     const bool a = report(Outcome::a, labels[0] + " is better");
     const bool b = report(Outcome::b, labels[1] + " is better");
+    const bool trade_off = report(Outcome::mixed, "a trade-off");
     report(Outcome::no_difference, "no difference");
     const bool undecided = report(Outcome::not_enough_data, "not enough data");
-    if (a || b) {
-        return {a && b ? Outcome::mixed : a ? Outcome::a : Outcome::b, text};
+    if (a || b || trade_off) {
+        return {(a && b) || trade_off ? Outcome::mixed : a ? Outcome::a : Outcome::b, text};
     }
     return {undecided ? Outcome::not_enough_data : Outcome::no_difference, text};
 }
@@ -109,17 +142,23 @@ ExperimentAnalysis analyze(const Experiment::Results& results, Labels sources) {
         const double risk = kRisk / static_cast<double>(intervals); // the Bonferroni correction
         const bool backlogged = 2 * group.backlogged > group.samples.front().size();
         std::vector<Difference> differences;
+        Deciding deciding{};
         for (std::size_t i = 0; i < Experiment::kMetrics.size(); ++i) {
             const Experiment::Metric& metric = Experiment::kMetrics[i];
             const PairedSamples& samples = group.samples[i];
-            differences.push_back(
-                {std::string(metric.name), metric.higher_is_better,
-                 samples.size() >= kMinExperimentPairs && !(backlogged && i == kLagMetric)
-                     ? samples.sequential_ratio(risk)
-                     : std::nullopt});
+            // The wait has no samples with a single customer, or if all are far behind.
+            const bool comparable =
+                i == Experiment::kLag
+                    ? !backlogged
+                    : i != Experiment::kWait || 2 * samples.size() >= group.samples.front().size();
+            deciding.at(i) = results.deciding.empty() ? comparable : results.deciding == metric.key;
+            differences.push_back({std::string(metric.name), metric.higher_is_better,
+                                   samples.size() >= kMinExperimentPairs && comparable
+                                       ? samples.sequential_ratio(risk)
+                                       : std::nullopt});
         }
         ExperimentVerdict verdict =
-            verdict_of(differences, group.samples.front().size(), sources, results.deciding);
+            verdict_of(differences, group.samples.front().size(), sources, deciding);
         if (backlogged) {
             verdict.text += "; lag is not compared, because a backlog has outlasted the periods";
         }

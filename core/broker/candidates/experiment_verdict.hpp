@@ -8,7 +8,7 @@ namespace queen::broker {
 inline constexpr std::size_t kMinExperimentPairs = 8;
 
 struct ExperimentVerdict {
-    /// Only the verdict over all groups can be `mixed`: each arm is better for some of them.
+    /// `mixed` is a trade-off, or each arm is better for some groups.
     enum class Outcome { not_enough_data, no_difference, a, b, mixed };
 
     Outcome outcome = Outcome::not_enough_data;

@@ -6,7 +6,6 @@
 #include "broker/candidates/counted_source.hpp"
 #include "broker/candidates/experiment.hpp"
 #include "broker/claims/claim_result.hpp"
-#include "model/names.hpp"
 #include "settings/routes.hpp"
 
 #include <algorithm>
@@ -85,18 +84,17 @@ void Serving::count_claim(const plugin::Scope& scope, plugin::Pick pick, const C
     const auto now = SystemClock::wall();
     std::uint64_t messages = 0;
     Seconds lag{0};
-    std::vector<Experiment::PrefixWork> prefixes;
+    Experiment::Deliveries deliveries{.keyed = result.traits && result.traits->keyed,
+                                      .unordered = result.unordered};
     for (const auto& partition : result.partitions) {
-        Seconds waited{0};
         for (const auto& segment : partition.segments) {
-            waited += std::max<Seconds>(now - segment.created_at, Seconds{0}) * segment.take;
+            lag += std::max<Seconds>(now - segment.created_at, Seconds{0}) * segment.take;
+            if (experiment) {
+                deliveries.parts.push_back({partition.partition, segment.take, segment.created_at,
+                                            segment.priority, segment.attempt > 1});
+            }
         }
         messages += partition.messages();
-        lag += waited;
-        if (experiment) {
-            prefixes.push_back({partition_prefix(partition.partition),
-                                static_cast<double>(partition.messages()), waited.count()});
-        }
     }
     for (PopCost* sum : {&cost, &counted.cost()}) {
         sum->claims.add();
@@ -112,7 +110,7 @@ void Serving::count_claim(const plugin::Scope& scope, plugin::Pick pick, const C
                             .lag_seconds = lag.count(),
                             .claim_seconds = Seconds(elapsed).count(),
                             .calls = 1},
-                           now, prefixes);
+                           now, deliveries);
     }
 }
 
@@ -129,7 +127,7 @@ void Sources::replace(const std::vector<Entry>& entries, std::string_view defaul
     auto next = std::make_shared<Table>();
     for (const Entry& entry : entries) {
         next->unsplit.push_back(make_unsplit(entry, *old));
-        next->entries.push_back({entry.name, next->unsplit.back()->source});
+        next->entries.emplace_back(entry).source = next->unsplit.back()->source;
     }
     next->fallback = named(*next, default_name);
     next->keyed = keyed_name.empty() ? next->fallback : named(*next, keyed_name);
@@ -150,6 +148,11 @@ ServingPtr Sources::serving(const plugin::Scope& scope, bool keyed) const {
     chosen->cost.polls.add();
     chosen->counted.cost().polls.add();
     return chosen;
+}
+
+Sources::Entry Sources::entry_for(const plugin::Queue& queue, bool keyed) const {
+    const auto current = table();
+    return *std::ranges::find(current->entries, choose(*current, queue, keyed)->name, &Entry::name);
 }
 
 const ServingPtr& Sources::choose(const Table& table, const plugin::Queue& queue,

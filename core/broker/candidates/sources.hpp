@@ -67,6 +67,8 @@ public:
     struct Entry {
         std::string name; ///< of the plugin in YAML
         SourcePtr source;
+        std::string library{};                                      ///< the name of its file
+        std::vector<std::pair<std::string, std::string>> options{}; ///< as configured
     };
     struct Route {
         std::string queue, tenant;
@@ -101,6 +103,8 @@ public:
 
     /// Chooses the source for one attempt of a pop, and counts the attempt. Never null.
     ServingPtr serving(const plugin::Scope& scope, bool keyed = false) const;
+    /// The source that a pop of the queue would get now.
+    Entry entry_for(const plugin::Queue& queue, bool keyed) const;
     Snapshot all() const { return {table()}; }
     std::shared_ptr<const Table> table() const;
 
