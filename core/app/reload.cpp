@@ -104,7 +104,13 @@ std::string to_json(const Report& report) {
 void BrokerApp::Parts::route_sources(const settings::Settings& wanted) {
     std::vector<broker::Sources::Entry> entries;
     for (auto& loaded : plugins->sources()) {
-        entries.push_back({std::move(loaded.name), std::move(loaded.source)});
+        const auto& configured =
+            *std::ranges::find(wanted.plugins, loaded.name, &settings::PluginSettings::name);
+        entries.push_back({std::move(loaded.name), std::move(loaded.source),
+                           configured.path.substr(configured.path.rfind('/') + 1)});
+        for (const auto& [name, value] : configured.options) {
+            entries.back().options.emplace_back(name, value.text);
+        }
     }
     if (!sources) {
         const auto has_window = [this](std::string_view key) {

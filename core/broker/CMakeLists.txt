@@ -5,6 +5,7 @@ queen_library(broker
     ack/ack_registry.cpp
     ack/cursor_acks.cpp
     ack/failed_messages.cpp
+    ack/logged_acks.cpp
     candidates/cluster_shares.cpp
     candidates/counted_source.cpp
     candidates/experiment.cpp

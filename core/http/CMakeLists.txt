@@ -59,6 +59,7 @@ queen_library(http
     admin/dlq_handler.cpp
     admin/groups_handler.cpp
     admin/groups_reader.cpp
+    admin/deliveries_handler.cpp
     admin/limits_handler.cpp
     admin/many_jobs_handler.cpp
     admin/messages_handler.cpp

@@ -1,6 +1,7 @@
 #pragma once
 #include "base/counter.hpp"
 #include "base/histogram.hpp"
+#include "metrics/delivery_log.hpp"
 #include "metrics/queue_events.hpp"
 #include "metrics/queue_table.hpp"
 #include "metrics/task_table.hpp"
@@ -83,6 +84,7 @@ struct Activity {
     TaskTable tasks;
     TrafficTable traffic;
     QueueEvents events;
+    DeliveryLog deliveries;
 
     /// Counts a queue's messages for both the metrics and the time series.
     void count(std::string_view tenant, std::string_view queue, const QueueFigures& messages,

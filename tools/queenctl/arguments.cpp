@@ -82,6 +82,8 @@ Result<Arguments> Arguments::parse(std::span<const std::string> words,
         incomplete.reset();
         if (name.empty()) {
             incomplete = *flag;
+        } else {
+            out.parts_[std::string(flag->name)].push_back(value);
         }
     }
     if (incomplete) {
@@ -94,6 +96,11 @@ Result<Arguments> Arguments::parse(std::span<const std::string> words,
 std::string Arguments::text(std::string_view name, std::string fallback) const {
     const auto found = values_.find(name);
     return found == values_.end() ? fallback : found->second;
+}
+
+std::vector<std::string> Arguments::parts(std::string_view name) const {
+    const auto found = parts_.find(name);
+    return found == parts_.end() ? std::vector<std::string>() : found->second;
 }
 
 Result<std::int64_t> Arguments::whole(std::string_view name, std::int64_t fallback,

@@ -32,6 +32,8 @@ public:
     const std::vector<std::string>& words() const noexcept { return words_; }
     bool has(std::string_view name) const { return values_.contains(name); }
     std::string text(std::string_view name, std::string fallback = {}) const;
+    /// The parts of a list that was given several times. text() joins them with commas.
+    std::vector<std::string> parts(std::string_view name) const;
     Result<std::int64_t> whole(std::string_view name, std::int64_t fallback, std::int64_t min,
                                std::int64_t max) const;
     /// `30s`; nullopt when not given.
@@ -47,6 +49,7 @@ public:
 
 private:
     std::map<std::string, std::string, std::less<>> values_;
+    std::map<std::string, std::vector<std::string>, std::less<>> parts_;
     std::vector<std::string> words_;
 };
 

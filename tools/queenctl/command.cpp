@@ -458,11 +458,14 @@ std::span<const Flag> global_flags() {
 }
 
 Result<Client> Session::client() const {
+    return client(option_or_variable(*this, "url", "QUEEN_URL", kDefaultUrl));
+}
+
+Result<Client> Session::client(const std::string& url) const {
     const auto limit = arguments.duration("request-timeout");
     if (!limit) {
         return fail(limit.error());
     }
-    const std::string url = option_or_variable(*this, "url", "QUEEN_URL", kDefaultUrl);
     const auto timeout = std::chrono::duration_cast<std::chrono::milliseconds>(
         limit->value_or(std::chrono::seconds(30)));
     if (timeout <= std::chrono::milliseconds::zero()) {

@@ -24,6 +24,8 @@ struct Session {
     bool full() const { return arguments.has("full") || !terminal.out_is_terminal; }
     /// @errors invalid_argument
     Result<Client> client() const;
+    /// The same for another broker.
+    Result<Client> client(const std::string& url) const;
 };
 
 struct Command {

@@ -85,6 +85,14 @@ void print_limits(std::ostream& out, json::Value root) {
                                root["overrides"].at(i), root["windowPerKey"]));
     }
     limits.print(out);
+    if (const json::Value source = root["source"]; source["withholds"].boolean() == true) {
+        out << "\nthe plugin " << printable(to_plain(source["name"]))
+            << " serves this queue, and holds jobs back by its own rules\n";
+        for (std::size_t i = 0; i < source["options"].size(); ++i) {
+            out << "  " << printable(source["options"].key_at(i)) << ": "
+                << printable(source["options"].value_at(i).string()) << "\n";
+        }
+    }
     print_weights_and_holds(out, root);
     if (root["partial"].boolean() == true) {
         out << "\nto see all held keys, run: queenctl limits "

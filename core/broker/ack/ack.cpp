@@ -4,6 +4,7 @@
 #include "base/text/text.hpp"
 #include "broker/ack/cursor_acks.hpp"
 #include "broker/ack/failed_messages.hpp"
+#include "broker/ack/logged_acks.hpp"
 #include "broker/claims/consumer_batches.hpp"
 #include "store/row_batcher.hpp"
 #include "store/waiting_batchers.hpp"
@@ -297,6 +298,7 @@ private:
     /// A row without outcomes applies every ack.
     void record(const CursorAcks& set, const Result<AckEffect>& row) {
         AckTally tally;
+        LoggedAcks logged(set.cursor);
         for (std::size_t i = 0; i < set.items.size(); ++i) {
             AckItemResult& result = results_[set.positions[i]];
             if (!row) {
@@ -311,12 +313,14 @@ private:
             tally.add(set.items[i]->status, result.success);
             if (result.success && !result.noop) {
                 tally.add_attempt(*set.items[i], result.dlq);
+                logged.add(*set.items[i], result.dlq || result.dropped);
             }
             tally.requests.dead_letters += result.dlq ? 1U : 0U;
             tally.dropped += result.dropped ? 1U : 0U;
         }
         if (row) {
             tally.add(*row);
+            logged.write(parts_.activity.deliveries, *row);
         }
         tally.requests.acks = set.positions.front() == 0 ? 1U : 0U;
         tally.record(parts_.activity, request_.tenant, row ? row->queue : std::string_view());

@@ -2,8 +2,10 @@
 
 #include "broker/ack/cursor_acks.hpp"
 #include "broker/ack/failed_messages.hpp"
+#include "broker/ack/logged_acks.hpp"
 #include "broker/jobs/step_argument.hpp"
 #include "broker/jobs/stored_value.hpp"
+#include "broker/pop/pop.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/timers/timers.hpp"
 #include "model/names.hpp"
@@ -126,9 +128,12 @@ private:
         const std::size_t i = positions_.at(row.n - 1);
         const StepRequest& request = requests_[i];
         if (row.ack) {
-            announce_effect(engine_.announcer, nullptr,
-                            {tenant_, request.partition_id, kQueueModeGroup, request.lease},
-                            *row.ack);
+            const LeasedCursor cursor{tenant_, request.partition_id, kQueueModeGroup,
+                                      request.lease};
+            announce_effect(engine_.announcer, nullptr, cursor, *row.ack);
+            LoggedAcks logged(cursor);
+            logged.add({.offset = request.offset}, false);
+            logged.write(engine_.pop.deliveries(), *row.ack);
         }
         if (row.result.status == "suspended") {
             std::chrono::milliseconds due = request.wait.value_or(kLongestWait);

@@ -141,6 +141,30 @@ void count_delivered(const PopState& pop) {
     }
 }
 
+void log_deliveries(const PopState& pop) {
+    using Kind = metrics::DeliveryEvent::Kind;
+    const std::uint32_t lease = metrics::lease_number(pop.lease_id);
+    std::vector<metrics::DeliveryEvent> events;
+    events.reserve(pop.partitions.size());
+    for (auto batch = pop.partitions.begin(); batch != pop.partitions.end(); ++batch) {
+        for (const ClaimedSegment& segment : batch->segments) {
+            events.push_back({.kind = pop.request.auto_ack ? Kind::consumed : Kind::delivered,
+                              .priority = static_cast<std::uint8_t>(segment.priority),
+                              .lease = lease,
+                              .partition_id = batch->partition_id,
+                              .offset = segment.base.value() + segment.start,
+                              .messages = static_cast<std::int32_t>(segment.take),
+                              .stored_at = segment.created_at});
+        }
+        if (const auto next = batch + 1;
+            next == pop.partitions.end() || next->queue != batch->queue) {
+            pop.context.activity->deliveries.add(
+                {pop.request.tenant, batch->queue, pop.request.group}, events);
+            events.clear();
+        }
+    }
+}
+
 /// A discovery pop has no `open` pop. It counts for each queue that it has received from.
 void credit_consumer(const PopState& pop, std::optional<Consumers::OpenPop>& open) {
     std::string_view queue = pop.request.queue;
@@ -190,6 +214,7 @@ Task<Result<Delivery>> Pop::pop(PopRequest request, std::stop_token client_gone)
         context.activity->pop.failed.add();
     } else if (!pop.partitions.empty()) {
         count_delivered(pop);
+        log_deliveries(pop);
         credit_consumer(pop, open);
     } else if (!pop.abandoned) {
         count_empty(pop);
@@ -220,7 +245,16 @@ const Consumers& Pop::consumers() const noexcept {
     return context_->consumers;
 }
 
+metrics::DeliveryLog& Pop::deliveries() noexcept {
+    return context_->activity->deliveries;
+}
+
+const Sources& Pop::sources() const noexcept {
+    return context_->sources;
+}
+
 void Pop::forget(std::string_view tenant, std::string_view queue) {
+    deliveries().forget(tenant, queue);
     context_->consumers.forget(tenant, queue);
     const auto key = queue_key(tenant, queue);
     context_->seeded.forget(key);

@@ -15,7 +15,8 @@ class ResponseBudget;
 } // namespace queen
 namespace queen::metrics {
 struct Activity;
-}
+class DeliveryLog;
+} // namespace queen::metrics
 namespace queen::store {
 class Database;
 }
@@ -84,6 +85,8 @@ public:
               std::chrono::milliseconds left);
     QueueConfigs& configs() noexcept;
     const Consumers& consumers() const noexcept;
+    metrics::DeliveryLog& deliveries() noexcept;
+    const Sources& sources() const noexcept;
     /// Drops what is cached about a deleted queue.
     void forget(std::string_view tenant, std::string_view queue);
     /// Makes the group's next pop register it again.

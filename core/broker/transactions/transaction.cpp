@@ -1,6 +1,7 @@
 #include "broker/transactions/transaction.hpp"
 
 #include "base/text/text.hpp"
+#include "broker/ack/logged_acks.hpp"
 #include "broker/push/lost_race.hpp"
 #include "broker/timers/timers.hpp"
 #include "broker/transactions/rejections.hpp"
@@ -220,10 +221,15 @@ private:
         for (const AppliedAcks& acks : committed.acks) {
             AckTally& tally = by_queue[acks.effect.queue];
             tally.add(acks.effect);
+            LoggedAcks logged({request_.tenant, acks.partition_id, acks.group, acks.lease});
             for (const auto i : acks.positions) {
                 tally.add(request_.acks.at(i).item.status, true);
                 tally.add_attempt(request_.acks.at(i).item, std::ranges::count(acks.filed, i) > 0);
+                logged.add(request_.acks.at(i).item,
+                           std::ranges::count(acks.filed, i) + std::ranges::count(acks.dropped, i) >
+                               0);
             }
+            logged.write(parts_.activity.deliveries, acks.effect);
             tally.requests.dead_letters += acks.filed.size();
             tally.dropped += acks.dropped.size();
         }

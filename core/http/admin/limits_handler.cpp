@@ -1,10 +1,15 @@
 // A queue's limits, and an operator's overrides, weights and holds.
+#include "broker/candidates/sources.hpp"
+#include "broker/pop/pop.hpp"
 #include "broker/queues/limits.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/page_reader.hpp"
 #include "http/parsing/request_names.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
+
+#include <algorithm>
+#include <array>
 
 namespace queen::http {
 namespace {
@@ -44,12 +49,44 @@ Result<std::string> read_weight(std::string_view body) {
     return root.finish(std::move(values));
 }
 
+bool may_be_secret(std::string_view option) {
+    return std::ranges::any_of(std::array{"secret", "password", "token", "key", "url"},
+                               [&](const char* word) { return option.ends_with(word); });
+}
+
+/// A source can hold jobs back too. Its options may name other tenants' customers.
+void add_serving_source(Call& call, std::string& report) {
+    const std::string key = queue_key(call.tenant(), call.parameter("queue"));
+    const bool keyed = json::Document::parse(report).value().root()["keyed"].boolean() == true;
+    const auto entry =
+        call.engine().pop.sources().entry_for({key, call.tenant(), call.parameter("queue")}, keyed);
+    report.replace(report.size() - 1, 1, R"(,"source":)");
+    json::Writer out(report);
+    out.begin_object().key("name").string(entry.name).key("library").string(entry.library);
+    out.key("withholds").boolean(entry.source->withholds_partitions());
+    if (entry.options.empty() ||
+        (call.may(Level::admin) && !call.queues().limited() && call.tenant() == kDefaultTenant)) {
+        out.key("options").begin_object();
+        for (const auto& [name, value] : entry.options) {
+            if (!may_be_secret(name)) {
+                out.key(name).string(value);
+            }
+        }
+        out.end_object();
+    }
+    out.end_object();
+    report += '}';
+}
+
 Response report_limits(Call& call, std::optional<std::int32_t> scanned) {
     QUEEN_TRY(const auto named, call.query().text("group"));
     QUEEN_TRY(const auto group, read_group(named.value_or("")));
     QUEEN_TRY(const auto keys, read_number(call.query(), "limit", 100, 1, 1'000));
     QUEEN_AWAIT(auto limits, broker::read_limits(call.engine(), call.tenant(),
                                                  call.parameter("queue"), group, keys, scanned));
+    if (limits && *limits) {
+        add_serving_source(call, **limits);
+    }
     co_return report_reply(std::move(limits));
 }
 

@@ -1,6 +1,7 @@
 # The page's checker knows nothing of ours, so it is compiled in rather than linked.
 queen_test(metrics_test PATHS LABELS unit
   SOURCES
+    delivery_log_test.cpp
     exposition_test.cpp
     families_test.cpp
     histogram_test.cpp

@@ -63,6 +63,7 @@ inline const std::map<std::string, Probe>& probes() {
          {"", R"({"id":"$queue","host":"sesame","queues":[{"name":"$queue"}]})"}},
         {"GET /api/v1/workers", {.query = "queue=$queue", .after = "POST /api/v1/workers"}},
         {"POST /api/v1/resources/queues/:queue/notices", {.ack_mode = "individual"}},
+        {"GET /api/v1/resources/queues/:queue/deliveries", {"group=g"}},
         {"GET /api/v1/resources/queues/:queue/limits", {}},
         {"GET /api/v1/resources/queues/:queue/top-keys", {}},
         {"PUT /api/v1/resources/queues/:queue/limits/*key",
