@@ -37,22 +37,22 @@ struct Chances {
 
 class Delivery : public Suite<DeliverySubject> {
 protected:
-    void start(Chances chances = {}, Nanoseconds delay = {}) {
+    void start(Chances chances = {}, Nanoseconds delay = {}, bool unordered = false) {
         chances_ = chances;
         delay_ = delay;
         loaded_ = GetParam().load(
             [this](const plugin::Scope& scope, plugin::Ticket ticket, Nanoseconds window) {
                 // The database widens a window by two minutes.
-                auto rows = queue_->pending(scope.group, window > 0s ? window + 2min : window);
+                auto rows = queue_of(scope.group).pending(window > 0s ? window + 2min : window);
                 reseeds_.push_back({std::string(scope.group), ticket, std::move(rows)});
             });
-        queue_.emplace(*loaded_.clock, delay);
         names_ = GetParam().partitions;
         names_.insert(names_.end(), {"Default", "42", "a b/c:d", "日本", std::string(255, 'x')});
         for (int i = 0; i < 40; ++i) {
             names_.push_back("customer" + std::to_string(i % 5) + "-" + std::to_string(i));
         }
         for (const auto group : kGroups) {
+            queues_.emplace_back(*loaded_.clock, QueueRules{.delay = delay}, unordered);
             consumers_.push_back({.take = {{kQueue, group}, 0, 1, 20, 16}});
             consumers_.push_back({.take = {{kQueue, group}, 0, 1, 20, 16, "worker-1"}});
             consumers_.push_back({.take = {{kQueue, group}, 0, 4, 20, 16, "worker-2"}});
@@ -65,7 +65,7 @@ protected:
             if (chance(50)) {
                 // Many pushes go to a few partitions, so that they collide with claims.
                 const auto& name = names_[random_() % (chance(50) ? 3 : names_.size())];
-                const plugin::Mark mark = queue_->push(name, 1 + random_() % 8);
+                const plugin::Mark mark = store(name, 1 + random_() % 8);
                 if (!chance(chances_.other_broker)) {
                     source().mark(kQueue, {}, plugin::Origin::push, {&mark, 1});
                 }
@@ -78,7 +78,8 @@ protected:
     void drain() {
         const SteadyTime deadline = loaded_.clock->now() + kDeadline;
         for (const auto group : kGroups) {
-            for (auto left = queue_->pending(group); !left.empty(); left = queue_->pending(group)) {
+            for (auto left = queue_of(group).pending(); !left.empty();
+                 left = queue_of(group).pending()) {
                 require(loaded_.clock->now() < deadline,
                         "undelivered after " + std::to_string(kDeadline.count()) +
                             " simulated minutes: " + std::to_string(left[0].backlog->messages) +
@@ -110,8 +111,26 @@ protected:
     }
     plugin::CandidateSource& source() { return *loaded_.source; }
 
+    SimulatedQueue& queue_of(std::string_view group) {
+        return queues_.at(group == kGroups[0] ? 0 : 1);
+    }
+
+    /// Stores messages for every group, without notifying the source.
+    plugin::Mark store(const std::string& partition, std::uint64_t count) {
+        plugin::Mark mark;
+        for (SimulatedQueue& queue : queues_) {
+            const std::uint32_t key = queue.key_of(partition);
+            for (std::uint64_t i = 0; i < count; ++i) {
+                queue.push(key);
+            }
+            mark = queue.mark_of(key);
+        }
+        mark.frames = count;
+        return mark;
+    }
+
     void push(const std::string& partition, std::uint64_t count) {
-        const plugin::Mark mark = queue_->push(partition, count);
+        const plugin::Mark mark = store(partition, count);
         source().mark(kQueue, {}, plugin::Origin::push, {&mark, 1});
     }
 
@@ -126,14 +145,13 @@ protected:
 
     /// Makes a whole pop of one job from an unordered queue. @return its partition, or "" for none
     std::string pop_job(std::string_view worker) {
-        queue_->unordered = true;
         Consumer consumer{.take = {{kQueue, kGroups[0]}, 0, 1, 1, 16, worker}};
         do {
             (this->*consumer.next)(consumer);
         } while (consumer.next != &Delivery::acknowledge &&
                  (consumer.next != &Delivery::select || consumer.take.round > 0));
-        const auto taken = std::ranges::find(consumer.verdicts, 1U, &Verdict::frames);
-        return taken == consumer.verdicts.end() ? "" : std::string(taken->partition);
+        const auto& jobs = consumer.claim.jobs;
+        return jobs.empty() ? "" : std::string(queues_[0].mark_of(jobs[0].key).partition);
     }
 
     bool has_metric(std::string_view wanted) {
@@ -148,7 +166,7 @@ protected:
         return source().withheld_until({kQueue, kGroups[0]}, partition) > loaded_.clock->now();
     }
 
-    std::optional<SimulatedQueue> queue_;
+    std::deque<SimulatedQueue> queues_; ///< by group
     std::vector<std::string> names_;
 
 private:
@@ -156,8 +174,8 @@ private:
         plugin::Take take;
         void (Delivery::*next)(Consumer&) = &Delivery::select;
         plugin::Selection selection{};
-        std::vector<plugin::NameList::Entry> candidates{};
-        std::vector<Verdict> verdicts{};
+        Offers candidates{};
+        SimulatedQueue::Claim claim{};
     };
     struct Reseed {
         std::string group;
@@ -200,10 +218,9 @@ private:
             return;
         }
         take.limit = take.round == 0 ? std::max(16U, 8 * take.partitions) : 256;
-        plugin::NameList names(take.limit);
-        consumer.selection = source().take(take, names);
-        consumer.candidates = names.entries();
-        consumer.verdicts.clear();
+        consumer.claim = {};
+        consumer.candidates = {};
+        consumer.selection = source().take(take, consumer.candidates);
         consumer.next =
             consumer.selection.pick == Pick::none ? &Delivery::settle : &Delivery::claim;
     }
@@ -214,21 +231,25 @@ private:
             return;
         }
         const bool scan = consumer.selection.pick == Pick::scan;
+        SimulatedQueue& queue = queue_of(consumer.take.scope.group);
         if (scan) {
-            consumer.candidates.clear();
-            for (const auto& row : queue_->pending(consumer.take.scope.group)) {
-                consumer.candidates.push_back({std::string(row.partition), 0});
-            }
+            consumer.candidates = queue.scan(consumer.take.partitions);
         }
         plugin::Take limited = consumer.take;
         if (!scan && consumer.selection.max_messages > 0) {
             limited.messages = std::min(limited.messages, consumer.selection.max_messages);
         }
-        consumer.verdicts = queue_->claim(limited, consumer.candidates, chance(25));
+        consumer.claim = queue.claim(
+            consumer.candidates, static_cast<std::int64_t>(limited.messages), limited.partitions);
         if (scan) {
-            std::erase_if(consumer.verdicts, [](const Verdict& v) { return v.frames == 0; });
-            for (Verdict& verdict : consumer.verdicts) {
-                verdict.backlog.reset();
+            consumer.claim.reduce_to_scan();
+        }
+        const bool auto_ack = chance(25);
+        for (Verdict& verdict : consumer.claim.verdicts) {
+            if (auto_ack && verdict.kind == VerdictKind::took_leased) {
+                verdict.kind = VerdictKind::took_acked;
+                verdict.until = {};
+                end_lease(consumer, verdict, std::nullopt);
             }
         }
         source().configured(kQueue, {delay_, 0s, loaded_.clock->now()});
@@ -236,10 +257,11 @@ private:
 
     void settle(Consumer& consumer) {
         source().settle(consumer.take.scope, std::move(consumer.selection.cookie),
-                        consumer.verdicts);
+                        consumer.claim.verdicts);
         consumer.next = &Delivery::select;
-        bool another_round = consumer.selection.pick == Pick::names && !consumer.verdicts.empty();
-        for (const Verdict& verdict : consumer.verdicts) {
+        bool another_round =
+            consumer.selection.pick == Pick::names && !consumer.claim.verdicts.empty();
+        for (const Verdict& verdict : consumer.claim.verdicts) {
             if (verdict.frames > 0) {
                 source().learn(kQueue, verdict.partition, verdict.partition_id);
                 consumer.next = &Delivery::acknowledge;
@@ -252,13 +274,29 @@ private:
     void acknowledge(Consumer& consumer) {
         consumer.next = &Delivery::select;
         const auto group = consumer.take.scope.group;
-        for (const Verdict& verdict : consumer.verdicts) {
-            if (verdict.kind != VerdictKind::took_leased || chance(chances_.lost_consumer)) {
+        for (const Verdict& verdict : consumer.claim.verdicts) {
+            if (verdict.kind != VerdictKind::took_leased) {
+                continue;
+            }
+            if (chance(chances_.lost_consumer)) {
+                end_lease(consumer, verdict, verdict.until);
                 continue;
             }
             const bool completed = !chance(chances_.nack);
-            if (queue_->release(group, verdict, completed) && !chance(chances_.other_broker)) {
+            end_lease(consumer, verdict,
+                      completed ? std::nullopt : std::optional(loaded_.clock->now()));
+            if (!chance(chances_.other_broker)) {
                 source().released(kQueue, group, verdict.partition_id, completed);
+            }
+        }
+    }
+
+    void end_lease(const Consumer& consumer, const Verdict& batch,
+                   std::optional<SteadyTime> retry_at) {
+        SimulatedQueue& queue = queue_of(consumer.take.scope.group);
+        for (const SimulatedQueue::Job& job : consumer.claim.jobs) {
+            if (job.key == queue.key_of(batch.partition)) {
+                queue.finish(job, retry_at);
             }
         }
     }
@@ -274,10 +312,10 @@ private:
 QUEEN_CHECK(Delivery, DeliversABacklogFromBeforeItsStart) {
     start();
     for (const std::string& name : names_) {
-        queue_->push(name, 30);
+        store(name, 30);
     }
     for (int i = 0; i < 300; ++i) { // more than one take() can offer
-        queue_->push("p" + std::to_string(i), 1);
+        store("p" + std::to_string(i), 1);
     }
     drain();
 }
@@ -323,13 +361,13 @@ QUEEN_CHECK(Delivery, DeliversAfterConsumersLeave) {
 QUEEN_CHECK(Delivery, DeliversAgainAfterASeek) {
     start();
     produce(20s);
-    queue_->rewind(kGroups[0]);
+    queue_of(kGroups[0]).rewind();
     source().forget(kQueue.tenant, kQueue.name, kGroups[0]);
     drain();
 }
 
 QUEEN_CHECK(Delivery, IdleWorkersOfAnUnorderedQueueGetJobs) {
-    start();
+    start({}, {}, true);
     push("Default", 1000);
     int busy = 0;
     int idle = 0;
@@ -343,7 +381,7 @@ QUEEN_CHECK(Delivery, IdleWorkersOfAnUnorderedQueueGetJobs) {
 }
 
 QUEEN_CHECK(Delivery, PrioritiesGoFirstUnlessTheSourceSaysOtherwise) {
-    start();
+    start({}, {}, true);
     for (const std::string& name : names_) {
         push(name, 100);
     }

@@ -1,7 +1,7 @@
-// Loads a library into the broker's own plugin host, as the subject of each suite.
+// Makes a loaded library the subject of each suite.
 #include "delivery.hpp"
+#include "loading.hpp"
 #include "mesh_conformance.hpp"
-#include "pluginhost/plugin_host.hpp"
 #include "runner.hpp"
 #include "timers_conformance.hpp"
 
@@ -14,43 +14,6 @@ namespace queen::conformance {
 namespace {
 
 using pluginhost::HostServices;
-using Host = std::shared_ptr<pluginhost::PluginHost>;
-
-/// The environment is not passed on, because it may name the peers of a real cluster.
-Host load(const Target& target, HostServices services) {
-    pluginhost::PluginHost::Config config{.inherited = target.inherited};
-    // One thread may advance the clock while another is inside a call.
-    config.limits.budget = std::chrono::hours(1);
-    services.conninfo = [conninfo = target.conninfo] {
-        QUEEN_EXPECT(!conninfo.empty(),
-                     "the plugin needs PostgreSQL; name a scratch database with --database");
-        return conninfo;
-    };
-    settings::PluginSettings plugin{.name = target.library.stamp->plugin_id,
-                                    .path = target.library.path};
-    for (const auto& [name, text] : target.options) {
-        plugin.options.push_back({name, {text}});
-    }
-    auto host = std::make_shared<pluginhost::PluginHost>(config, std::move(services));
-    std::string problems;
-    for (const std::string& problem : host->load({plugin})) {
-        problems += problem + "\n";
-    }
-    require(problems.empty(), problems);
-    return host;
-}
-
-std::string violations(const Host& host) {
-    const auto counts = host->status().front().faults;
-    std::string text;
-    for (std::size_t i = 0; i < pluginhost::kFaultKinds; ++i) {
-        if (const auto kind = static_cast<pluginhost::Fault>(i); counts[kind] > 0) {
-            text += (text.empty() ? "" : ", ") + std::string(to_string(kind)) + "=" +
-                    std::to_string(counts[kind]);
-        }
-    }
-    return text;
-}
 
 Loaded load_source(const Target& target, const DeliverySubject::Reseed& reseed) {
     const auto clock = std::make_shared<plugin::ManualClock>();
@@ -67,19 +30,19 @@ Loaded load_source(const Target& target, const DeliverySubject::Reseed& reseed) 
             std::call_once(*once, [&] { *error = " (" + std::string(text) + ")"; });
         }
     };
-    const Host host = load(target, services);
+    const Host host = load_plugin(target, services);
     return {clock, host->sources().front().source, host, [host, error] {
-                const std::string found = violations(host);
+                const std::string found = violations_of(host);
                 return found.empty() ? found : found + *error;
             }};
 }
 
 LoadedDriver load_driver(const Target& target, const std::shared_ptr<ScriptedTimers>& store,
                          const Clock& clock) {
-    const Host host = load(
+    const Host host = load_plugin(
         target, {.clock = &clock, .tick_at = [store](SteadyTime when) { store->tick_at(when); }});
     host->serve_timers(store);
-    return {host->timer_driver(), host, [host] { return violations(host); }};
+    return {host->timer_driver(), host, [host] { return violations_of(host); }};
 }
 
 /// A loopback address that is unique to this process and node (0 to 3), so ports cannot collide.
@@ -124,13 +87,13 @@ LoadedMeshes load_meshes(const Target& target, std::size_t count) {
         HostServices services{.clock = &SystemClock::instance()};
         services.heard = [received](std::string_view, auto hints) { received->heard(hints); };
         services.missed = [received](std::string_view) { received->missed(); };
-        hosts.push_back(load(for_node(target, node, count), services));
+        hosts.push_back(load_plugin(for_node(target, node, count), services));
         all.nodes.push_back({hosts.back()->meshes().front().mesh, received});
     }
     all.faults = [hosts] {
-        const auto found =
-            std::ranges::find_if(hosts, [](const Host& host) { return !violations(host).empty(); });
-        return found == hosts.end() ? "" : violations(*found);
+        const auto found = std::ranges::find_if(
+            hosts, [](const Host& host) { return !violations_of(host).empty(); });
+        return found == hosts.end() ? "" : violations_of(*found);
     };
     return all;
 }
@@ -159,7 +122,8 @@ void add_suite(std::vector<Check>& checks, const SubjectOfKind& subject) {
 std::vector<Check> checks_for(const Target& target) {
     const std::string& kind = target.library.kinds.front();
     const auto create = [&] {
-        load(kind == QUEEN_MESH ? for_node(target, 0, 1) : target, {&SystemClock::instance()});
+        load_plugin(kind == QUEEN_MESH ? for_node(target, 0, 1) : target,
+                    {&SystemClock::instance()});
     };
     std::vector<Check> checks{{"the plugin loads", create}};
     if (kind == QUEEN_MESH) {

@@ -1,6 +1,8 @@
 // Finds plugin libraries for the commands that have no configuration file.
 #pragma once
+#include "conformance/runner.hpp"
 #include "pluginhost/library.hpp"
+#include "queenctl/text_table.hpp"
 #include "settings/settings.hpp"
 
 #include <filesystem>
@@ -25,6 +27,20 @@ inline std::string locate_plugin(const std::string& file) {
     return pluginhost::find_library(default_settings().settings.plugin_folders,
                                     path.has_extension() ? file : file + ".so")
         .value_or(file);
+}
+
+/// A library to test or simulate, with the broker's default settings.
+/// @errors unsupported: it is missing or incompatible
+inline Result<conformance::Target> find_target(const std::string& file) {
+    conformance::Target target{.library = pluginhost::inspect(locate_plugin(file))};
+    if (!target.library.fits) {
+        return fail(Errc::unsupported, printable(target.library.verdict));
+    }
+    target.library.path = std::filesystem::absolute(target.library.path).lexically_normal();
+    for (const settings::Effective& setting : default_settings().effective) {
+        target.inherited[setting.name] = setting.value;
+    }
+    return target;
 }
 
 } // namespace queen::ctl

@@ -1,12 +1,16 @@
 // `queenctl plugin test`: runs the conformance checks on a library and reports the results.
+#include "base/estimate.hpp"
+#include "conformance/key_shares.hpp"
 #include "conformance/runner.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/plugin_files.hpp"
 #include "queenctl/text_table.hpp"
+#include "settings/values.hpp"
 #include "settings/yaml.hpp"
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <filesystem>
 #include <ostream>
 #include <sstream>
@@ -68,16 +72,13 @@ Result<conformance::Target> read_target(const Arguments& arguments) {
     if (const Error* error = first_error(words, options)) {
         return fail(*error);
     }
-    conformance::Target target{.library = pluginhost::inspect(locate_plugin(arguments.words()[0])),
-                               .options = *options,
-                               .conninfo = arguments.text("database")};
-    if (!target.library.fits) {
-        return fail(Errc::unsupported, printable(target.library.verdict));
+    auto found = find_target(arguments.words()[0]);
+    if (!found) {
+        return found;
     }
-    target.library.path = std::filesystem::absolute(target.library.path).lexically_normal();
-    for (const settings::Effective& setting : default_settings().effective) {
-        target.inherited[setting.name] = setting.value;
-    }
+    conformance::Target target = std::move(*found);
+    target.options = *options;
+    target.conninfo = arguments.text("database");
     std::istringstream names(arguments.text("partitions"));
     for (std::string name; std::getline(names, name, ',');) {
         if (name.empty() || name.size() > 255) {
@@ -94,6 +95,32 @@ void print(std::ostream& out, const Outcome& outcome) {
         out << "        " << printable(failure) << "\n";
     }
     out.flush();
+}
+
+/// Unequal shares may be what a source is for, so they fail no check.
+void print_key_shares(Session& session, const conformance::Target& target) {
+    const auto shares = conformance::measure_key_shares(target);
+    if (!shares) {
+        session.terminal.err << "warning: the source fails on a keyed queue: "
+                             << printable(shares.error().message) << "\n";
+        return;
+    }
+    const auto percent = [](double share) { return format_number(std::round(100 * share)) + "%"; };
+    TextTable table(
+        {{"KEY"}, {"WEIGHT", true}, {"A JOB TAKES", true}, {"STARTS", true}, {"TIME", true}});
+    for (const conformance::KeyShare& share : *shares) {
+        table.add({share.key, std::to_string(share.weight),
+                   settings::format_duration(share.duration), percent(share.starts),
+                   percent(share.time)});
+        if (share.starves) {
+            session.terminal.err << "warning: the key " << printable(share.key)
+                                 << " starves: none of its jobs started for a minute\n";
+        }
+    }
+    if (!session.json()) {
+        table.print(session.terminal.out
+                    << "\nShares of a keyed queue in which every key has a backlog:\n");
+    }
 }
 
 std::string report_json(const std::vector<Outcome>& outcomes) {
@@ -146,6 +173,10 @@ Result<Exit> plugin_test(Session& session) {
         if (passed == 0) {
             break; // the plugin does not load
         }
+    }
+    if (passed == checks.size() && target->library.kinds.front() == QUEEN_CANDIDATES &&
+        !session.arguments.has("filter")) {
+        print_key_shares(session, *target);
     }
     if (session.json()) {
         out << report_json(outcomes) << "\n";

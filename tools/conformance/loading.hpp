@@ -1,0 +1,17 @@
+// Loads a library into the broker's own plugin host.
+#pragma once
+#include "pluginhost/plugin_host.hpp"
+#include "runner.hpp"
+
+namespace queen::conformance {
+
+using Host = std::shared_ptr<pluginhost::PluginHost>;
+
+/// The environment is not passed on, because it may name the peers of a real cluster.
+/// @throws std::runtime_error
+Host load_plugin(const Target& target, pluginhost::HostServices services);
+
+/// The kinds and numbers of the plugin's contract violations; empty for none.
+std::string violations_of(const Host& host);
+
+} // namespace queen::conformance

@@ -1,0 +1,64 @@
+#pragma once
+#include "loading.hpp"
+#include "simulated_queue.hpp"
+
+#include <queen/plugin/testing.hpp>
+
+#include <queue>
+
+namespace queen::conformance {
+
+/// Plays one broker between a loaded source and a SimulatedQueue, in virtual time. It follows
+/// core/broker/pop/source_poll.cpp, except that a pop takes no time.
+class SimulatedBroker {
+public:
+    using Job = SimulatedQueue::Job;
+
+    /// @param guarded whether the starvation guard runs, with its default limits
+    /// @throws std::runtime_error if the plugin cannot be loaded
+    SimulatedBroker(const Target& source, const QueueRules& rules, bool unordered, bool guarded);
+
+    SimulatedQueue& queue() { return queue_; }
+    SteadyTime now() const { return clock_.now(); }
+    /// When advance() has work to do, or pops that found nothing should try again.
+    SteadyTime next_event() const;
+    void advance(SteadyTime to);
+
+    void push(std::uint32_t key, std::uint8_t priority);
+    std::vector<Job> pop(std::string_view consumer, std::int64_t batch, std::int64_t partitions);
+    void ack(const Job& job, Nanoseconds duration, std::optional<Nanoseconds> retry_after);
+
+    /// Whether a pop may receive jobs although another consumer's has found none.
+    bool may_prefer_consumers() const { return withholds_; }
+    /// Describes the source's contract violations; empty for none.
+    std::string violations() const { return violations_of(host_); }
+
+private:
+    using Timed = std::pair<SteadyTime, std::uint32_t>;
+
+    void run_reseeds();
+    void offer(std::uint32_t key);
+    void report_priority(std::uint32_t key);
+    std::vector<Job> pop_overdue(bool source_idle, std::int64_t batch, std::int64_t partitions);
+    std::vector<Job> pop_offered(std::string_view consumer, std::int64_t batch,
+                                 std::int64_t partitions);
+    void announce(const SimulatedQueue::Claim& claim);
+
+    plugin::ManualClock clock_;
+    SimulatedQueue queue_;
+    SteadyTime tick_at_{};
+    SteadyTime poll_at_ = SteadyTime::max();
+    std::deque<std::pair<plugin::Ticket, Nanoseconds>> reseeds_;
+    std::priority_queue<Timed, std::vector<Timed>, std::greater<>> hidden_;
+    Offers offers_; ///< kept for its memory
+
+    SteadyTime audit_at_, audited_at_{}, delivered_at_{};
+    std::vector<std::uint32_t> overdue_;
+    std::int64_t owed_starts_ = 0; ///< to the source, before the next overdue key
+
+    const Host host_;
+    const std::shared_ptr<plugin::CandidateSource> source_;
+    const bool withholds_, wants_backlog_;
+};
+
+} // namespace queen::conformance
