@@ -22,9 +22,18 @@ target_link_libraries(queen_load PUBLIC queen::ctl queen::app PRIVATE queen_warn
 
 add_library(queen_replay STATIC
   pause.cpp
+  replay/assumptions.cpp
+  replay/attempts.cpp
+  replay/fields.cpp
+  replay/hashed_names.cpp
+  replay/observations.cpp
   replay/player.cpp
+  replay/queue_description.cpp
   replay/recorder.cpp
-  replay/recording.cpp)
+  replay/recorder_queue.cpp
+  replay/recording.cpp
+  replay/recording_file.cpp
+  replay/replay_queue.cpp)
 target_link_libraries(queen_replay PUBLIC queen_load PRIVATE queen_warnings Poco::Foundation)
 
 add_library(queen_ab_report STATIC
@@ -32,7 +41,8 @@ add_library(queen_ab_report STATIC
   ab/charts.cpp
   ab/html_report.cpp
   ab/prefixes.cpp
-  ab/report.cpp)
+  ab/report.cpp
+  reports/page.cpp)
 target_link_libraries(queen_ab_report PUBLIC queen_replay PRIVATE queen_warnings Poco::Foundation)
 
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS sweep/cases.yaml)
@@ -90,8 +100,16 @@ add_executable(queen-bench
   sweep/runner.cpp
   timed.cpp
   timer_client.cpp
-  vacuumed.cpp)
+  vacuumed.cpp
+  what_if/charts.cpp
+  what_if/command.cpp
+  what_if/prediction.cpp
+  what_if/report.cpp
+  what_if/setup.cpp
+  what_if/study.cpp
+  what_if/target.cpp)
 target_link_libraries(queen-bench PRIVATE queen_warnings queen_ab_report queen_load queen_sweep queen_harness queen::version yaml-cpp Poco::Net)
 add_dependencies(queen-bench queend hotlist sqlscan fairshare ranked limits sticky mesh meshpg timers)
 queen_optimize_less(queen_ab_report queen_sweep queen-bench)
 queen_unit(queen-bench experiments ab chaos meshed.cpp parked.cpp acked.cpp)
+queen_unit(queen-bench what_if what_if)

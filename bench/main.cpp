@@ -8,6 +8,7 @@
 #include "scenario.hpp"
 #include "settings/values.hpp"
 #include "sweep/command.hpp"
+#include "what_if/command.hpp"
 
 #include <sys/resource.h>
 
@@ -192,7 +193,8 @@ int enqueued(const Arguments& arguments) {
 std::vector<Command> all_commands() {
     std::vector<Command> commands = queen::bench::load_commands();
     commands.insert(commands.begin(),
-                    {queen::bench::ab::command(), queen::bench::replay::record_command()});
+                    {queen::bench::ab::command(), queen::bench::replay::record_command(),
+                     queen::bench::what_if::command()});
     commands.push_back(queen::bench::scale_command());
     commands.push_back(queen::bench::sweep::command());
     const auto add = [&](std::string_view name, std::string_view summary, auto run) {

@@ -1,5 +1,6 @@
 #include "ab/analysis.hpp"
 
+#include "model/customers.hpp"
 #include "settings/values.hpp"
 
 #include <algorithm>
@@ -62,6 +63,8 @@ std::vector<Metric> metrics_of(const Case& test) {
     if (has_customers(test)) {
         metrics.push_back(
             {"prefix-p99", "p99 latency of the median prefix", "ms", median_prefix_p99});
+        metrics.push_back(
+            {"wait", std::string(kTypicalWait), "ms", [](R r) { return r.typical_wait_ms; }});
     }
     return metrics;
 }
@@ -94,8 +97,13 @@ Row row_of(const Case& test, std::string_view key) {
 /// The user or the kind of workload determines the metric. Choosing whichever happens to differ
 /// would often declare a winner by chance.
 Row deciding_row(const Case& test) {
-    if (!test.deciding.empty() || has_customers(test)) {
-        return row_of(test, test.deciding.empty() ? "prefix-p99" : test.deciding);
+    if (!test.deciding.empty()) {
+        return row_of(test, test.deciding);
+    }
+    if (has_customers(test)) {
+        const Row throughput = row_of(test, "throughput");
+        const Row wait = row_of(test, "wait");
+        return throughput.better && !wait.better ? throughput : wait;
     }
     if (test.idle()) {
         return row_of(test, "cpu");
@@ -150,8 +158,19 @@ Verdict verdict_of(const Experiment& experiment, const Case& test) {
         return winner(1 - loser,
                       experiment.sides[loser].label + (slow ? " was too slow" : " failed"));
     }
+    if (test.replay && !test.replay->missing_evidence.empty()) {
+        return {.text = "no winner: " + test.replay->missing_evidence};
+    }
     const Row row = deciding_row(test);
     const bool busy = was_busy(test);
+    if (test.replay && test.deciding.empty()) {
+        if (const auto trade_off =
+                describe_trade_off(row_of(test, "throughput").difference(),
+                                   row_of(test, has_customers(test) ? "wait" : "p99").difference(),
+                                   {experiment.sides[0].label, experiment.sides[1].label})) {
+            return {.text = *trade_off + (busy ? kBusy : "")};
+        }
+    }
     if (!row.better) {
         return {.text = "no difference in " + row.metric.name + (busy ? kBusy : "")};
     }
@@ -213,7 +232,9 @@ std::vector<std::string> notes_on(const Experiment& experiment, const Case& test
         notes.push_back(experiment.sides[side].label + ": " + note);
     }
     if (test.replay) {
-        notes.emplace_back("not replayed: retries and dead letters; every delivery succeeds");
+        for (const std::string& line : test.replay->assumptions) {
+            notes.push_back("assumed: " + line);
+        }
         const Workload& clients = test.workload;
         notes.push_back(
             "clients: " +

@@ -2,88 +2,22 @@
 
 #include "ab/analysis.hpp"
 #include "queenctl/text_table.hpp"
+#include "reports/canvas.hpp"
 
-#include <Poco/String.h>
 #include <Poco/URI.h>
 
 #include <algorithm>
 #include <cmath>
-#include <sstream>
 
 namespace queen::bench::ab {
 namespace {
 
-// Blue and vermilion remain distinct with the common kinds of colour blindness.
-constexpr std::array kSideColors{"#0072b2", "#c75300"};
-constexpr const char* kInk = "#1f2328";
-constexpr const char* kGrid = "#e1e4e8";
-constexpr double kMargin = 20;
-constexpr double kHeaderHeight = 80;
+using namespace reports;
 
-struct Point {
-    double x, y;
-};
+std::vector<std::string> legend_of(const Experiment& experiment) {
+    return {experiment.sides[0].label, experiment.sides[1].label};
+}
 
-/// An SVG image with a title and a legend. Its opaque background keeps it legible on a dark page.
-class Canvas {
-public:
-    Canvas(Point size, const std::string& title, const Experiment& experiment) {
-        out_ << R"(<svg xmlns="http://www.w3.org/2000/svg" role="img" width=")" << size.x
-             << R"(" height=")" << size.y << R"(" viewBox="0 0 )" << size.x << " " << size.y
-             << R"(" font-family="system-ui, sans-serif" font-size="12"><title>)"
-             << escape_markup(title) << "</title>\n"
-             << R"(<rect width="100%" height="100%" rx="6" fill="#fff"/>)"
-             << R"(<g font-size="15" font-weight="600">)";
-        text({kMargin, 28}, title);
-        out_ << "</g>";
-        double x = kMargin;
-        for (const std::size_t side : {0U, 1U}) {
-            const std::string label = ctl::cut_to(experiment.sides[side].label, 26);
-            dot({x + 4, 46}, kSideColors[side]);
-            text({x + 14, 50}, label);
-            x += 30 + 7 * static_cast<double>(ctl::display_width(label));
-        }
-    }
-
-    void text(Point at, std::string_view content, const char* anchor = "start",
-              const char* color = kInk) {
-        out_ << R"(<text x=")" << at.x << R"(" y=")" << at.y << R"(" text-anchor=")" << anchor
-             << R"(" fill=")" << color << R"(">)" << escape_markup(content) << "</text>\n";
-    }
-
-    void line(Point from, Point to, const char* color, double width = 1) {
-        out_ << R"(<path d="M)" << from.x << " " << from.y << "L" << to.x << " " << to.y
-             << R"(" stroke=")" << color << R"(" stroke-width=")" << width << "\"/>\n";
-    }
-
-    void dot(Point at, const char* color) {
-        out_ << R"(<circle r="4" cx=")" << at.x << R"(" cy=")" << at.y << R"(" fill=")" << color
-             << "\"/>\n";
-    }
-
-    std::string finish() const { return out_.str() + "</svg>\n"; }
-
-private:
-    std::ostringstream out_;
-};
-
-/// Maps a range of values to a range of pixels, and clips values outside it.
-struct Axis {
-    double min = 0, max = 1;
-    double from = 0, to = 0; ///< pixels
-    bool logarithmic = false;
-    std::vector<double> ticks;
-
-    double operator()(double value) const {
-        value = std::clamp(value, min, max);
-        return std::lerp(from, to,
-                         logarithmic ? std::log(value / min) / std::log(max / min)
-                                     : (value - min) / (max - min));
-    }
-};
-
-/// An axis with round ticks for the values of the rows. It starts at zero unless `allow_log` is set
-/// and the values are far apart.
 Axis value_axis(std::span<const Row> rows, double from, double to, bool allow_log) {
     double least = HUGE_VAL;
     double most = 0;
@@ -95,19 +29,7 @@ Axis value_axis(std::span<const Row> rows, double from, double to, bool allow_lo
             }
         }
     }
-    most = most > 0 ? most : 1;
-    const auto decade = [](double value) { return std::pow(10, std::floor(std::log10(value))); };
-    const double leading = most / decade(most);
-    const double step = decade(most) * (leading > 5 ? 2 : leading > 2.5 ? 1 : 0.5);
-
-    Axis axis{.from = from, .to = to, .logarithmic = allow_log && least > 0 && most > 30 * least};
-    axis.min = axis.max = axis.logarithmic ? decade(least) : 0;
-    axis.ticks.push_back(axis.min);
-    while (axis.max < most) {
-        axis.max = axis.logarithmic ? axis.max * 10 : axis.max + step;
-        axis.ticks.push_back(axis.max);
-    }
-    return axis;
+    return round_axis(least, most, from, to, allow_log);
 }
 
 std::string bar_chart(const Experiment& experiment, const Series& series) {
@@ -121,7 +43,7 @@ std::string bar_chart(const Experiment& experiment, const Series& series) {
     };
     Canvas canvas({2 * (kPanel.x + kMargin), corner(rows.size() + 1).y - 10},
                   ctl::cut_to(title_of(series, test) + ": " + test.workload.description, 110),
-                  experiment);
+                  legend_of(experiment));
     for (std::size_t i = 0; i < rows.size(); ++i) {
         const Row& row = rows[i];
         const Point at = corner(i);
@@ -154,7 +76,7 @@ std::string line_chart(const Experiment& experiment, const Series& series,
     const Axis y = value_axis(rows, kBottom, kHeaderHeight + 10, true);
 
     Canvas canvas(kSize, rows.front().metric.title() + (y.logarithmic ? ", log scale" : ""),
-                  experiment);
+                  legend_of(experiment));
     for (const double tick : y.ticks) {
         canvas.line({kLeft, y(tick)}, {kRight, y(tick)}, kGrid);
         canvas.text({kLeft - 8, y(tick) + 4}, format_number(tick), "end");
@@ -206,15 +128,6 @@ std::vector<Chart> charts_of(const Experiment& experiment, const Series& series)
             {name + "-" + rows.front().metric.key + ".svg", line_chart(experiment, series, rows)});
     }
     return charts;
-}
-
-std::string escape_markup(std::string_view text) {
-    std::string escaped = ctl::printable(text);
-    for (const auto& [character, entity] :
-         {std::pair{"&", "&amp;"}, {"<", "&lt;"}, {">", "&gt;"}, {"\"", "&quot;"}}) {
-        Poco::replaceInPlace(escaped, character, entity);
-    }
-    return escaped;
 }
 
 } // namespace queen::bench::ab

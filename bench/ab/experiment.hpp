@@ -45,9 +45,11 @@ struct Round {
         double share = 0; ///< of its group's deliveries while the producers ran, in percent
         double p50_ms = 0, p99_ms = 0;
         double time = 0; ///< like `share`, of the time that the consumers worked
+        double p95_ms = 0;
     };
     std::map<std::pair<std::string, std::string>, Part> parts{}; ///< by group and prefix
-    double handovers = 0; ///< the batches that went to another consumer, in percent
+    double handovers = 0;       ///< the batches that went to another consumer, in percent
+    double typical_wait_ms = 0; ///< see kTypicalWait
 };
 
 enum class Status { completed, too_slow, failed };
@@ -72,6 +74,8 @@ struct Replay {
     replay::Recording recording;
     double speed = 1;
     bool has_customers = false; ///< or priorities; the report then has several rows for a group
+    std::vector<std::string> assumptions;
+    std::string missing_evidence; ///< unless it is empty, no side wins
 
     Nanoseconds length() const {
         return std::chrono::round<Nanoseconds>(recording.length() / speed);

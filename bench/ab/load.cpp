@@ -28,8 +28,10 @@ void record_breakdown(const Breakdown& breakdown, Round& round) {
     for (const auto& [key, part] : breakdown.parts) {
         round.parts[key] = {percent(part.contended, by_group[key.first]),
                             part.latencies.milliseconds(0.5), part.latencies.milliseconds(0.99),
-                            percent(part.work.count(), work[key.first])};
+                            percent(part.work.count(), work[key.first]),
+                            part.latencies.milliseconds(0.95)};
     }
+    round.typical_wait_ms = typical_wait(breakdown.customers);
     round.handovers = percent(breakdown.handovers, breakdown.batches);
 }
 
@@ -82,7 +84,8 @@ private:
 class ReplayLoad final : public Load {
 public:
     ReplayLoad(const Deployment& deployment, const Case& test)
-        : replay_(*test.replay), player_(replay_.recording, test.workload, deployment.endpoint()) {
+        : replay_(*test.replay),
+          player_(replay_.recording, test.workload, deployment.endpoint(), replay_.speed) {
         create_groups(deployment.conninfo(), player_.groups());
         create_partitions(deployment.conninfo(), test.workload, replay_.recording.partitions);
     }
@@ -94,13 +97,14 @@ public:
 
     /// Plays a few of the first messages an extra time.
     void warm_up(Nanoseconds duration, Nanoseconds grace, Outcome& outcome) override {
-        constexpr std::ptrdiff_t kMaxMessages = 20;
+        // Extra jobs take time, and would use up a rate.
+        const std::ptrdiff_t most = replay_.recording.rules.limited() ? 1 : 20;
         const auto& all = replay_.recording.arrivals;
         const auto early = std::ranges::count_if(all, [&](const replay::Arrival& arrival) {
             return arrival.time - all.front().time <= duration * replay_.speed;
         });
         Round ignored;
-        play({all.begin(), all.begin() + std::min(early, kMaxMessages)}, grace, ignored, outcome);
+        play({all.begin(), all.begin() + std::min(early, most)}, grace, ignored, outcome);
         pause(duration / 10); // the caller repeats the warm-up, and must not flood the queue
     }
 
@@ -108,7 +112,7 @@ private:
     void play(std::span<const replay::Arrival> arrivals, Nanoseconds grace, Round& round,
               Outcome& outcome) {
         const SteadyTime start = now();
-        const bool finished = player_.play(arrivals, replay_.speed, grace);
+        const bool finished = player_.play(arrivals, grace);
         record(player_, finished, now() - start, grace, round, outcome);
     }
 

@@ -25,6 +25,7 @@ std::vector<PrefixRow> prefix_rows(const Case& test) {
                 mean.share += part.share / static_cast<double>(test.outcomes[side].rounds.size());
                 mean.time += part.time / static_cast<double>(test.outcomes[side].rounds.size());
                 mean.p50_ms += part.p50_ms / static_cast<double>(sides[side].size());
+                mean.p95_ms += part.p95_ms / static_cast<double>(sides[side].size());
                 mean.p99_ms += part.p99_ms / static_cast<double>(sides[side].size());
             }
             row.sides[side] = sides[side].empty() ? std::nullopt : std::optional(mean);
@@ -41,7 +42,7 @@ std::vector<std::vector<std::string>> prefix_table(const Experiment& experiment,
     constexpr std::array kColumns{
         std::pair{" share (%)", &Round::Part::share}, std::pair{" p50 (ms)", &Round::Part::p50_ms},
         std::pair{" p99 (ms)", &Round::Part::p99_ms}, std::pair{" time (%)", &Round::Part::time}};
-    std::vector<std::vector<std::string>> table{{"group", "prefix"}};
+    std::vector<std::vector<std::string>> table{{"group", "customer"}};
     for (const auto& column : kColumns) {
         for (const Side& side : experiment.sides) {
             table.front().push_back(side.label + column.first);
@@ -50,7 +51,7 @@ std::vector<std::vector<std::string>> prefix_table(const Experiment& experiment,
     const char* unnamed = test.workload.noisy_partitions > 0 ? "(other customers)" : "(none)";
     for (const PrefixRow& row : prefix_rows(test)) {
         auto& cells = table.emplace_back();
-        cells = {row.group == kQueueModeGroup ? "(queue mode)" : row.group,
+        cells = {row.group == kQueueModeGroup ? "-" : row.group,
                  row.prefix.empty() ? unnamed : row.prefix};
         for (const auto& column : kColumns) {
             for (const auto& part : row.sides) {

@@ -2,6 +2,7 @@
 
 #include "base/estimate.hpp"
 #include "queenctl/text_table.hpp"
+#include "replay/assumptions.hpp"
 #include "settings/values.hpp"
 
 #include <algorithm>
@@ -11,7 +12,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// A recording shows when messages arrived, but not how its clients were set up.
 constexpr std::array<std::string_view, 6> kClientOptions{
     "producers", "consumers", "pop_batch", "pop_partitions", "poll_interval", "work_time"};
 
@@ -32,6 +32,13 @@ Workload clients_of(const replay::Recording& recording, const Overrides& overrid
                       .pop_batch = tasks ? 1 : 100,
                       .pop_partitions = tasks ? 1 : 10,
                       .groups = std::ssize(recording.groups)};
+    if (const conformance::WorkerPool& workers = recording.workers; workers.slots > 0) {
+        workload.consumers = workers.slots;
+        if (workers.batch > 0 || tasks) {
+            workload.pop_batch = std::max<std::int64_t>(workers.batch, 1);
+        }
+        workload.pop_partitions = workers.partitions;
+    }
     for (const auto& entry : overrides) {
         check_usage(std::ranges::count(kClientOptions, entry.first) > 0,
                     settings::shown(entry.first) +
@@ -66,6 +73,22 @@ Case plan_replay(const ctl::Arguments& arguments, std::int64_t rounds, const Ove
         std::ranges::adjacent_find(customers, std::not_equal_to{}) != customers.end();
 
     Case test{.workload = clients_of(recording, overrides), .replay = plan};
+    const auto is_set = [&](std::string_view key) {
+        return std::ranges::count(overrides, key, &Overrides::value_type::first) > 0;
+    };
+    const auto work_time =
+        is_set("work_time") ? std::optional(test.workload.work_time) : std::nullopt;
+    recording.workers_estimated = recording.workers_estimated && !is_set("consumers");
+    plan->assumptions = replay::assumptions_of(recording, work_time);
+    plan->assumptions.emplace_back(
+        "Each slot of every group pops for itself from one broker, and prefetches nothing.");
+    if (plan->speed != 1) {
+        plan->assumptions.emplace_back("The speed also divides recorded durations, delays and the "
+                                       "periods of rates, and so the waits.");
+    }
+    if (recording.describes_queue) {
+        plan->missing_evidence = replay::missing_evidence(recording, work_time);
+    }
     test.workload.description =
         recording.queue + ", " + recording.summary() +
         (plan->speed == 1 ? "" : ", at " + format_number(plan->speed) + "× speed");

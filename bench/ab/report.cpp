@@ -4,23 +4,14 @@
 #include "ab/prefixes.hpp"
 #include "load/event_loop.hpp"
 #include "queenctl/text_table.hpp"
+#include "reports/page.hpp"
 
 namespace queen::bench::ab {
 namespace {
 
-constexpr std::array kSideKeys{"a", "b"};
+using reports::print_table;
 
-void print_table(std::ostream& out, const std::vector<std::vector<std::string>>& cells) {
-    std::vector<ctl::TextTable::Column> columns;
-    for (const std::string& title : cells.front()) {
-        columns.push_back({title});
-    }
-    ctl::TextTable table(std::move(columns));
-    for (const auto& row : std::span(cells).subspan(1)) {
-        table.add(row);
-    }
-    table.print(out);
-}
+constexpr std::array kSideKeys{"a", "b"};
 
 void print_case(std::ostream& out, const Experiment& experiment, const Case& test) {
     print_table(out, table_of(experiment, test));
@@ -102,6 +93,7 @@ void write_prefixes(json::Writer& json, const Case& test) {
                 write_map(json.key(kSideKeys[side]),
                           std::map<std::string, double>{{"share", part->share},
                                                         {"p50", part->p50_ms},
+                                                        {"p95", part->p95_ms},
                                                         {"p99", part->p99_ms},
                                                         {"time", part->time}});
             }
@@ -118,6 +110,13 @@ void write_case(json::Writer& json, const Experiment& experiment, const Case& te
     json.key("seconds").number(to_seconds(test.workload.duration));
     json.key("verdict").string(verdict.text);
     write_side(json.key("better"), verdict.better);
+    if (test.replay) {
+        json.key("assumptions").begin_array();
+        for (const std::string& line : test.replay->assumptions) {
+            json.string(line);
+        }
+        json.end_array();
+    }
     if (test.load) {
         json.key("load").begin_object().key("average").number(test.load->average);
         json.key("othersPercent").number(test.load->others_percent).end_object();

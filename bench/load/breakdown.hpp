@@ -1,5 +1,6 @@
 #pragma once
 #include "load/latency.hpp"
+#include "model/customers.hpp"
 
 #include <map>
 #include <string>
@@ -26,6 +27,7 @@ struct Breakdown {
     }
 
     std::map<Key, Part> parts;
+    CustomerWaits customers;    ///< of a replay
     std::int64_t batches = 0;   ///< of a partition that had been delivered before
     std::int64_t handovers = 0; ///< those that went to another consumer than the previous one
 };

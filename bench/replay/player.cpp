@@ -5,6 +5,7 @@
 #include "base/json/json.hpp"
 #include "base/splitmix.hpp"
 #include "base/text/text.hpp"
+#include "replay/replay_queue.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -27,12 +28,6 @@ std::string make_noise(const Recording& recording) {
         noise[i] = "0123456789abcdef"[splitmix(i) & 15U];
     }
     return noise;
-}
-
-/// The text of a JSON string, without the quotes.
-std::string escaped(std::string_view text) {
-    const std::string quoted = json::quoted(text);
-    return quoted.substr(1, quoted.size() - 2);
 }
 
 /// Reads a transaction id, "PRODUCER-SEQUENCE".
@@ -145,46 +140,90 @@ private:
             return;
         }
         deliveries_.clear();
+        runs_.clear();
+        Nanoseconds work{};
         for (std::size_t i = 0; i < messages.size(); ++i) {
-            deliveries_.push_back(
-                verify(messages.at(i), received,
-                       player_.clients_.work_time / static_cast<std::int64_t>(messages.size())));
+            receive(messages.at(i), received, static_cast<std::int64_t>(messages.size()));
+            work += runs_.back().duration;
         }
         count_handovers(group_, deliveries_);
         ++context_.open_batches;
-        context_.loop.at(received + player_.clients_.work_time, [this] { ack(); });
+        context_.loop.at(received + work, [this] { ack(); });
     }
 
-    /// @param work the message's part of the time that its batch is held
-    Delivery verify(json::Value message, SteadyTime received, Nanoseconds work) {
+    /// Verifies a message of a batch, and finds out how it runs.
+    void receive(json::Value message, SteadyTime received, std::int64_t batch) {
         Delivery delivery{.offset = message["offset"].integer().value_or(-1),
                           .intact = false,
                           .transaction_id = message["transactionId"].string(),
                           .partition_id = message["partitionId"].string(),
                           .lease_id = message["leaseId"].string()};
         Message& id = delivery.message;
-        SteadyTime due = received;
-        std::string row;
+        const Planned* planned = nullptr;
         if (read_id(delivery.transaction_id, id) && id.producer < player_.planned_.size() &&
             id.sequence < player_.planned_[id.producer].size()) {
-            const Planned& planned = player_.planned_[id.producer][id.sequence];
-            due = planned.due;
-            row = player_.row_of(*planned.arrival);
-            id.partition = planned.arrival->partition;
+            planned = &player_.planned_[id.producer][id.sequence];
+            id.partition = planned->arrival->partition;
             delivery.intact =
                 message["partition"].string() == player_.recording_.partitions[id.partition] &&
-                message["data"].string() == player_.filler(id, *planned.arrival);
+                message["data"].string() == player_.filler(id, *planned->arrival);
         }
-        if (group_.verifier.delivered(delivery, requested_)) {
-            context_.statistics.end_to_end.add(received - due);
-            context_.statistics.breakdown.add(group_.name, row, received - due,
-                                              received <= context_.producing_until, work);
+        Run run{};
+        if (follows_failure(delivery, deliveries_.size())) {
+            run.retry_after = Nanoseconds{};
+            player_.retries_.try_emplace({&group_, planned}, 0);
+        } else if (planned != nullptr) {
+            run = player_.next_run(group_, *planned);
+            if (!player_.recording_.finished(*planned->arrival)) {
+                run.duration += player_.clients_.work_time / batch;
+            }
         }
-        return delivery;
+        if (group_.verifier.delivered(delivery, requested_) && planned != nullptr) {
+            player_.count_wait(group_, *planned, received, run.duration);
+        }
+        deliveries_.push_back(delivery);
+        runs_.push_back(run);
+    }
+
+    /// With ordering, a failure releases the later messages of its partition.
+    bool follows_failure(const Delivery& delivery, std::size_t position) const {
+        return player_.recording_.delivery != DeliveryMode::unordered && position > 0 &&
+               runs_[position - 1].retry_after &&
+               deliveries_[position - 1].partition_id == delivery.partition_id;
+    }
+
+    void write_acks() {
+        body_.clear();
+        json::Writer out(body_);
+        out.begin_object()
+            .key("consumerGroup")
+            .string(group_.name)
+            .key("acknowledgments")
+            .begin_array();
+        acks_ = 0;
+        for (std::size_t i = 0; i < deliveries_.size(); ++i) {
+            const Delivery& delivery = deliveries_[i];
+            if (player_.recording_.delivery == DeliveryMode::cumulative &&
+                follows_failure(delivery, i)) {
+                continue;
+            }
+            out.begin_object().key("transactionId").string(delivery.transaction_id);
+            out.key("partitionId")
+                .string(delivery.partition_id)
+                .key("leaseId")
+                .string(delivery.lease_id);
+            out.key("status").string(runs_[i].retry_after ? "failed" : "completed");
+            if (const auto delay = runs_[i].retry_after) {
+                out.key("delayMs").integer(*delay / std::chrono::milliseconds(1));
+            }
+            out.end_object();
+            ++acks_;
+        }
+        out.end_array().end_object();
     }
 
     void ack() {
-        write_ack(body_, escaped(group_.name), deliveries_, false);
+        write_acks();
         connection_.send("POST", "/api/v1/ack/batch", body_, [this](const Response& response) {
             if (succeeded(response)) {
                 acked(response);
@@ -193,10 +232,12 @@ private:
     }
 
     void acked(const Response& response) {
-        if (read_ack(response.body) == deliveries_.size()) {
+        if (read_ack(response.body) == acks_) {
             const SteadyTime time = now();
-            for (const Delivery& delivery : deliveries_) {
-                group_.verifier.acknowledged(delivery, time);
+            for (std::size_t i = 0; i < deliveries_.size(); ++i) {
+                if (!runs_[i].retry_after) {
+                    group_.verifier.acknowledged(deliveries_[i], time);
+                }
             }
         } else {
             count_error(response); // the lease has ended, so a retry cannot succeed
@@ -211,19 +252,24 @@ private:
     SteadyTime requested_{};
     std::optional<json::Document> response_; ///< the deliveries point into it
     std::vector<Delivery> deliveries_;
+    std::vector<Run> runs_; ///< one for each delivery
+    std::size_t acks_ = 0;
 };
 
-Player::Player(const Recording& recording, Workload clients, Endpoint broker)
+Player::Player(const Recording& recording, Workload clients, Endpoint broker, double speed)
     : recording_(recording), clients_(std::move(clients)), broker_(std::move(broker)),
+      speed_(speed),
+      traffic_(recording.traffic(clients_.work_time.count() > 0 ? std::optional(Nanoseconds{})
+                                                                : std::nullopt)),
       noise_(make_noise(recording)), customers_(recording.customers()),
+      listed_customers_(recording.listed_customers()),
       planned_(static_cast<std::size_t>(clients_.producers)) {
     const DeliveryMode mode = recording.delivery;
-    BlockingClient(broker_).call("POST", "/api/v1/configure",
-                                 R"({"queue":)" + json::quoted(recording.queue) + R"(,"options":)" +
-                                     (mode == DeliveryMode::unordered ? R"({"ordering":"none"}})"
-                                      : mode == DeliveryMode::individual
-                                          ? R"({"ackMode":"individual"}})"
-                                          : "{}}"));
+    for (const Run& run : traffic_.runs) {
+        longest_pause_ = std::max(longest_pause_, scaled(run.duration * clients_.pop_batch +
+                                                         run.retry_after.value_or(Nanoseconds{})));
+    }
+    longest_pause_ += clients_.work_time + create_queue(broker_, recording, speed);
     context_.producers.resize(planned_.size());
     context_.producing_until = now();
     for (std::uint32_t id = 0; id < planned_.size(); ++id) {
@@ -246,7 +292,7 @@ std::string_view Player::filler(const Message& message, const Arrival& arrival) 
                                            std::max(arrival.bytes, 2U) - 2);
 }
 
-bool Player::play(std::span<const Arrival> arrivals, double speed, Nanoseconds grace) {
+bool Player::play(std::span<const Arrival> arrivals, Nanoseconds grace) {
     context_.statistics = {};
     if (receivers_.empty()) {
         for (Group& group : groups_) {
@@ -255,22 +301,22 @@ bool Player::play(std::span<const Arrival> arrivals, double speed, Nanoseconds g
             }
         }
     }
-    const auto scaled = [&](Nanoseconds time) {
-        return std::chrono::round<Nanoseconds>(time / speed);
+    const auto played = [&](const Arrival& arrival) {
+        return std::max(arrival.time, recording_.opens);
     };
     const auto caught_up = [&] {
         return context_.open_batches == 0 && std::ranges::all_of(senders_, &Client::finished) &&
-               undelivered() == 0;
+               undelivered() == 0 && retries_.empty();
     };
     const auto pauses = [&](const Arrival& before, const Arrival& after) {
-        return scaled(after.time - before.time) > kLongPause;
+        return scaled(played(after) - played(before)) > kLongPause;
     };
     SteadyTime start = now();
     while (!arrivals.empty()) {
         const auto last =
             std::min(std::ranges::adjacent_find(arrivals, pauses), arrivals.end() - 1);
         const auto due = [&](const Arrival& arrival) {
-            return start + scaled(arrival.time - arrivals.front().time);
+            return start + scaled(played(arrival) - played(arrivals.front()));
         };
         for (const Arrival& arrival : std::span(arrivals.begin(), last + 1)) {
             // One producer writes all messages of a partition, which keeps them in order.
@@ -283,8 +329,9 @@ bool Player::play(std::span<const Arrival> arrivals, double speed, Nanoseconds g
         start = std::min(next, now());
         arrivals = {last + 1, arrivals.end()};
     }
-    for (std::int64_t before = undelivered(); !context_.loop.run_until(now() + grace, caught_up);) {
-        if (std::exchange(before, undelivered()) == undelivered()) {
+    for (std::int64_t before = runs_;
+         !context_.loop.run_until(now() + grace + longest_pause_, caught_up);) {
+        if (std::exchange(before, runs_) == runs_) {
             return false;
         }
     }
@@ -302,10 +349,32 @@ std::int64_t Player::undelivered() const {
     return messages;
 }
 
-/// The row of the report in which a message counts.
-std::string Player::row_of(const Arrival& arrival) const {
-    return std::string(customers_[arrival.partition]) +
-           (arrival.priority > 0 ? " (priority " + std::to_string(arrival.priority) + ")" : "");
+Nanoseconds Player::scaled(Nanoseconds time) const {
+    return std::chrono::round<Nanoseconds>(time / speed_);
+}
+
+Run Player::next_run(const Group& group, const Planned& planned) {
+    const auto job = static_cast<std::size_t>(planned.arrival - recording_.arrivals.data());
+    const auto retries = retries_.try_emplace({&group, &planned}, 0).first;
+    const Run& run = traffic_.runs[traffic_.jobs[job].first_run + retries->second++];
+    ++runs_;
+    if (!run.retry_after) {
+        retries_.erase(retries);
+        return {scaled(run.duration)};
+    }
+    return {scaled(run.duration), scaled(*run.retry_after)};
+}
+
+void Player::count_wait(const Group& group, const Planned& planned, SteadyTime received,
+                        Nanoseconds work) {
+    const Arrival& arrival = *planned.arrival;
+    const Nanoseconds before_opening = std::max(recording_.opens, arrival.time) - arrival.time;
+    const Nanoseconds wait = received - planned.due + scaled(before_opening);
+    Breakdown& breakdown = context_.statistics.breakdown;
+    context_.statistics.end_to_end.add(wait);
+    breakdown.add(group.name, with_priority(listed_customers_[arrival.partition], arrival.priority),
+                  wait, received <= context_.producing_until, work);
+    breakdown.customers[with_priority(customers_[arrival.partition], arrival.priority)].add(wait);
 }
 
 Verification Player::verification() const {

@@ -20,6 +20,8 @@ using namespace std::chrono_literals;
 using ctl::Arguments;
 
 constexpr ctl::Flag kRecordFlags[] = {
+    {"url", "URL,...", "every broker that serves the queue ($QUEEN_URL, or the local broker)"},
+    {"group", "NAME", "the group whose deliveries are recorded (queue mode, or the first)"},
     {"duration", "TIME", "record from now on for this long, or until Ctrl-C (60s)"},
     {"last", "TIME", "instead, read the stored messages of this period before now"},
     {"output", "FILE", "where to write the recording (queen-recording.jsonl)"},
@@ -72,7 +74,14 @@ int run_record(const Arguments& arguments) {
                            .clock = SystemClock::instance(),
                            .environment = settings::process_environment()};
     const ctl::Session session{arguments, terminal};
-    Recorder recorder(valid(session.client()), queue);
+    const std::vector<std::string> urls = split(arguments.text("url"));
+    Recorder recorder(valid(urls.empty() ? session.client() : session.client(urls.front())), queue,
+                      arguments.text("group"));
+    for (std::size_t i = 1; i < urls.size(); ++i) {
+        check_usage(std::ranges::count(urls, urls[i]) == 1,
+                    "--url repeats " + settings::shown(urls[i]));
+        recorder.add_broker(valid(session.client(urls[i])));
+    }
     if (stored) {
         const auto since = SystemClock::wall() - std::chrono::ceil<WallTime::duration>(length);
         check_usage(recorder.start(since), "the queue " + shown_queue + " does not exist");
@@ -97,6 +106,10 @@ int run_record(const Arguments& arguments) {
         std::cerr << "warning: " << warning << "\n";
     }
     if (arguments.has("hash-names")) {
+        if (!recording.source.options.empty()) {
+            std::cerr << "warning: the source's options may contain names, and are left out; give "
+                         "them to what-if as --set source.OPTION=VALUE\n";
+        }
         hash_names(recording, random_key());
     }
     const std::string text = format_recording(recording);
@@ -106,6 +119,12 @@ int run_record(const Arguments& arguments) {
                      "\"messages\" from its header\n";
     }
     std::cout << ctl::printable(file) << ": " << recording.summary() << "\n";
+    const Coverage coverage = recording.coverage();
+    std::cout << "saw " << coverage.text() << "\n";
+    if (!coverage.sufficient()) {
+        std::cerr << "warning: a comparison needs 90% of the deliveries; name every broker in "
+                     "--url, and record with --duration while the workers run\n";
+    }
     return 0;
 }
 
@@ -113,8 +132,10 @@ int run_record(const Arguments& arguments) {
 
 Command record_command() {
     std::vector<ctl::Flag> flags = join({ctl::global_flags(), kRecordFlags});
-    std::erase_if(flags, [](const ctl::Flag& flag) { return flag.name == "json"; });
-    return {"record", "record the traffic of a queue, without payloads, for ab --replay",
+    std::erase_if(flags,
+                  [](const ctl::Flag& flag) { return flag.name == "json" || flag.value == "URL"; });
+    return {"record",
+            "record the traffic of a queue, without payloads, for what-if and ab --replay",
             std::move(flags), run_record, "QUEUE"};
 }
 

@@ -16,7 +16,6 @@ using namespace std::chrono_literals;
 // Together, these keep a response to a few megabytes. They are guesses.
 constexpr std::size_t kPartitionsPerFetch = 128;
 constexpr std::int64_t kBytesPerFetch = 4 << 20;
-constexpr std::size_t kGroupsPerPage = 1'000;
 constexpr int kAttempts = 5;
 
 std::int64_t integer(json::Value value) {
@@ -37,7 +36,7 @@ WallTime time_of(json::Value record) {
 
 json::Document Recorder::call(const std::string& method, const std::string& path,
                               const ctl::Query& query, const std::string& body) {
-    auto response = client_.call(method, path, query, body);
+    auto response = brokers_.front().client.call(method, path, query, body);
     // A recording that has begun outlasts a short outage.
     const auto temporary = [&] {
         return response ? response->status == 429 || response->status == 503
@@ -45,7 +44,7 @@ json::Document Recorder::call(const std::string& method, const std::string& path
     };
     for (int attempt = 1; attempt < kAttempts && temporary(); ++attempt) {
         pause(1s);
-        response = client_.call(method, path, query, body);
+        response = brokers_.front().client.call(method, path, query, body);
     }
     if (!response || response->status != 200) {
         throw std::runtime_error(response ? ctl::refusal(*response) : response.error().message);
@@ -76,8 +75,9 @@ bool Recorder::list_changes() {
             const json::Value listed = page["partitions"].at(i);
             Entry& entry = *partitions_.try_emplace(std::string(listed["name"].string())).first;
             Partition& partition = entry.second;
-            if (partition.id != listed["id"].string()) {
-                partition.id = listed["id"].string();
+            if (const Uuid id = parse_uuid(listed["id"].string()).value_or(Uuid());
+                partition.id != id) {
+                seen_.partitions[entry.first].id = partition.id = id;
                 partition.next = changed_since_.empty() ? integer(listed["logStart"]) : 0;
             }
             partition.end = integer(listed["lastOffset"]) + 1;
@@ -110,6 +110,7 @@ json::Document Recorder::fetch(std::span<const Read> reads, std::int64_t bytes_e
 }
 
 bool Recorder::start(std::optional<WallTime> since) {
+    seen_.opened = since.value_or(SystemClock::wall());
     const bool exists = list_changes();
     if (since) {
         for (std::size_t first = 0; first < unread_.size(); first += kPartitionsPerFetch) {
@@ -120,6 +121,15 @@ bool Recorder::start(std::optional<WallTime> since) {
         for (Entry* entry : unread_) {
             entry->second.next = entry->second.end;
         }
+    }
+    try_to_read("groups", &Recorder::read_groups);
+    if (exists && !group_.empty()) {
+        try_to_read("backlog", &Recorder::read_depth);
+    }
+    for (Entry* entry : unread_) {
+        Partition& partition = entry->second;
+        partition.next = std::clamp<std::int64_t>(
+            partition.end - seen_.partitions[entry->first].pending, 0, partition.next);
     }
     return exists;
 }
@@ -159,15 +169,20 @@ void Recorder::skip_older(std::span<Entry* const> entries, WallTime since) {
 
 bool Recorder::read() {
     list_changes();
-    std::int64_t messages = std::ssize(recording_.arrivals);
-    std::int64_t partitions = std::ssize(recording_.partitions);
+    std::int64_t messages = messages_;
+    std::int64_t partitions = active_partitions_;
     for (const Entry* entry : unread_) {
         messages += entry->second.end - entry->second.next;
-        partitions += entry->second.index ? 0 : 1;
+        partitions += seen_.partitions[entry->first].messages.empty() ? 1 : 0;
     }
-    if (messages > kMaxMessages || partitions > kMaxPartitions) {
+    if (messages > kMaxMessages || partitions > kMaxPartitions ||
+        std::ssize(seen_.events) > 2 * kMaxRuns) {
         return false;
     }
+    if (group_.empty()) {
+        try_to_read("groups", &Recorder::read_groups);
+    }
+    read_logs();
     while (!unread_.empty()) {
         std::vector<Read> reads;
         for (; !unread_.empty() && reads.size() < kPartitionsPerFetch; unread_.pop_back()) {
@@ -190,16 +205,15 @@ void Recorder::add_records(Entry& entry, json::Value result) {
     const json::Value records = result["records"];
     for (std::size_t i = 0; i < records.size() && partition.next < partition.end; ++i) {
         const json::Value record = records.at(i);
-        if (!partition.index) {
-            partition.index = static_cast<std::uint32_t>(recording_.partitions.size());
-            recording_.partitions.push_back(name);
-        }
+        auto& messages = seen_.partitions[name].messages;
+        active_partitions_ += messages.empty() ? 1 : 0;
+        ++messages_;
         const std::int64_t bytes = std::ssize(ctl::to_json(record["payload"]));
         oversized_ += bytes > kMaxMessageBytes ? 1 : 0;
-        recording_.arrivals.push_back(
-            {time_of(record).time_since_epoch(), *partition.index,
-             static_cast<std::uint32_t>(std::clamp<std::int64_t>(bytes, 1, kMaxMessageBytes)),
-             static_cast<std::uint8_t>(record["priority"].integer().value_or(0))});
+        messages[{partition.id, integer(record["offset"])}] = {
+            time_of(record),
+            static_cast<std::uint32_t>(std::clamp<std::int64_t>(bytes, 1, kMaxMessageBytes)),
+            static_cast<std::uint8_t>(record["priority"].integer().value_or(0))};
         partition.next = integer(record["offset"]) + 1;
     }
     if (const std::int64_t skipped = result["skipped"].integer().value_or(0); skipped > 0) {
@@ -217,84 +231,29 @@ void Recorder::add_records(Entry& entry, json::Value result) {
     }
 }
 
-DeliveryMode Recorder::delivery() {
-    const auto response =
-        call("GET", "/api/v1/resources/queues" + ctl::segment(queue_), {{"limit", "1"}});
-    const json::Value options = response.root()["options"];
-    if (options["ordering"].string() == "none") {
-        return DeliveryMode::unordered;
-    }
-    return options["ackMode"].string() == "individual" ? DeliveryMode::individual
-                                                       : DeliveryMode::cumulative;
-}
-
-std::vector<std::string> Recorder::groups() {
-    std::vector<std::string> names;
-    const ctl::Query limit{{"limit", std::to_string(kGroupsPerPage)}};
-    for (ctl::Query query = limit;;) {
-        const auto response = call("GET", "/api/v1/consumer-groups", query);
-        const json::Value rows = response.root();
-        for (std::size_t i = 0; i < rows.size(); ++i) {
-            if (rows.at(i)["queueName"].string() == queue_) {
-                names.emplace_back(rows.at(i)["name"].string());
-            }
-        }
-        if (rows.size() < kGroupsPerPage) {
-            return names;
-        }
-        const json::Value last = rows.at(rows.size() - 1);
-        query = limit;
-        query.emplace_back("after", last["name"].string());
-        query.emplace_back("afterQueue", last["queueName"].string());
-    }
-}
-
-/// Counts the retrying messages and dead letters, of a large queue only some. It is 0 if the broker
-/// is too old to tell.
-std::int64_t Recorder::failures() {
-    const auto response = client_.call(
-        "GET", "/api/v1/resources/queues" + ctl::segment(queue_) + "/failures", {}, {});
-    const auto report = json::Document::parse(response ? response->body : "");
-    const json::Value groups = report ? report->root()["groups"] : json::Value();
-    std::int64_t messages = 0;
-    for (std::size_t i = 0; i < groups.size(); ++i) {
-        messages += groups.at(i)["retrying"].integer().value_or(0) +
-                    groups.at(i)["deadLetters"].integer().value_or(0);
-    }
-    return messages;
-}
-
 Recording Recorder::finish() {
-    if (recording_.arrivals.empty()) {
-        return {};
-    }
+    try_to_read("groups", &Recorder::read_groups);
+    try_to_read("backlog", &Recorder::read_depth);
+    read_logs();
+    seen_.closed = SystemClock::wall();
+    try_to_read("options", &Recorder::read_options);
+    try_to_read("limits", &Recorder::read_limits);
+    try_to_read("workers", &Recorder::read_workers);
     Recording recording = std::move(recording_);
     recording.queue = queue_;
-    std::ranges::stable_sort(recording.arrivals, {}, &Arrival::time);
-    const auto start = recording.arrivals.front().time;
-    for (Arrival& arrival : recording.arrivals) {
-        arrival.time -= start;
-    }
-    try {
-        recording.delivery = delivery();
-        recording.groups = groups();
-    } catch (const std::runtime_error& error) { // the messages are worth keeping without them
-        warnings_.push_back(
-            "cannot read the queue's groups and options; add them to the file's header: " +
-            ctl::printable(error.what()));
-    }
+    recording.describes_queue = true;
+    add_observations(recording, std::move(seen_));
 
-    const auto warn = [&](std::int64_t number, const std::string& what) {
+    const auto warn_of = [&](std::int64_t number, const std::string& what) {
         if (number > 0) {
-            warnings_.push_back(what + ": " + format_number(static_cast<double>(number)));
+            warn(what + ": " + format_number(static_cast<double>(number)));
         }
     };
-    warn(removed_, "messages that were deleted or unreadable before they could be recorded");
-    warn(failures(), "retrying messages and dead letters, whose failures a replay leaves out");
-    warn(oversized_, "messages that were recorded as smaller than they are");
-    warn(std::ssize(recording.groups) - kMaxGroups, "groups beyond the limit of a recording");
-    warn(std::ssize(partitions_) - kMaxPartitions,
-         "idle partitions beyond the limit of a recording");
+    warn_of(removed_, "messages that were deleted or unreadable before they could be recorded");
+    warn_of(oversized_, "messages that were recorded as smaller than they are");
+    warn_of(std::ssize(recording.groups) - kMaxGroups, "groups beyond the limit of a recording");
+    warn_of(std::ssize(partitions_) - kMaxPartitions,
+            "idle partitions beyond the limit of a recording");
     recording.groups.resize(std::min<std::size_t>(recording.groups.size(), kMaxGroups));
     recording.idle_partitions = std::min<std::int64_t>(std::ssize(partitions_), kMaxPartitions) -
                                 std::ssize(recording.partitions);

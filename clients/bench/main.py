@@ -15,6 +15,7 @@ import measure
 import servers
 import soak
 import steps
+import what_if
 from report import alternate, print_table, verdict
 from systems import ROOT, Celery, Graphile, Queen, System
 
@@ -47,6 +48,8 @@ def parse_arguments() -> argparse.Namespace:
                              f"{FAILING_JOBS:,} that fail")
     parser.add_argument("--tracked", action="store_true",
                         help="only compare a backlog of tracked jobs with one of untracked jobs")
+    parser.add_argument("--what-if", action="store_true",
+                        help="only check the predictions of the queen-bench beside the broker")
     light = parser.add_argument_group("jobs that arrive one at a time")
     light.add_argument("--light-load", action="store_true", help="measure only these")
     light.add_argument("--systems", nargs="+", choices=light_load.SYSTEMS,
@@ -174,6 +177,9 @@ def main() -> None:
         broker, database = queend.server, queend.database
         if arguments.soak:
             soak.report(queend, folder, arguments.soak, arguments.rate, arguments.plot)
+            return
+        if arguments.what_if:
+            what_if.report(arguments.queend.with_name("queen-bench"), broker.url, folder, arguments.rounds)
             return
         if arguments.steps:
             steps.report(broker, database, arguments.steps, arguments.absurd_schema,

@@ -3,6 +3,7 @@
 
 #include <queen/plugin/types.hpp>
 
+#include <array>
 #include <deque>
 #include <map>
 #include <mutex>
@@ -22,6 +23,8 @@ struct DeliveryEvent {
         failed,   ///< it will be delivered again
         postponed
     };
+    static constexpr std::array<std::string_view, 5> kKindNames{"delivered", "consumed", "finished",
+                                                                "failed", "postponed"};
     static constexpr std::int32_t kUnknown = -1;
 
     Kind kind = Kind::delivered;

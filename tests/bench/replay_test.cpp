@@ -61,7 +61,7 @@ TEST(RecordingFile, AnErrorNamesTheLineAndTheCause) {
     const std::pair<std::string, const char*> cases[] = {
         {"", "f: the recording has no messages"},
         {"time,partition\n", "f:1: expected a header"},
-        {R"({"format":"queen-recording","version":3})", "version must be the number 1 or 2"},
+        {R"({"format":"queen-recording","version":4})", "version must be the number 1, 2 or 3"},
         {header() + R"([0,"p",1,{"priority":6}])", "priority must be an integer from 0 to 5"},
         {header(","), "f:1: the line is not valid JSON"},
         {header(R"(,"group":[])"), "\"group\" is not a field"},
@@ -140,8 +140,8 @@ protected:
     static void play(const Recording& recording) {
         Player player(recording,
                       {.producers = 2, .consumers = 2, .pop_batch = 50, .pop_partitions = 9},
-                      Endpoint::loopback(broker_->port()));
-        ASSERT_TRUE(player.play(recording.arrivals, 100, 1min));
+                      Endpoint::loopback(broker_->port()), 100);
+        ASSERT_TRUE(player.play(recording.arrivals, 1min));
         EXPECT_EQ(player.verification().first_violation, "");
         EXPECT_EQ(player.verification().verified,
                   std::ssize(recording.arrivals) * std::ssize(recording.groups));
@@ -207,6 +207,29 @@ TEST_F(Replay, KeepsPrioritiesAndSkipsAPauseWithoutBacklog) {
     EXPECT_EQ(priorities, (std::map<std::uint32_t, int>{{5, 0}, {6, 0}, {7, 5}, {8, 1}}));
 }
 
+TEST_F(Replay, KeepsRetriesInEveryModeAndTheLimitsAtItsSpeed) {
+    for (const std::string mode : {"cumulative", "individual", "unordered"}) {
+        const std::string limits =
+            R"(,"options":{"keyed":true,"maxInFlight":2,"rate":"5/s"},)"
+            R"("overrides":[{"key":"p*","running":1}],"weights":[{"key":"p","weight":3}])";
+        play(parse_recording("f",
+                             R"({"format":"queen-recording","version":3,"groups":["g"],"queue":")" +
+                                 mode + R"(","delivery":")" + mode + "\"" +
+                                 (mode == "unordered" ? limits : "") + "}\n" +
+                                 R"([0,"p",5,{"durations":[1,1,1],"retryAfter":[0,500000]}])"
+                                 "\n"
+                                 R"([0,"p",6,7,{"durations":[1]}])")
+                 .value());
+        const Recording replayed = record(mode);
+        EXPECT_EQ(replayed.arrivals.at(0).runs, 3U) << mode;
+        EXPECT_EQ(replayed.coverage().seen, 3) << mode;
+    }
+    const auto rules = record("unordered").rules;
+    EXPECT_EQ(rules.limit.rate.text(), "500/s");
+    EXPECT_EQ(rules.limit_of("p").running, 1);
+    EXPECT_EQ(rules.weight_of("p"), 3);
+}
+
 TEST_F(Replay, ARecordingHoldsOnlyItsOwnPeriod) {
     for (std::size_t bytes = 1; bytes <= 20; ++bytes) {
         push("period", bytes == 1 ? "idle" : "old", bytes);
@@ -255,7 +278,8 @@ TEST_F(Replay, ARecordingOutlastsItsQueue) {
     BlockingClient(Endpoint::loopback(broker_->port()))
         .call("DELETE", "/api/v1/resources/queues/deleted");
     EXPECT_THAT(by_partition(following.finish())["p"], ElementsAre(7));
-    EXPECT_THAT(following.warnings(), ElementsAre(HasSubstr("cannot read the queue's groups")));
+    EXPECT_THAT(following.warnings(),
+                testing::Contains(HasSubstr("cannot read the queue's options")));
 }
 
 TEST_F(Replay, AMissingOrQuietQueueIsAnError) {

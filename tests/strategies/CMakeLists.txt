@@ -1,9 +1,13 @@
 # These tests use the brokers and drivers of tests/clients, and the library that clients.build compiles.
+queen_add_plugin(unfair unfair.cpp)
+set_target_properties(unfair PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${CMAKE_CURRENT_BINARY_DIR}")
+
 set(environment
+  "QUEEN_UNFAIR_PLUGIN=$<TARGET_FILE:unfair>"
   "QUEEND=$<TARGET_FILE:queend>" "QUEEN_BENCH=$<TARGET_FILE:queen-bench>"
   "QUEEN_CLIENTS_WORK=${PROJECT_BINARY_DIR}/tests/clients/work" PYTHONDONTWRITEBYTECODE=1
   "PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/clients:${PROJECT_SOURCE_DIR}/clients/python/src")
-foreach(name IN ITEMS priorities libraries guide replay)
+foreach(name IN ITEMS priorities libraries guide recording replay what_if)
   add_test(NAME strategies.${name} COMMAND /usr/bin/python3 -W ignore::ResourceWarning -m unittest -v ${name}_test
     WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
   set_tests_properties(strategies.${name} PROPERTIES LABELS sdk TIMEOUT 300 ENVIRONMENT "${environment}")

@@ -31,7 +31,10 @@ std::string Rate::text() const {
 
 Limit QueueRules::limit_of(std::string_view key) const {
     const auto* match = best_match(overrides, key);
-    const Override own = match != nullptr ? match->second : Override();
+    if (match == nullptr) {
+        return per_key;
+    }
+    const Override& own = match->second;
     return {own.running.value_or(per_key.running), own.rate.value_or(per_key.rate),
             own.burst.value_or(per_key.burst), per_key.sliding};
 }

@@ -6,8 +6,6 @@
 #include "metrics/delivery_log.hpp"
 #include "settings/values.hpp"
 
-#include <array>
-
 namespace queen::http {
 namespace {
 
@@ -23,13 +21,13 @@ Result<std::int64_t> read_log_position(std::optional<std::string_view> text) {
 }
 
 void write_delivery_event(json::Writer& out, const metrics::DeliveryEvent& event) {
-    constexpr std::array kKinds{"delivered", "consumed", "finished", "failed", "postponed"};
     const auto if_known = [&](std::string_view name, std::int64_t value) {
         if (value != metrics::DeliveryEvent::kUnknown) {
             out.key(name).integer(value);
         }
     };
-    out.begin_object().key("kind").string(kKinds.at(static_cast<std::size_t>(event.kind)));
+    out.begin_object().key("kind").string(
+        metrics::DeliveryEvent::kKindNames.at(static_cast<std::size_t>(event.kind)));
     out.key("atUs").integer(event.at.time_since_epoch().count());
     out.key("partitionId").string(to_string(event.partition_id));
     out.key("lease").integer(event.lease).key("messages").integer(event.messages);

@@ -1,0 +1,190 @@
+#include "what_if/prediction.hpp"
+
+#include "load/event_loop.hpp"
+#include "queenctl/text_table.hpp"
+#include "replay/assumptions.hpp"
+
+#include <algorithm>
+#include <cmath>
+#include <unordered_map>
+
+namespace queen::bench::what_if {
+namespace {
+
+using namespace std::chrono_literals;
+using conformance::JobTimes;
+
+double highest_quantile(const CustomerWaits& customers, double quantile) {
+    double highest = 0;
+    for (const auto& [name, waits] : customers) {
+        highest = std::max(highest, waits.milliseconds(quantile));
+    }
+    return highest;
+}
+
+} // namespace
+
+Predictor::Predictor(const replay::Recording& recording, std::optional<Nanoseconds> work_time)
+    : recording_(recording), traffic_(recording.traffic(work_time)) {
+    const auto names = recording.customers();
+    const auto listed = recording.listed_customers();
+    std::unordered_map<std::string, std::uint32_t> numbers;
+    for (const auto& job : traffic_.jobs) {
+        const auto [entry, added] = numbers.try_emplace(with_priority(names[job.key], job.priority),
+                                                        static_cast<std::uint32_t>(numbers.size()));
+        if (added) {
+            customers_.push_back({entry->first, with_priority(listed[job.key], job.priority)});
+        }
+        ++customers_[customer_of_.emplace_back(entry->second)].jobs;
+    }
+}
+
+Predictor::Times Predictor::play(const Setup& setup) const {
+    auto times = conformance::simulate(setup.scenario(), traffic_);
+    if (!times) {
+        throw std::runtime_error(ctl::printable(times.error().message));
+    }
+    return std::move(*times);
+}
+
+Nanoseconds Predictor::wait_of(std::size_t job, const Times& times) const {
+    return std::min(times[job].started, traffic_.horizon) - traffic_.jobs[job].stored;
+}
+
+CustomerWaits Predictor::waits_of(const Times& times, std::size_t first, std::size_t end) const {
+    std::vector<Waits> by_number(customers_.size());
+    for (std::size_t job = first; job < end; ++job) {
+        by_number[customer_of_[job]].add(wait_of(job, times));
+    }
+    CustomerWaits by_name;
+    for (std::size_t i = 0; i < by_number.size(); ++i) {
+        if (by_number[i].count() > 0) {
+            by_name[customers_[i].name] = std::move(by_number[i]);
+        }
+    }
+    return by_name;
+}
+
+double Predictor::worst_wait(const Times& times, double quantile) const {
+    return highest_quantile(waits_of(times, 0, times.size()), quantile);
+}
+
+Prediction Predictor::summarize(const Setup& setup, const Times& times) const {
+    Prediction prediction{.typical_wait_ms = typical_wait(waits_of(times, 0, times.size()))};
+    const Nanoseconds last_arrival = traffic_.jobs.back().stored;
+    const bool all_at_once = std::ranges::min(times, {}, &JobTimes::started).started > last_arrival;
+    double work = 0, contended_work = 0, finished = 0;
+    Nanoseconds end = traffic_.opens + 1us;
+    for (std::size_t job = 0; job < times.size(); ++job) {
+        CustomerResult& customer = prediction.listed[customers_[customer_of_[job]].listed_as];
+        customer.waits.add(wait_of(job, times));
+        const double worked = to_seconds(times[job].worked);
+        work += worked;
+        if (all_at_once || times[job].started <= last_arrival) {
+            customer.time_share += worked;
+            contended_work += worked;
+        }
+        finished += times[job].finished == JobTimes::kNever ? 0 : 1;
+        end = std::max(end, std::min(times[job].finished, traffic_.horizon));
+    }
+    for (auto& [name, customer] : prediction.listed) {
+        customer.time_share /= contended_work > 0 ? contended_work : 1;
+    }
+    const double seconds = to_seconds(end - traffic_.opens);
+    prediction.busy = std::min(work / seconds / static_cast<double>(setup.workers.slots), 1.0);
+    prediction.throughput = finished / seconds;
+    add_curves(prediction, times);
+    return prediction;
+}
+
+void Predictor::add_curves(Prediction& prediction, const Times& times) const {
+    constexpr std::int64_t kBacklogPoints = 200, kWaitPoints = 40;
+    const auto arrived_by = [&](Nanoseconds time) {
+        return std::ranges::upper_bound(traffic_.jobs, traffic_.opens + time, {},
+                                        &conformance::JobTraffic::Job::stored) -
+               traffic_.jobs.begin();
+    };
+    std::vector<Nanoseconds> starts;
+    Nanoseconds waited_until = traffic_.opens;
+    for (std::size_t job = 0; job < times.size(); ++job) {
+        starts.push_back(times[job].started);
+        waited_until = wait_of(job, times) > kBacklogWait ? std::max(waited_until, starts.back())
+                                                          : waited_until;
+    }
+    if (waited_until != JobTimes::kNever) {
+        prediction.backlog_ends = waited_until - traffic_.opens;
+    }
+    std::ranges::sort(starts);
+    const Nanoseconds length = std::min(starts.back(), traffic_.horizon) - traffic_.opens;
+    for (std::int64_t point = 0; point <= kBacklogPoints; ++point) {
+        const Nanoseconds time = length * point / kBacklogPoints;
+        const auto started =
+            std::ranges::upper_bound(starts, traffic_.opens + time) - starts.begin();
+        prediction.backlog.emplace_back(time, static_cast<double>(arrived_by(time) - started));
+    }
+    // Each point should have several jobs of each customer.
+    const std::int64_t points = std::clamp<std::int64_t>(std::ssize(times) / 40, 1, kWaitPoints);
+    std::size_t first = 0;
+    for (std::int64_t point = 1; point <= points; ++point) {
+        const Nanoseconds time = recording_.length() * point / points;
+        const auto end = static_cast<std::size_t>(arrived_by(time));
+        if (const CustomerWaits waits = waits_of(times, std::exchange(first, end), end);
+            !waits.empty()) {
+            prediction.typical_waits.emplace_back(time, typical_wait(waits));
+            prediction.longest_waits.emplace_back(time, highest_quantile(waits, 0.95));
+        }
+    }
+}
+
+/// Both sides stop at the end of the recording, so jobs that still waited then count alike.
+SelfCheck Predictor::check(const Times& times) const {
+    constexpr std::int64_t kEnoughJobs = 200; // the p95 of fewer is mostly chance
+    constexpr double kToleranceMs = 100, kTolerance = 0.25;
+    if (std::ranges::none_of(recording_.arrivals,
+                             [](const auto& arrival) { return arrival.wait.has_value(); })) {
+        return {.text = "The recording has no waits, so the model cannot be checked against them."};
+    }
+    struct Pair {
+        Waits real, predicted;
+    };
+    std::map<std::string_view, Pair> pairs;
+    for (std::size_t job = 0; job < times.size(); ++job) {
+        const replay::Arrival& arrival = recording_.arrivals[job];
+        if (arrival.wait || arrival.open) {
+            const Customer& customer = customers_[customer_of_[job]];
+            Pair& pair =
+                pairs[customer.jobs >= kEnoughJobs ? std::string_view(customer.listed_as) : "*"];
+            const auto until_the_end = recording_.closes - arrival.time;
+            pair.real.add(std::min(arrival.wait.value_or(until_the_end), until_the_end));
+            pair.predicted.add(std::min<Nanoseconds>(wait_of(job, times), until_the_end));
+        }
+    }
+    double worst = -1; // in tolerances
+    std::size_t misses = 0;
+    std::string example;
+    for (const auto& [name, pair] : pairs) {
+        const double real = pair.real.milliseconds(0.95);
+        const double predicted = pair.predicted.milliseconds(0.95);
+        const double error = std::abs(real - predicted) /
+                             std::max(kToleranceMs, kTolerance * std::max(real, predicted));
+        misses += error > 1 ? 1 : 0;
+        if (error > worst) {
+            worst = error;
+            example = "the p95 wait of " +
+                      std::string(pairs.size() == 1 ? "all jobs"
+                                  : name == "*"     ? "the smaller customers"
+                                                    : name) +
+                      " was " + replay::format_time(real) + ", and the model gives " +
+                      replay::format_time(predicted) + ".";
+        }
+    }
+    if (10 * misses <= pairs.size()) {
+        return {SelfCheck::Outcome::agrees,
+                "The model agrees with the recorded waits. At worst, " + example};
+    }
+    return {SelfCheck::Outcome::disagrees,
+            "The model does not match the recording: " + example +
+                " Check the assumptions below, and correct them with --set."};
+}
+
+} // namespace queen::bench::what_if

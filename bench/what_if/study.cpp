@@ -1,0 +1,99 @@
+#include "what_if/study.hpp"
+
+#include "replay/assumptions.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+namespace queen::bench::what_if {
+namespace {
+
+/// The model has no noise, but it has an error. Its accuracy stands in for a confidence interval.
+Difference predicted_difference(std::string_view metric, bool higher_is_better, double a, double b,
+                                double error) {
+    if (a <= 0 || b <= 0) {
+        return {std::string(metric), higher_is_better};
+    }
+    return {std::string(metric), higher_is_better,
+            Estimate{b / a, (b - error) / a, (b + error) / a}};
+}
+
+Difference wait_difference(double a_ms, double b_ms) {
+    return predicted_difference(kTypicalWait, false, a_ms, b_ms,
+                                std::max(20.0, 0.2 * std::max(a_ms, b_ms)));
+}
+
+/// "Waits fall for acme (p95 from 2 s to 50 ms)."
+std::string describe_effect(const Study& study, const Alternative& alternative, bool gain) {
+    struct Effect {
+        std::string name;
+        double before, after;
+    };
+    std::vector<Effect> effects;
+    for (const std::string& name : study.customers()) {
+        const Effect effect{shown_customer(name),
+                            study.present().prediction.listed.at(name).waits.milliseconds(0.95),
+                            alternative.prediction.listed.at(name).waits.milliseconds(0.95)};
+        if (wait_difference(effect.before, effect.after).better() == (gain ? 1U : 0U)) {
+            effects.push_back(effect);
+        }
+    }
+    if (effects.empty()) {
+        return gain ? "Nobody gains." : "Nobody loses.";
+    }
+    constexpr std::size_t kNamed = 3;
+    std::string text = gain ? "Waits fall for " : "Waits rise for ";
+    for (std::size_t i = 0; i < std::min(effects.size(), kNamed); ++i) {
+        text += (i == 0 ? "" : i + 1 == effects.size() ? " and " : ", ") + effects[i].name;
+    }
+    if (effects.size() > kNamed) {
+        text += " and " + std::to_string(effects.size() - kNamed) + " more";
+    }
+    const Effect most = std::ranges::max(
+        effects, {}, [](const Effect& each) { return std::abs(each.after - each.before); });
+    return text + " (p95" + (effects.size() > 1 ? " of " + most.name : "") + " from " +
+           replay::format_time(most.before) + " to " + replay::format_time(most.after) + ").";
+}
+
+} // namespace
+
+std::vector<std::string> Study::customers() const {
+    const auto& listed = present().prediction.listed;
+    std::vector<std::string> names;
+    for (const auto& [name, result] : listed) {
+        names.push_back(name);
+    }
+    std::ranges::stable_sort(names, std::greater{}, [&](const std::string& name) {
+        return listed.at(name).waits.count();
+    });
+    return names;
+}
+
+std::string shown_customer(const std::string& name) {
+    return name.empty() ? "all jobs" : name == "*" ? "smaller customers" : name;
+}
+
+Comparison compare(const Study& study, const Alternative& alternative) {
+    if (!study.no_winner.empty()) {
+        return {"undecided", "no winner: " + study.no_winner, ""};
+    }
+    const Prediction& a = study.present().prediction;
+    const Prediction& b = alternative.prediction;
+    const std::array<std::string, 2> sides{"the present set-up", alternative.label};
+    const Difference wait = wait_difference(a.typical_wait_ms, b.typical_wait_ms);
+    const Difference throughput =
+        predicted_difference("throughput", true, a.throughput, b.throughput, 0);
+    const std::string effects = describe_effect(study, alternative, true) + " " +
+                                describe_effect(study, alternative, false);
+    if (const auto trade_off = describe_trade_off(throughput, wait, sides)) {
+        return {"trade_off", *trade_off, effects};
+    }
+    const Difference& deciding = wait.better() ? wait : throughput;
+    if (const auto winner = deciding.better()) {
+        return {*winner == 1 ? "better" : "worse",
+                sides.at(*winner) + " is better: " + describe_win(deciding, {}), effects};
+    }
+    return {"no_difference", "no difference in throughput or in the " + wait.metric, effects};
+}
+
+} // namespace queen::bench::what_if
