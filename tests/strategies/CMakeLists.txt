@@ -1,5 +1,6 @@
 # These tests use the brokers and drivers of tests/clients, and the library that clients.build compiles.
 queen_add_plugin(unfair unfair.cpp)
+queen_label_program(unfair sdk)
 set_target_properties(unfair PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${CMAKE_CURRENT_BINARY_DIR}")
 
 set(environment

@@ -4,14 +4,13 @@ import re
 import subprocess
 import sys
 import unittest
-from collections import Counter
 from pathlib import Path
 
 from support.broker import Broker, eventually
 
 ROOT = Path(__file__).resolve().parents[2]
 GUIDE = (ROOT / "docs/strategies/flood.md").read_text()
-JOBS = Counter({"cust-1": 40, "cust-2": 2, "cust-3": 2, "cust-4": 2})
+CUSTOMERS = ["cust-1", "cust-2", "cust-3", "cust-4"]
 
 
 def blocks(language):
@@ -23,7 +22,7 @@ class Guide(unittest.TestCase):
         self.broker = Broker()
         self.addCleanup(self.broker.close)
         (self.broker.folder / "examples").symlink_to(ROOT / "examples")
-        (self.broker.folder / "build").symlink_to(".")  # where the broker's queen.yaml is
+        (self.broker.folder / "build").symlink_to(".")
         programs = [Path(sys.executable).parent, Path(os.environ["QUEEN_BENCH"]).parent]
         self.terminal = {"cwd": self.broker.folder, "text": True, "env": {
             **os.environ, "QUEEN_URL": self.broker.url, "PYTHONUNBUFFERED": "1",
@@ -42,22 +41,18 @@ class Guide(unittest.TestCase):
         self.addCleanup(worker.wait)
         self.addCleanup(worker.kill)
 
-    def finished_jobs(self):
-        eventually(lambda: self.broker.depth("exports") == (0, 0))
-        return Counter(re.findall(r"(cust-\d) waited", (self.broker.folder / "worker.log").read_text()))
-
-    def test_the_commands_show_the_flood_compare_sources_and_switch(self):
-        self.assertEqual(blocks("yaml"), [(ROOT / "examples/flood/limits.yaml").read_text()])
-        see, compare, switch = blocks("sh")
+    def test_the_commands_show_the_flood_predict_a_change_and_make_it(self):
+        see, ask, apply, again = blocks("sh")
         self.start_worker()
-        self.assertRegex(self.enter(see), r"cust-1 +\d+")
-        self.assertEqual(self.finished_jobs(), JOBS)
+        eventually(lambda: self.broker.call("workers")["workers"])
+        self.assertEqual(re.findall(r"(\S+) waited", self.enter(see)), CUSTOMERS)
 
-        report = self.enter(compare)
+        report = self.enter(ask)
         print(report)
-        for customer in JOBS:
-            self.assertRegex(report, rf"{customer}( +[\d.,]+){{8}}\n")
+        self.assertIn("saw 180 of 180 deliveries", report)
+        self.assertIn("The workers have 20 slots", report)
+        self.assertEqual(re.findall(r"^(\S+) +\d+ +now ", report, re.M), CUSTOMERS)
 
-        self.assertRegex(self.enter(switch), r"exports +any +limits")
-        self.assertEqual(self.finished_jobs(), JOBS + JOBS)
-        self.assertRegex(self.enter("queenctl candidates"), rf"\nlimits +{JOBS.total()} ")
+        self.enter(apply)
+        self.assertEqual(self.broker.options("exports")["maxInFlight"], 15)
+        self.assertEqual(re.findall(r"(\S+) waited", self.enter(again)), CUSTOMERS)

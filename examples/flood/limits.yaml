@@ -1,5 +1,0 @@
-extra_plugins:
-  - {name: limits, path: limits.so, options: {separator: "", rate: ["*=10"]}}
-candidates:
-  routes:
-    - {queue: exports, source: limits}
