@@ -199,6 +199,15 @@ CREATE TYPE demand AS (
     millionths integer
 );
 
+CREATE TYPE due_work AS (
+    jobs bigint,
+    since timestamp with time zone,
+    hold jsonb,
+    busy uuid[],
+    blocked_since timestamp with time zone[],
+    open uuid[]
+);
+
 CREATE TYPE failed_message AS (
     partition_id uuid,
     "offset" bigint,
@@ -383,6 +392,14 @@ CREATE TYPE position_change AS (
     mode text
 );
 
+CREATE TYPE progress_sample AS (
+    at timestamp with time zone,
+    progress_at timestamp with time zone,
+    finished bigint,
+    due bigint,
+    due_since timestamp with time zone
+);
+
 CREATE TYPE queue_event AS (
     tenant uuid,
     queue text,
@@ -428,6 +445,17 @@ CREATE TYPE report_scope AS (
     from_at timestamp with time zone,
     to_at timestamp with time zone,
     minutes integer
+);
+
+CREATE TYPE running_job AS (
+    task text,
+    started_at timestamp with time zone,
+    timeout interval,
+    blocked_since timestamp with time zone,
+    partition_id uuid,
+    "offset" bigint,
+    job_id text,
+    lease text
 );
 
 CREATE TYPE screened_acks AS (
@@ -479,6 +507,19 @@ CREATE TYPE selection AS (
     id_prefix text,
     from_at timestamp with time zone,
     to_at timestamp with time zone
+);
+
+CREATE TYPE selection_v2 AS (
+    consumer_group text,
+    partition text,
+    task text,
+    error_type text,
+    error text,
+    state text,
+    id_prefix text,
+    from_at timestamp with time zone,
+    to_at timestamp with time zone,
+    error_place text
 );
 
 CREATE TYPE settlement AS (
@@ -565,6 +606,13 @@ CREATE TYPE stream_cycle AS (
     release boolean
 );
 
+CREATE TYPE task_bucket AS (
+    line integer,
+    bucket integer,
+    durations bigint,
+    waits bigint
+);
+
 CREATE TYPE task_counts AS (
     tenant uuid,
     queue text,
@@ -614,6 +662,21 @@ CREATE TYPE timer_result AS (
     left_us bigint
 );
 
+CREATE TYPE timer_version AS (
+    queue text,
+    key text,
+    version text,
+    message_id uuid
+);
+
+CREATE TYPE timer_write AS (
+    queue text,
+    key text,
+    every_ms bigint,
+    cron text,
+    timezone text
+);
+
 CREATE TYPE unit_completion AS (
     unit integer,
     completion completion,
@@ -649,6 +712,15 @@ CREATE TYPE verdict AS (
     running bigint,
     running_limit integer,
     weight integer
+);
+
+CREATE TYPE waiting_work AS (
+    cause text,
+    task text,
+    since timestamp with time zone,
+    jobs bigint,
+    timeout interval,
+    evidence jsonb
 );
 
 CREATE TYPE watched_queue AS (
@@ -737,6 +809,24 @@ CREATE TABLE count_sources (
     PRIMARY KEY (source)
 );
 
+CREATE TABLE declared_versions (
+    tenant_id uuid NOT NULL,
+    queue text NOT NULL,
+    kind text NOT NULL,
+    subject text NOT NULL,
+    digest text NOT NULL,
+    rank bigint NOT NULL,
+    retention interval NOT NULL,
+    since timestamp with time zone NOT NULL,
+    seen_at timestamp with time zone NOT NULL,
+    accepted boolean NOT NULL DEFAULT false,
+    owns jsonb,
+    reason text,
+    detail text,
+    PRIMARY KEY (tenant_id, queue, kind, subject, digest)
+) WITH (fillfactor=70);
+CREATE INDEX declared_versions_owner ON queen.declared_versions USING btree (tenant_id, subject) WHERE (kind = 'options'::text);
+
 CREATE TABLE deleted_queues (
     tenant_id uuid NOT NULL,
     name text NOT NULL,
@@ -799,6 +889,23 @@ CREATE TABLE group_limits (
     FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
     PRIMARY KEY (queue_id, consumer_group)
 ) WITH (fillfactor=50,
+        vacuum_truncate=false);
+
+CREATE TABLE group_progress (
+    queue_id uuid NOT NULL,
+    consumer_group text NOT NULL,
+    checked_at timestamp with time zone NOT NULL,
+    finished bigint NOT NULL,
+    consumed bigint NOT NULL,
+    progress_at timestamp with time zone,
+    excused_at timestamp with time zone,
+    behind_since timestamp with time zone,
+    postponed jsonb,
+    samples progress_sample[],
+    conditions jsonb[] NOT NULL,
+    FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
+    PRIMARY KEY (queue_id, consumer_group)
+) WITH (toast_tuple_target=8160,
         vacuum_truncate=false);
 
 CREATE TABLE group_stats (
@@ -869,6 +976,9 @@ CREATE TABLE job_steps (
     sleeps boolean,
     list uuid,
     started integer,
+    topics text[],
+    topic text,
+    place integer,
     PRIMARY KEY (run_id, name)
 ) WITH (vacuum_truncate=false);
 
@@ -903,6 +1013,11 @@ CREATE TABLE jobs (
     blocks text[],
     failing_step text,
     cancels_children boolean,
+    restarts integer,
+    forgotten jsonb,
+    former_id text,
+    follows text[],
+    retried boolean,
     CHECK (((("offset" IS NULL) <> (timer_key IS NULL)) AND (outcome = ANY (ARRAY['completed'::text, 'dead'::text, 'cancelled'::text, 'removed'::text])))) NOT VALID,
     UNIQUE (queue_id, job_id)
 ) WITH (fillfactor=42);
@@ -963,6 +1078,7 @@ CREATE TABLE large_queue_stats (
     total bigint NOT NULL DEFAULT 0,
     pushed bigint NOT NULL DEFAULT 0,
     consumed bigint NOT NULL DEFAULT 0,
+    top_keys uuid[],
     FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
     PRIMARY KEY (queue_id)
 );
@@ -1097,6 +1213,7 @@ CREATE TABLE log_dlq (
     job_id text,
     task text,
     error_type text,
+    compensated boolean,
     FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
     PRIMARY KEY (id)
 );
@@ -1253,6 +1370,7 @@ CREATE TABLE log_staged (
         autovacuum_vacuum_scale_factor=0,
         autovacuum_vacuum_threshold=5000,
         vacuum_truncate=false);
+CREATE INDEX log_staged_job ON queen.log_staged USING btree (job_id) WHERE (job_id IS NOT NULL);
 
 CREATE TABLE log_timer_keys (
     tenant_id uuid NOT NULL,
@@ -1309,6 +1427,8 @@ CREATE INDEX idx_log_timers_visible ON queen.log_timers USING btree (shard, visi
 CREATE INDEX log_timers_line ON queen.log_timers USING btree (tenant_id, _timer_place(attempts, deliver_at, visible_at)) WHERE (attempts >= 0);
 CREATE INDEX log_timers_owner ON queen.log_timers USING btree (tenant_id, owner) WHERE (owner IS NOT NULL);
 CREATE INDEX log_timers_recurring ON queen.log_timers USING btree (tenant_id) WHERE (recurrence IS NOT NULL);
+CREATE INDEX log_timers_resumes ON queen.log_timers USING btree (tenant_id) WHERE resumes;
+CREATE INDEX log_timers_skipping ON queen.log_timers USING btree (queue) WHERE (skipped_at IS NOT NULL);
 
 CREATE TABLE log_txns (
     partition_id uuid NOT NULL,
@@ -1421,6 +1541,8 @@ CREATE TABLE queue_declarations (
     defaults jsonb NOT NULL,
     options jsonb NOT NULL,
     forget_at timestamp with time zone,
+    live jsonb,
+    overrides jsonb,
     PRIMARY KEY (tenant_id, name)
 );
 CREATE INDEX queue_declarations_forget ON queen.queue_declarations USING btree (forget_at) WHERE (forget_at IS NOT NULL);
@@ -1583,6 +1705,8 @@ CREATE TABLE queues (
     rate_sliding boolean NOT NULL DEFAULT false,
     partition_rate_sliding boolean NOT NULL DEFAULT false,
     rates_changed_at timestamp with time zone,
+    implicit boolean NOT NULL DEFAULT false,
+    tolerated_wait_seconds integer NOT NULL DEFAULT 0,
     CHECK (((name)::text <> ''::text)),
     PRIMARY KEY (id),
     UNIQUE (tenant_id, name)
@@ -1607,6 +1731,7 @@ CREATE TABLE stats_state (
     only_row boolean NOT NULL DEFAULT true,
     started_at timestamp with time zone NOT NULL,
     took_ms bigint NOT NULL,
+    suspended_counted_at timestamp with time zone,
     CHECK (only_row),
     PRIMARY KEY (only_row)
 );
@@ -1639,6 +1764,18 @@ CREATE TABLE stream_state (
         vacuum_truncate=false);
 CREATE INDEX stream_state_query ON queen.stream_state USING btree (query_id, partition_id, key);
 
+CREATE TABLE suspended_stats (
+    queue_id uuid NOT NULL,
+    task text NOT NULL,
+    kind text NOT NULL,
+    waits_for text NOT NULL,
+    jobs bigint NOT NULL,
+    oldest_at timestamp with time zone NOT NULL,
+    FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
+    PRIMARY KEY (queue_id, task, kind, waits_for)
+) WITH (fillfactor=50,
+        vacuum_truncate=false);
+
 CREATE TABLE system_state (
     key text NOT NULL,
     value jsonb NOT NULL,
@@ -1659,11 +1796,25 @@ CREATE TABLE task_minutes (
     wait_ms bigint NOT NULL,
     task text NOT NULL,
     error_type text NOT NULL,
+    durations numeric NOT NULL DEFAULT 0,
+    waits numeric NOT NULL DEFAULT 0,
     FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
     PRIMARY KEY (queue_id, minute, task, error_type)
 ) WITH (fillfactor=80,
         vacuum_truncate=false);
 CREATE INDEX task_minutes_minute ON queen.task_minutes USING btree (minute);
+CREATE INDEX task_minutes_task ON queen.task_minutes USING btree (queue_id, task, minute) WHERE (error_type = ''::text);
+
+CREATE TABLE task_suspensions (
+    queue_id uuid NOT NULL,
+    task text NOT NULL,
+    at timestamp with time zone NOT NULL,
+    longest interval NOT NULL,
+    longest_at timestamp with time zone NOT NULL,
+    FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
+    PRIMARY KEY (queue_id, task)
+) WITH (fillfactor=50,
+        vacuum_truncate=false);
 
 CREATE TABLE timer_stats (
     tenant_id uuid NOT NULL,
