@@ -41,7 +41,7 @@ std::string describe_effect(const Study& study, const Alternative& alternative, 
     if (effects.empty()) {
         return gain ? "Nobody gains." : "Nobody loses.";
     }
-    constexpr std::size_t kNamed = 3;
+    constexpr std::size_t kNamed = 4;
     std::string text = gain ? "Waits fall for " : "Waits rise for ";
     for (std::size_t i = 0; i < std::min(effects.size(), kNamed); ++i) {
         text += (i == 0 ? "" : i + 1 == effects.size() ? " and " : ", ") + effects[i].name;

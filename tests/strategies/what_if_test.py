@@ -53,7 +53,7 @@ class WhatIf(unittest.TestCase):
                     self.assert_near(setup["backlogEndsSeconds"], last_start)
 
     def test_the_plugin_decides_the_shares(self):
-        self.write(jobs("fast", 3000, 0.2) + jobs("slow", 300, 2) + jobs("late", 1, at=50))
+        self.write(jobs("fast", 30_000, 0.2) + jobs("slow", 3000, 2) + jobs("late", 1, at=500))
         setups = self.setups("--try", "weight.fast=4", "--try", "source=hotlist")
         for setup, share in zip(setups, (0.5, 0.2, 0.91), strict=True):
             self.assert_near(setup["customers"]["slow"]["timeShare"], share)

@@ -113,8 +113,10 @@ void SimulatedBroker::ack(const Job& job, Nanoseconds duration,
         queue_.finish(job, retry_after ? std::optional(now() + *retry_after) : std::nullopt);
     const Uuid id = queue_.mark_of(job.key).partition_id;
     if (wants_backlog_) {
-        const plugin::Running change{
-            .partition_id = id, .finished = 1, .duration = duration, .leased_for = duration};
+        const plugin::Running change{.partition_id = id,
+                                     .finished = 1,
+                                     .duration = duration,
+                                     .leased_for = now() - job.claimed};
         source_->report_running(kSimulated, {&change, 1});
     }
     if (freed && (queue_.unordered() || retry_after)) {

@@ -186,6 +186,7 @@ void SimulatedQueue::grant(Key& key, std::int64_t count, std::vector<Job>& jobs)
     for (; count > 0; --count) {
         std::ranges::pop_heap(key.ready, kDeliveredLater);
         --key.by_priority.at(jobs.emplace_back(key.ready.back()).priority);
+        jobs.back().claimed = key.served_at;
         key.ready.pop_back();
         key.limiter.start(key.served_at);
         limiter_.start(key.served_at);

@@ -36,7 +36,7 @@ public:
         std::uint32_t id = 0; ///< rises with each push
         std::uint32_t key = 0;
         std::uint8_t priority = 0;
-        SteadyTime stored{}, visible{};
+        SteadyTime stored{}, visible{}, claimed{};
     };
     struct Claim {
         std::vector<plugin::Verdict> verdicts; ///< for each offer, to whose name it refers
