@@ -75,13 +75,14 @@ LANGUAGE sql IMMUTABLE AS $$
                greatest(ceil(extract(epoch FROM s.deadline - p_now) * 1000), 0))::queen.step_record
 $$;
 
--- The job with a uid or, without one, with an id.
+-- The job with a uid or, without one, with an id. OFFSET 0 keeps the planner from reading all the queue's jobs.
 CREATE OR REPLACE FUNCTION queen._named_job(p_tenant uuid, p_queue text, p_id text, p_uid uuid)
 RETURNS SETOF queen.jobs
 LANGUAGE sql STABLE AS $$
     SELECT * FROM queen._find_job(p_tenant, p_queue, p_id) WHERE p_uid IS NULL
     UNION ALL
-    SELECT * FROM queen.jobs j WHERE j.run_id = p_uid AND j.queue_id = (queen._queue(p_tenant, p_queue)).id
+    SELECT * FROM (SELECT * FROM queen.jobs j WHERE j.run_id = p_uid OFFSET 0) j
+    WHERE j.queue_id = (queen._queue(p_tenant, p_queue)).id
 $$;
 
 -- The size of a job's records, which it does not read. There is no row for an unknown job.
