@@ -171,7 +171,9 @@ TEST_P(DefaultShares, LongJobsGetNoMoreOfTheTime) {
 
 TEST_P(DefaultShares, ManyKeysWithVeryShortJobsGetSeveralInATurn) {
     constexpr int kKeys = 20;
-    SimulatedQueue& queue = keyed_queue(R"(,"maxInFlight":4)");
+    // Without a mesh, a broker learns within a second that another's ack has freed a key at its
+    // limit. This whole run is shorter.
+    SimulatedQueue& queue = keyed_queue(cluster.brokers() == 1 ? R"(,"maxInFlight":4)" : "");
     SimulatedWorkers::Options options{1, 8, 2'000};
     for (int key = 1; key <= kKeys; ++key) {
         cluster.call(queue.push(0, key_name(key), 200));
