@@ -122,16 +122,17 @@ void Predictor::add_curves(Prediction& prediction, const Times& times) const {
             std::ranges::upper_bound(starts, traffic_.opens + time) - starts.begin();
         prediction.backlog.emplace_back(time, static_cast<double>(arrived_by(time) - started));
     }
-    // Each point should have several jobs of each customer.
-    const std::int64_t points = std::clamp<std::int64_t>(std::ssize(times) / 40, 1, kWaitPoints);
+    // Each point should have several jobs.
+    const std::int64_t points = std::clamp<std::int64_t>(std::ssize(times) / 10, 1, kWaitPoints);
     std::size_t first = 0;
     for (std::int64_t point = 1; point <= points; ++point) {
         const Nanoseconds time = recording_.length() * point / points;
+        const Nanoseconds middle = time - recording_.length() / points / 2;
         const auto end = static_cast<std::size_t>(arrived_by(time));
         if (const CustomerWaits waits = waits_of(times, std::exchange(first, end), end);
             !waits.empty()) {
-            prediction.typical_waits.emplace_back(time, typical_wait(waits));
-            prediction.longest_waits.emplace_back(time, highest_quantile(waits, 0.95));
+            prediction.typical_waits.emplace_back(middle, typical_wait(waits));
+            prediction.longest_waits.emplace_back(middle, highest_quantile(waits, 0.95));
         }
     }
 }

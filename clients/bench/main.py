@@ -179,7 +179,8 @@ def main() -> None:
             soak.report(queend, folder, arguments.soak, arguments.rate, arguments.plot)
             return
         if arguments.what_if:
-            what_if.report(arguments.queend.with_name("queen-bench"), broker.url, folder, arguments.rounds)
+            what_if.report(arguments.queend.with_name("queen-bench"), broker.url, folder,
+                           arguments.rounds)
             return
         if arguments.steps:
             steps.report(broker, database, arguments.steps, arguments.absurd_schema,

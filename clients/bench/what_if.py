@@ -52,7 +52,8 @@ CASES = {
                     {"slots": 20, "limit.running": 5}, {"limit.running": 9}),
     "rate": Case({"a": Customer(300, 0.05, 3), "b": Customer(200, 0.05)},
                  {"slots": 10, "limit.rate": "25/s"}, {"limit.rate": "45/s"}),
-    "weights": Case({"gold": Customer(300, 0.2, 6), "a": Customer(200, 0.2, 6), "b": Customer(200, 0.2, 6)},
+    "weights": Case({"gold": Customer(300, 0.2, 6), "a": Customer(200, 0.2, 6),
+                     "b": Customer(200, 0.2, 6)},
                     {"slots": 8, "weight.gold": 2}, {"weight.gold": 6}),
     "retries": Case({"flaky": Customer(250, 0.2, 6, 0.4), "a": Customer(200, 0.2, 6)},
                     {"slots": 6}, {"slots": 10}),
@@ -72,27 +73,27 @@ class Runner:
 
     def live(self, queue: str, case: Case, setup: Setup, seed: int) -> Live:
         log, recording = self._folder / f"{queue}.log", self._folder / f"{queue}.jsonl"
-        worker = [sys.executable, str(Path(__file__).parent / "workers/predicted.py"), self._url, queue,
-                  json.dumps(setup)]
+        worker = [sys.executable, str(Path(__file__).parent / "workers/predicted.py"), self._url,
+                  queue, json.dumps(setup)]
         with log.open("w") as output, process(worker, output.fileno(), subprocess.DEVNULL):
             wait_until(lambda: self._poll(f"workers?queue={queue}")["workers"], "a worker")
             start = time.monotonic()
             self._push(queue, case, random.Random(seed))
             wait_until(lambda: self._is_empty(queue), "the backlog")
             seconds = time.monotonic() - start
-            self._run("record", queue, "--url", self._url, "--last", "1h", "--output", str(recording))
+            self._run("record", queue, "--url", self._url, "--last=1h", "--output", str(recording))
         waits = defaultdict(list)
         for customer, wait in map(str.split, log.read_text().splitlines()):
             waits[customer].append(float(wait))
-        return Live({name: sorted(each)[math.ceil(0.95 * len(each)) - 1] for name, each in waits.items()},
-                    seconds, recording)
+        p95 = {name: sorted(each)[math.ceil(0.95 * len(each)) - 1] for name, each in waits.items()}
+        return Live(p95, seconds, recording)
 
     def predict(self, recording: Path, change: Setup) -> Any:
         return json.loads(self._run("what-if", str(recording), "--json", "--report", os.devnull,
                                     "--try", as_option(change)))
 
     def _push(self, queue: str, case: Case, chance: random.Random) -> None:
-        ticks = defaultdict(list)
+        ticks: dict[int, list[dict[str, object]]] = defaultdict(list)
         for name, customer in case.customers.items():
             for _ in range(customer.jobs):
                 ticks[int(chance.uniform(0, customer.within) / TICK)].append(
@@ -103,7 +104,8 @@ class Runner:
             time.sleep(max(0, start + tick * TICK - time.monotonic()))
             self._call("push", {"items": [
                 {"queue": queue, "partition": job["customer"],
-                 "payload": {"task": "sleep", "args": {**job, "sent": time.time()}}} for job in jobs]})
+                 "payload": {"task": "sleep", "args": job | {"sent": time.time()}}}
+                for job in jobs]})
 
     def _is_empty(self, queue: str) -> bool:
         depth = self._poll(f"resources/queues/{queue}/depth")
@@ -119,7 +121,8 @@ class Runner:
             return json.load(response)
 
     def _run(self, *arguments: str) -> str:
-        result = subprocess.run([self._bench, *arguments], capture_output=True, text=True, check=False)
+        result = subprocess.run([self._bench, *arguments], capture_output=True, text=True,
+                                check=False)
         if result.returncode != 0:
             raise Failure(result.stderr)
         return result.stdout
@@ -130,8 +133,9 @@ def as_option(change: Setup) -> str:
 
 
 def is_wrong(outcome: str, before: Live, after: Live) -> bool:
-    """Whether the live runs contradict a verdict. A winner must gain, and must clearly lose nothing."""
-    gains = [median_low(before.p95.values()) / median_low(after.p95.values()), before.seconds / after.seconds]
+    """Whether the live runs contradict a verdict. A winner must gain, and lose little."""
+    gains = [median_low(before.p95.values()) / median_low(after.p95.values()),
+             before.seconds / after.seconds]
     if outcome == "worse":
         gains = [1 / gain for gain in gains]
     if outcome in ("better", "worse"):
@@ -162,41 +166,48 @@ def report_accuracy(runner: Runner, rounds: int) -> None:
         results = dict(zip(CASES, pool.map(measure, CASES)))
     waits, verdicts = [], []
     for name, runs in results.items():
+        forecasts = [prediction["setups"][1] for _, prediction, _ in runs]
         for customer in CASES[name].customers:
             recorded = median(before.p95[customer] for before, _, _ in runs)
-            predicted = median(each["setups"][1]["customers"][customer]["p95Ms"] for _, each, _ in runs)
+            predicted = median(each["customers"][customer]["p95Ms"] for each in forecasts)
             real = median(after.p95[customer] for _, _, after in runs)
+            close = abs(real - predicted) <= max(TOLERANCE * predicted, TOLERANCE_MS)
             waits.append([name, customer, *(f"{ms:,.0f}" for ms in (recorded, predicted, real)),
-                          verdict("20% or 100 ms", abs(real - predicted) <= max(TOLERANCE * predicted, TOLERANCE_MS))])
-        wrong = any(is_wrong(each["setups"][1]["outcome"], before, after) for before, each, after in runs)
-        verdicts.append([name, as_option(CASES[name].change),
-                         ", ".join(each["setups"][1]["outcome"] for _, each, _ in runs), verdict("right", not wrong)])
+                          verdict("20% or 100 ms", close)])
+        outcomes = [each["outcome"] for each in forecasts]
+        wrong = any(is_wrong(outcome, before, after)
+                    for outcome, (before, _, after) in zip(outcomes, runs))
+        verdicts.append([name, as_option(CASES[name].change), ", ".join(outcomes),
+                         verdict("right", not wrong)])
     print_table(["p95 wait in ms", "Customer", "Recorded", "Predicted", "Live", "Target"], waits)
     print_table(["Queue", "Change", "Verdicts", "Target"], verdicts)
-    check = runner.predict(with_doubled_durations(results["flood"][0][0].recording), CASES["flood"].change)
-    print(verdict("Doubled durations fail the self-check", check["selfCheck"]["outcome"] == "disagrees"), "\n")
+    doubled = with_doubled_durations(results["flood"][0][0].recording)
+    check = runner.predict(doubled, CASES["flood"].change)["selfCheck"]
+    print(verdict("Doubled durations fail the self-check", check["outcome"] == "disagrees"), "\n")
 
 
 def report_speed(bench: Path, folder: Path) -> None:
     """An hour with a million jobs and 10,000 keys. With 50 slots, the workers fall behind."""
     chance, recording = random.Random(1), folder / "hour.jsonl"
     with recording.open("w") as file:
-        print(json.dumps({"format": "queen-recording", "version": 3, "queue": "hour", "delivery": "unordered",
-                          "options": {"keyed": True}, "workers": {"slots": 60, "processes": 4}}), file=file)
+        print(json.dumps({"format": "queen-recording", "version": 3, "queue": "hour",
+                          "delivery": "unordered", "options": {"keyed": True},
+                          "workers": {"slots": 60, "processes": 4}}), file=file)
         for job in range(1_000_000):
             key, duration = int(10_000 * chance.random() ** 2), chance.randrange(50_000, 350_000)
             print(f'[{3600 * job},"customer-{key}",100,{{"durations":[{duration}]}}]', file=file)
     rows = []
-    for setup in ("slots=60", "slots=50", "slots=50,limit_per_key.running=2", "slots=50,source=hotlist",
-                  "slots=50,source=sqlscan"):
+    for setup in ("slots=60", "slots=50", "slots=50,limit_per_key.running=2",
+                  "slots=50,source=hotlist", "slots=50,source=sqlscan"):
         start = time.monotonic()
-        with subprocess.Popen([bench, "what-if", recording, "--quiet", "--set", setup, "--report", os.devnull],
-                              stdout=subprocess.DEVNULL) as child:
+        command = [str(bench), "what-if", str(recording), "--set", setup, "--report", os.devnull]
+        with subprocess.Popen([*command, "--quiet"], stdout=subprocess.DEVNULL) as child:
             _, status, usage = os.wait4(child.pid, 0)
         if status != 0:
             raise Failure(f"what-if failed with {setup}")
         seconds, mib = time.monotonic() - start, usage.ru_maxrss / 1024
-        rows.append([setup, f"{seconds:.1f}", f"{mib:.0f}", verdict("10 s, 1 GiB", seconds < 10 and mib < 1024)])
+        rows.append([setup, f"{seconds:.1f}", f"{mib:.0f}",
+                     verdict("10 s, 1 GiB", seconds < 10 and mib < 1024)])
     print_table(["A million jobs", "Seconds", "MiB", "Target"], rows)
 
 

@@ -6,6 +6,7 @@ import json
 import os
 import sys
 import time
+from typing import Any
 
 from queen_broker import App, Limit, current_job
 
@@ -14,13 +15,16 @@ setup = json.loads(sys.argv[3])
 app = App(url)
 
 
-def limit(level: str) -> Limit | None:
-    values = {key.split(".")[1]: value for key, value in setup.items() if key.startswith(f"{level}.")}
-    return Limit(**values) if values else None
+def under(prefix: str) -> dict[str, Any]:
+    return {key.removeprefix(prefix): each for key, each in setup.items() if key.startswith(prefix)}
 
 
-app.queue(queue, limit=limit("limit"), limit_per_key=limit("limit_per_key"),
-          weights={key.split(".")[1]: value for key, value in setup.items() if key.startswith("weight.")})
+def limit(prefix: str) -> Limit | None:
+    return Limit(**under(prefix)) if under(prefix) else None
+
+
+app.queue(queue, limit=limit("limit."), limit_per_key=limit("limit_per_key."),
+          weights=under("weight."))
 
 
 @app.task(queue=queue, name="sleep", key=lambda customer, **_: customer)

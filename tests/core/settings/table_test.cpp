@@ -133,8 +133,8 @@ TEST(Table, EveryOptionReachesItsField) {
         const auto image = [](const Settings& s) {
             std::string out = s.listen_address + "|" + std::to_string(s.port) + "|" +
                               s.data_directory + "|" + s.server_id + "|" + s.database.url + "|" +
-                              std::to_string(s.database.embedded) + s.default_source + s.keyed_source + s.log_level +
-                              s.spool.directory;
+                              std::to_string(s.database.embedded) + s.default_source +
+                              s.keyed_source + s.log_level + s.spool.directory;
             for (const std::int64_t number : {s.database.sessions,
                                               s.database.statement_timeout.count(),
                                               s.limits.head_bytes,

@@ -1,4 +1,5 @@
-/* Timer drivers: decide when scheduled messages are appended to the log. abi.h has the rules for all calls. */
+/* Timer drivers: decide when scheduled messages are appended to the log. abi.h has the rules for
+ * all calls. */
 #ifndef QUEEN_PLUGIN_ABI_TIMERS_H
 #define QUEEN_PLUGIN_ABI_TIMERS_H
 #include <queen/plugin/abi/common.h>
