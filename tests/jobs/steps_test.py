@@ -127,7 +127,7 @@ class Saving(Case):
         queue = Queue(broker)
         message = queue.start()
         for fields in ({"name": ""}, {"name": "n" * 256}, {"name": "a\n"}, {"value": "v" * (2**20 - 1)},
-                       {"op": "other"}, {"op": "wait", "timeoutMs": 90 * DAY + 1}, {"op": "wait", "timeoutMs": -1},
+                       {"op": "other"}, {"op": "wait", "timeoutMs": 3660 * DAY + 1}, {"op": "wait", "timeoutMs": -1},
                        {"leaseId": ""}):
             item = {**fence(message), "op": "save", "name": "a", **fields}
             self.assertIn(broker.status("POST", "/steps", items=[item]), (400, 413), str(fields)[:50])

@@ -107,7 +107,7 @@ void SimulatedBroker::report_priority(std::uint32_t key) {
     }
 }
 
-void SimulatedBroker::ack(const Job& job, Nanoseconds duration,
+void SimulatedBroker::ack(const Job& job, std::optional<Nanoseconds> duration,
                           std::optional<Nanoseconds> retry_after) {
     const bool freed =
         queue_.finish(job, retry_after ? std::optional(now() + *retry_after) : std::nullopt);

@@ -26,7 +26,8 @@ public:
 
     void push(std::uint32_t key, std::uint8_t priority);
     std::vector<Job> pop(std::string_view consumer, std::int64_t batch, std::int64_t partitions);
-    void ack(const Job& job, Nanoseconds duration, std::optional<Nanoseconds> retry_after);
+    void ack(const Job& job, std::optional<Nanoseconds> duration,
+             std::optional<Nanoseconds> retry_after);
 
     /// Whether a pop may receive jobs although another consumer's has found none.
     bool may_prefer_consumers() const { return withholds_; }

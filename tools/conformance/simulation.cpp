@@ -14,6 +14,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
+/// After this time, the libraries release a prefetched job that has not started.
+constexpr auto kLongestPrefetch = 1s;
+
 template <class T>
 using MinHeap = std::priority_queue<T, std::vector<T>, std::greater<>>;
 
@@ -85,6 +88,7 @@ private:
         Job job;
         JobTraffic::Run run;
         SimulatedWorker* worker;
+        bool released = false; ///< without running
         bool ends_sequence = false;
 
         bool operator>(const Ack& other) const {
@@ -148,9 +152,14 @@ private:
     void run_sequence(SimulatedWorker& worker, std::span<const Job> jobs) {
         const Nanoseconds one_way = pool_.round_trip / 2;
         const SteadyTime start = std::max(broker_.now() + one_way, worker.free_at.top());
+        const SteadyTime stale_at = broker_.now() + one_way + kLongestPrefetch;
         SteadyTime end = start;
         planned_.clear();
         for (const Job& job : jobs) {
+            if (start > stale_at) {
+                planned_.push_back({stale_at + one_way, job, {0s, 0s}, &worker, true});
+                continue;
+            }
             // With ordering, a failure releases the later jobs of its key.
             if (!broker_.queue().unordered() && !planned_.empty() &&
                 planned_.back().job.key == job.key && planned_.back().run.retry_after) {
@@ -175,13 +184,17 @@ private:
     }
 
     void apply(const Ack& ack) {
-        broker_.ack(ack.job, ack.run.duration, ack.run.retry_after);
+        broker_.ack(ack.job, ack.released ? std::nullopt : std::optional(ack.run.duration),
+                    ack.run.retry_after);
         if (!ack.run.retry_after) {
             times_[ack.job.id].finished = ack.at - origin_;
         }
         SimulatedWorker& worker = *ack.worker;
         worker.usual_duration =
             (ack.run.duration + 9 * worker.usual_duration.value_or(ack.run.duration)) / 10;
+        if (ack.released) {
+            worker.usual_duration.reset();
+        }
         worker.sequences -= ack.ends_sequence ? 1 : 0;
         if (!std::exchange(worker.popping, true)) {
             popping_.push_back(&worker);
