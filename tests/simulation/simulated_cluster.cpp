@@ -1,6 +1,7 @@
 #include "simulation/simulated_cluster.hpp"
 
 #include <algorithm>
+#include <filesystem>
 #include <optional>
 #include <stdexcept>
 #include <utility>

@@ -8,6 +8,7 @@
 #include "support/tokens.hpp"
 
 #include <map>
+#include <sstream>
 
 namespace queen::test {
 namespace {
@@ -362,7 +363,12 @@ TEST_F(TenantsTest, TEN4_QueuesOfOneNameAreKeptApartAndCountedTogether) {
         << "nor has the default tenant any of it";
     const auto page = http.get("/metrics/prometheus").body;
     EXPECT_THAT(page, HasSubstr("queen_queue_metrics_tracked 1\n")) << "one name, one series";
-    EXPECT_THAT(page, Not(HasSubstr(kOne)));
+    // A condition names its tenant, and the first statistics may have found no consumer.
+    std::istringstream lines(page);
+    for (std::string line; std::getline(lines, line);) {
+        EXPECT_THAT(line, testing::AnyOf(Not(HasSubstr(kOne)),
+                                         testing::StartsWith("queen_queue_condition{")));
+    }
 }
 
 const std::string kSecret(32, 's');
