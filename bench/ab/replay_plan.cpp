@@ -6,6 +6,7 @@
 #include "settings/values.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace queen::bench::ab {
 namespace {
@@ -33,7 +34,10 @@ Workload clients_of(const replay::Recording& recording, const Overrides& overrid
                       .pop_partitions = tasks ? 1 : 10,
                       .groups = std::ssize(recording.groups)};
     if (const conformance::WorkerPool& workers = recording.workers; workers.slots > 0) {
-        workload.consumers = workers.slots;
+        const std::int64_t fallback = std::exchange(workload.consumers, workers.slots);
+        if (!validate(workload)) { // more slots than a replay can connect
+            workload.consumers = fallback;
+        }
         if (workers.batch > 0 || tasks) {
             workload.pop_batch = std::max<std::int64_t>(workers.batch, 1);
         }
@@ -82,6 +86,11 @@ Case plan_replay(const ctl::Arguments& arguments, std::int64_t rounds, const Ove
     plan->assumptions = replay::assumptions_of(recording, work_time);
     plan->assumptions.emplace_back(
         "Each slot of every group pops for itself from one broker, and prefetches nothing.");
+    if (test.workload.consumers < recording.workers.slots && !is_set("consumers")) {
+        plan->assumptions.emplace_back(
+            "The recorded slots are more than a replay can connect, so it has the default "
+            "consumers. Its waits are too long; use what-if, or set consumers.");
+    }
     if (plan->speed != 1) {
         plan->assumptions.emplace_back("The speed also divides recorded durations, delays and the "
                                        "periods of rates, and so the waits.");
