@@ -90,6 +90,7 @@ queen_library(broker
     dead_letters/replay.cpp
     groups/cursor_changes.cpp
     groups/groups.cpp
+    jobs/all_jobs.cpp
     jobs/backlog.cpp
     jobs/checks.cpp
     jobs/children.cpp

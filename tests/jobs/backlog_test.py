@@ -1,5 +1,6 @@
-"""Counting a queue's jobs, removing the waiting ones, and jobs that are still on their way."""
+"""Counting and listing a queue's jobs, removing the waiting ones, and jobs that are still on their way."""
 import json
+import uuid
 
 from harness import HOUR, Broker, Case, Queue, column, fence, unique
 from support import eventually
@@ -63,6 +64,72 @@ class Backlog(Case):
                 (broker, Queue(broker, ordering="partition"), 409), (broker, Queue(broker, unique()), 404),
                 (broker.using("produce-consume"), Queue(broker), 403)]:
             self.assertEqual(caller.status("POST", queue.path + "/remove-waiting"), status)
+
+
+def all_jobs(queue: Queue, **query: object) -> list[dict]:
+    jobs, after = [], ""
+    while after is not None:
+        page = broker.get(f"/jobs/{queue.name}", all="true", after=after, **query)
+        jobs, after = jobs + page["jobs"], page["next"]
+    return jobs
+
+
+class AllJobs(Case):
+    def test_each_job_is_listed_once_with_its_state_and_payload(self) -> None:
+        queue, expected = Queue(broker), []
+        for state, status in [("completed", "completed"), ("dead", "dlq"), ("retrying", "failed"), ("running", None),
+                              ("scheduled", None), ("waiting", None)]:
+            for job, task in (state, "tracked"), (None, "plain"):
+                queue.push(job, payload=[state], taskName=task, **({"delayMs": HOUR} if state == "scheduled" else {}))
+                if status:
+                    broker.ack(queue.take(), status, error="no", **({"delayMs": HOUR} if status == "failed" else {}))
+                elif state == "running":
+                    queue.take()
+                if job or state != "completed":
+                    expected.insert(0, dict(state=state, jobId=job, taskName=task, data=[state]))
+        for filters in [{}, {"taskName": "plain"}, {"taskName": "tracked"}, {"taskName": ""},
+                        *({"state": state} for state in set(column(expected, "state")))]:
+            for limit in 1, 100:
+                self.assertEqual(
+                    [{name: job[name] for name in expected[0]} for job in all_jobs(queue, limit=limit, **filters)],
+                    [job for job in expected if filters.items() <= job.items()], filters)
+        for job in all_jobs(queue, state="retrying") + all_jobs(queue, state="dead"):
+            self.assert_has(job, attempts=1, lastError="no", partition="Default")
+
+    def test_pages_neither_skip_nor_repeat_jobs_of_the_same_time(self) -> None:
+        queue = Queue(broker)
+        broker.post("/push", items=[queue.item(str(n) if n % 7 == 0 else None, payload=n, partition=str(min(n // 9, 30)))
+                                    for n in range(1500)])
+        broker.post("/push", items=[queue.item(None, payload=n, delayMs=HOUR) for n in range(1500, 1700)])
+        for limit in 150, 1000:
+            self.assertEqual(sorted(column(all_jobs(queue, limit=limit), "data")), list(range(1700)))
+
+    def test_a_cumulative_batch_and_a_debounced_call(self) -> None:
+        queue = Queue(broker, ordering="partition")
+        broker.ack(queue.start(None))
+        queue.start(None, payload="running")
+        queue.push(None, payload="waiting")
+        for state in "running", "waiting":
+            self.assertEqual(column(all_jobs(queue, state=state), "data"), [state])
+        queue = Queue(broker)
+        queue.push(None, delayMs=HOUR, debounceKey="k")
+        self.assertEqual(column(all_jobs(queue), "state"), ["scheduled"])
+        queue.make_timers_due()
+        queue.take()
+        self.assertEqual(column(all_jobs(queue), "state"), ["running"])
+
+    def test_large_payloads_shorten_a_page(self) -> None:
+        queue = Queue(broker)
+        for _ in range(20):
+            queue.push(None, payload="x" * 1_000_000)
+        self.assertLess(len(broker.get(f"/jobs/{queue.name}", all="true")["jobs"]), 20)
+        self.assertEqual([len(job["data"]) for job in all_jobs(queue)], [1_000_000] * 20)
+
+    def test_rejected_lists(self) -> None:
+        path = f"/jobs/{Queue(broker).name}?all=true"
+        for query in "count=true", "idPrefix=a", "after=x":
+            self.assertEqual(broker.status("GET", f"{path}&{query}"), 400)
+        self.assertEqual(broker.using(tenant=str(uuid.uuid4())).status("GET", path), 404)
 
 
 class Arrivals(Case):

@@ -1,5 +1,6 @@
 // Lists of jobs, retrying messages and tasks, and commands on many jobs.
 #include "base/text/text.hpp"
+#include "broker/jobs/all_jobs.hpp"
 #include "broker/jobs/many_jobs.hpp"
 #include "http/admin/selection_reader.hpp"
 #include "http/parsing/page_reader.hpp"
@@ -86,6 +87,13 @@ Response get_jobs(Call& call) {
         }
     }
     QUEEN_TRY(const auto count, call.query().boolean("count"));
+    QUEEN_TRY(const auto all, call.query().boolean("all"));
+    if (all == true && count == true) {
+        co_return fail(Errc::invalid_argument, "all cannot be used with count");
+    }
+    if (all == true) {
+        QUEEN_RETURN(call.report(broker::list_all_jobs(call.engine(), page)));
+    }
     QUEEN_RETURN(call.report(broker::list_jobs(call.engine(), page, count == true)));
 }
 

@@ -79,7 +79,7 @@ Response get_capabilities(Call& call) {
     co_return json_reply(
         R"({"version":)" + json::quoted(call.services().version) +
         R"(,"features":["workflows","limits","notices","workers","workerDetails",)"
-        R"("weights","slidingWindows","refunds","sagas","declarations","jobCounts"]})");
+        R"("weights","slidingWindows","refunds","sagas","declarations","jobCounts","allJobs"]})");
 }
 
 constexpr Route kIdentityRoutes[] = {

@@ -1,0 +1,131 @@
+#include "broker/jobs/all_jobs.hpp"
+
+#include "base/json/json.hpp"
+#include "broker/push/encryption.hpp"
+#include "model/encryption.hpp"
+#include "model/headers.hpp"
+#include "model/job_fields.hpp"
+#include "model/segment.hpp"
+#include "store/database.hpp"
+
+namespace queen::broker {
+namespace {
+
+/// A page ends when it has decompressed this much. A guess.
+constexpr std::size_t kMaxListedBytes = std::size_t{16} << 20;
+
+/// See queen.list_all_jobs_v1.
+struct ListedJobRow {
+    std::optional<std::string> next, job, task, stored;
+    std::optional<bool> encrypted, compressed;
+    std::optional<std::int32_t> segment, frame;
+};
+
+const store::Query<std::vector<ListedJobRow>(store::Tenant, store::Text queue, JobSelection,
+                                             std::optional<std::string> after, std::int32_t limit)>
+    kListAllJobs{"list_all_jobs", "select * from queen.list_all_jobs_v1($1, $2, $3, $4, $5)",
+                 store::kRead};
+
+/// Reads the payloads of a page. It must be given every row, in order.
+class ListedPayloads {
+public:
+    explicit ListedPayloads(const Cipher* cipher) : cipher_(cipher) {}
+
+    /// @return nullopt if the payload is gone, corrupt or undecryptable. Valid until the next call.
+    std::optional<Content> read(const ListedJobRow& row) {
+        if (row.segment && row.frame) {
+            if (row.stored) {
+                const Decoded& added = segments_.emplace_back(decode_segment(*row.stored));
+                bytes_ += added ? (*added)->bytes.size() : 0;
+            }
+            const Decoded& segment = segments_.at(static_cast<std::size_t>(*row.segment));
+            const Frame* frame =
+                segment ? (*segment)->at(static_cast<std::size_t>(*row.frame)) : nullptr;
+            return frame != nullptr ? open(frame->payload, frame->encrypted) : std::nullopt;
+        }
+        if (!row.stored) {
+            return std::nullopt;
+        }
+        if (row.compressed != true) {
+            return open(*row.stored, row.encrypted == true);
+        }
+        unpacked_ = decompress_segment(*row.stored, kMaxListedBytes).value_or("");
+        bytes_ += unpacked_.size();
+        return open(unpacked_, row.encrypted == true);
+    }
+
+    bool is_full() const noexcept { return bytes_ >= kMaxListedBytes; }
+
+private:
+    std::optional<Content> open(std::string_view stored, bool encrypted) {
+        const auto clear = decrypt(stored, encrypted, cipher_, decrypted_);
+        if (stored.empty() || !clear || !json::check(*clear)) {
+            return std::nullopt;
+        }
+        return detach_headers(*clear);
+    }
+
+    const Cipher* cipher_;
+    std::vector<Decoded> segments_;
+    std::string unpacked_, decrypted_;
+    std::size_t bytes_ = 0;
+};
+
+/// @param job a JSON object that has members
+std::string with_task_and_data(std::string job, std::string_view task,
+                               const std::optional<Content>& content) {
+    job.back() = ',';
+    job.append(R"("taskName":)").append(task.empty() ? "null" : json::quoted(task));
+    if (content) {
+        job.append(R"(,"data":)").append(content->payload);
+    }
+    return job + '}';
+}
+
+std::string write_listed_jobs(const std::vector<ListedJobRow>& rows, const JobPage& page,
+                              const Cipher* cipher) {
+    std::string body;
+    json::Writer out(body);
+    out.begin_object().key("jobs").begin_array();
+    ListedPayloads payloads(cipher);
+    std::optional<std::string> next;
+    std::int32_t listed = 0;
+    for (const ListedJobRow& row : rows) {
+        next = row.next;
+        if (!row.job) {
+            break;
+        }
+        const auto content = payloads.read(row);
+        const std::string task =
+            row.task.value_or(content ? JobFields::of_members(content->options).task : "");
+        if (page.selection.task.value_or(task) == task) {
+            out.raw(with_task_and_data(*row.job, task, content));
+            ++listed;
+        }
+        if (listed == page.limit || payloads.is_full()) {
+            break;
+        }
+    }
+    out.end_array().key("next").raw(next ? json::quoted(*next) : "null").end_object();
+    return body;
+}
+
+} // namespace
+
+Task<Report> list_all_jobs(Engine& engine, const JobPage& page) {
+    const JobSelection& wanted = page.selection;
+    if (wanted.partition || wanted.error_type || wanted.error || wanted.error_place ||
+        wanted.id_prefix || wanted.from_at || wanted.to_at || page.parent_id || page.waits_for) {
+        co_return fail(Errc::invalid_argument, "with all, the only filters are state and taskName");
+    }
+    QUEEN_TRY(const auto rows, engine.database.run(kListAllJobs(page.tenant, page.queue, wanted,
+                                                                page.after, page.limit)
+                                                       .owned_by(page.tenant)));
+    std::optional<std::string> body;
+    if (!rows.empty()) {
+        body = write_listed_jobs(rows, page, engine.encryption.cipher());
+    }
+    co_return body;
+}
+
+} // namespace queen::broker
