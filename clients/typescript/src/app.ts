@@ -25,6 +25,7 @@ import { Worker, type WorkOptions } from './worker/worker.js';
 /** Workers renew their leases, so a longer one is probably meant as milliseconds. */
 const LONG_LEASE_SECONDS = 3600;
 
+/** The options of `new App`. */
 export interface AppOptions<Track extends boolean = false> extends TransportOptions, ProducerOptions {
   /** The default of each task's `track`. */
   track?: Track;

@@ -42,6 +42,7 @@ export interface FailedJob<Args = Record<string, unknown>> {
 /** `job` is the hook's own job, which is retried if the hook throws, and can have steps. */
 export type FailureHook<Args = Record<string, unknown>> = (failed: FailedJob<Args>, job: Job) => unknown;
 
+/** The options of `onFailure`. */
 export interface HookOptions {
   /** The hook undoes steps of a tracked job. Once it has started, a retry needs `restart` or `force`. */
   compensates?: boolean;

@@ -19,9 +19,11 @@ const MAX_PAUSE_MS = 1000;
 /** How long after its timeout `result` still waits for a broker. */
 const LAST_RESPONSE_MS = 1000;
 
+/** The state of a tracked job. The last four mean that it has finished. */
 export type JobState =
   'staged' | 'scheduled' | 'waiting' | 'running' | 'retrying' | 'completed' | 'dead' | 'cancelled' | 'removed';
 
+/** The result of `JobHandle.status`. */
 export interface JobStatus<Result = unknown> {
   readonly state: JobState;
   /** Whether a worker holds the job. A cancelled job that is held may still complete. */
@@ -53,6 +55,7 @@ export interface JobStatus<Result = unknown> {
   readonly finishedAt?: Date;
 }
 
+/** The options of `JobHandle.result`. */
 export interface ResultOptions {
   /** The default is to wait without a limit. */
   timeoutMs?: Duration;
@@ -72,6 +75,7 @@ export interface RetryOptions {
   force?: boolean;
 }
 
+/** The options of `JobHandle.send`. */
 export interface SendOptions {
   /** The job stores one message for each id. The default is random. */
   id?: string;
@@ -107,6 +111,7 @@ export class JobHandle<Result = unknown> {
   /** The receipt of a staged job, until a broker has reported the job. */
   #staged?: Receipt;
 
+  /** @internal */
   constructor(
     producer: Producer,
     readonly queue: string,
@@ -199,6 +204,7 @@ export class JobHandle<Result = unknown> {
     return messages.map(({ id, topic, value }) => ({ id, topic, value }));
   }
 
+  /** Names the job and its queue. */
   toString(): string {
     return `job ${this.jobId} of queue ${this.queue}`;
   }

@@ -52,6 +52,7 @@ export interface Job<Payload = unknown> extends JobSteps {
   idempotencyKey(name: string): string;
 }
 
+/** The options that tasks and consumers have in common. */
 export interface HandlerOptions {
   /** A job fails if it runs for longer than this. The default is an hour, and `Infinity` sets no limit. */
   timeoutMs?: Duration;

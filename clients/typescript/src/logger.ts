@@ -1,7 +1,10 @@
 /** The methods that `console`, pino and winston have in common. */
 export interface Logger {
+  /** Receives routine events, such as the start of a worker. */
   info(message: string): void;
+  /** Receives problems after which the library continues. */
   warn(message: string): void;
+  /** Receives failures. */
   error(message: string): void;
 }
 

@@ -16,6 +16,7 @@ export interface Debounce {
   maxWaitMs?: Duration;
 }
 
+/** The options of `App.push`. */
 export interface PushOptions {
   /** The broker stores an id once per partition within its dedup window. The default is a random UUID. */
   id?: string | number;
@@ -28,6 +29,7 @@ export interface PushOptions {
   priority?: number;
   /** On an ordered queue, the messages of one partition run in sequence. */
   partition?: string | number;
+  /** How long the job waits before it can start. */
   delayMs?: Duration;
   /** When the job is due, instead of `delayMs`. A past time means now. */
   at?: Time;
@@ -38,6 +40,7 @@ export interface PushOptions {
   connection?: SqlConnection;
 }
 
+/** The result of a push, and of enqueueing an untracked job. */
 export interface Receipt {
   readonly id: string;
   /** Whether the broker had this message or job, possibly from a resend. Always false when staged. */

@@ -3,7 +3,9 @@ import type { OutgoingJob, Receipt } from './message.js';
 
 /** Runs around a step. It calls `next`, and returns its result. */
 export type Middleware<Subject, Result> = (subject: Subject, next: () => Promise<Result>) => Promise<Result>;
+/** The argument of `App.aroundEnqueue`. It may change the job before it calls `next`. */
 export type EnqueueMiddleware = Middleware<OutgoingJob, Receipt>;
+/** The argument of `App.aroundRun`. Its `next` runs the handler. */
 export type RunMiddleware = Middleware<Job, unknown>;
 
 /** Middleware that is called in the order of its registration, so the first is the outermost. */

@@ -25,6 +25,7 @@ export interface QueueCounts {
   readonly removed?: number;
 }
 
+/** Selects the jobs that `Queue.jobs` lists. */
 export interface JobFilter {
   state?: Exclude<JobState, 'staged'> | 'suspended';
   task?: string;
@@ -34,6 +35,7 @@ export interface JobFilter {
   withArgs?: boolean;
 }
 
+/** A job in the result of `Queue.jobs`. */
 export type ListedJob = JobStatus & {
   readonly jobId: string;
   readonly task?: string;
@@ -76,6 +78,7 @@ export interface QueueBackend {
 export class Queue {
   readonly #app: Internals;
 
+  /** @internal */
   constructor(
     app: Internals,
     readonly name: string,
@@ -88,10 +91,12 @@ export class Queue {
     await this.#backend.setPaused(true);
   }
 
+  /** Lets jobs start again after `pause`. */
   async resume(): Promise<void> {
     await this.#backend.setPaused(false);
   }
 
+  /** Returns whether the queue is paused. */
   async isPaused(): Promise<boolean> {
     return this.#backend.isPaused();
   }
@@ -106,6 +111,7 @@ export class Queue {
     return this.#backend.removeWaiting();
   }
 
+  /** Returns the number of jobs in each state. */
   async counts(): Promise<QueueCounts> {
     return this.#backend.counts();
   }

@@ -13,18 +13,23 @@ type Weights = Readonly<Record<string, number>>;
 interface KnownOptions {
   /** With `partition`, the jobs of each key run one at a time and in order. */
   ordering?: 'none' | 'partition';
+  /** Whether an ack covers the partition's earlier messages too, or only its own. */
   ackMode?: 'cumulative' | 'individual';
-  /** Seconds. */
+  /** The seconds after which the jobs of a crashed worker are delivered again. */
   leaseTime?: number;
+  /** How often a failed job is retried. */
   retryLimit?: number;
-  /** Milliseconds. */
+  /** The milliseconds before the first retry. */
   retryDelay?: number;
+  /** The factor by which the delay grows with each retry. */
   retryBackoff?: number;
-  /** Milliseconds. */
+  /** The longest delay before a retry, in milliseconds. */
   retryDelayMax?: number;
+  /** The most deliveries of a job, including those that end in a crash. */
   maxDeliveries?: number;
   /** The most jobs of a partition that run at once, over all workers. */
   maxInFlight?: number;
+  /** The backlog at which the broker rejects further jobs. */
   maxPending?: number;
   /** How long a due job may wait before the queue needs action. By default, the broker estimates it. */
   toleratedWaitSeconds?: number;
@@ -48,9 +53,11 @@ export interface Limit {
   window?: 'bucket' | 'sliding';
 }
 
+/** The options of `App.queue`. Any other queue option of the broker can be given too. */
 export interface QueueOptions extends KnownOptions {
   /** How many jobs of this queue each worker runs at a time. It overrides the worker's `concurrency`. */
   concurrency?: number;
+  /** The limit of the whole queue. */
   limit?: Limit;
   /** The limit of each `key`. Jobs without a key share one. */
   limitPerKey?: Limit;

@@ -11,6 +11,7 @@ import { now } from './time.js';
 const KEY_PREFIX = 'schedule:';
 const TIME_ZONE = /^((CRON_)?TZ=|[A-Za-z]+\/[A-Za-z]|UTC|GMT)/;
 
+/** The options of `Task.schedule`. Give either `cron`, optionally with a `timezone`, or `everyMs`. */
 export type ScheduleOptions = {
   /** Distinguishes the schedules of one task. The default is the task's name. */
   name?: string;

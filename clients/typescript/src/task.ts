@@ -17,6 +17,7 @@ import { isObject, type Envelope } from './task-queue.js';
 import { argumentsOf } from './waking.js';
 import type { Attempt } from './worker/attempt.js';
 
+/** The options of `App.task`. */
 export interface TaskOptions<Args = object> extends HandlerOptions {
   /** The default is `default`. */
   queue?: string;
@@ -40,6 +41,7 @@ export interface TaskOptions<Args = object> extends HandlerOptions {
   noRetryOn?: readonly ErrorClass[];
 }
 
+/** The options of `App.workflow`. */
 export interface WorkflowOptions<Args = object> extends Omit<
   TaskOptions<Args>,
   'track' | 'saveFailures' | 'atMostOnce'
@@ -48,11 +50,13 @@ export interface WorkflowOptions<Args = object> extends Omit<
   errors?: readonly ErrorClass[];
 }
 
+/** The options of tasks and workflows for which an App can have its own defaults. */
 export type TaskDefaults = Pick<TaskOptions, keyof HandlerOptions | 'queue' | 'retryOn' | 'noRetryOn'>;
 
 /** The schema checks the JSON form of the arguments in the producer, and converts it for the handler. */
 export type TaskOptionsWithSchema = TaskOptions<never> & { schema?: Schema };
 
+/** The options of `Task.enqueue`. */
 export interface EnqueueOptions extends PushOptions {
   /** One of the task's `otherQueues`. */
   queue?: string;
@@ -62,6 +66,7 @@ export interface EnqueueOptions extends PushOptions {
   expiresInMs?: Duration;
 }
 
+/** The options of `Task.call`, which describes a child job. */
 export type CallOptions = Omit<EnqueueOptions, 'delayMs' | 'at' | 'debounce' | 'connection'>;
 
 /**
@@ -76,6 +81,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
   readonly #queues: readonly string[];
   readonly #hooks: DeclaredHook[] = [];
 
+  /** @internal */
   constructor(
     readonly name: string,
     options: Checked<TaskOptionsWithSchema>,

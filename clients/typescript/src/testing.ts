@@ -47,11 +47,13 @@ export interface CapturedJob {
   readonly errors: string[];
 }
 
+/** The options of `Capture.run`. */
 export interface RunOptions {
   /** Whether `run` rejects with a `JobFailedError` if a job becomes a dead letter. The default is true. */
   throwOnFailure?: boolean;
 }
 
+/** The options of `capture`. */
 export interface CaptureOptions {
   /** An enqueue without a delay or a transaction runs its job before it resolves, and rejects if the job dies. */
   eager?: boolean;
@@ -65,6 +67,7 @@ export function capture(app: App<boolean>, options: CaptureOptions = {}): Captur
   return new Capture(internals, eager);
 }
 
+/** The result of `capture`. It lists and runs the jobs that the App has enqueued since. */
 class Capture {
   /** Every job so far, oldest first. A duplicate is dropped and a debounced call replaced, as by a broker. */
   readonly enqueued: CapturedJob[] = [];

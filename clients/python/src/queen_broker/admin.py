@@ -17,8 +17,11 @@ _Operation = Callable[[QueueBackend], Awaitable[T]]
 
 @checked
 class Queue:
-    """A queue that the App declares is empty until its first use. For any other queue that does not
-    exist, the methods raise BrokerError (404)."""
+    """Controls a queue for all workers. `app.queues[name]` returns it.
+
+    A queue that the App declares is empty until its first use. For any other queue that does not
+    exist, the methods raise BrokerError (404).
+    """
 
     def __init__(self, producer: Producer, registry: Registry, name: str) -> None:
         self.name = name
@@ -34,12 +37,14 @@ class Queue:
         await self._run_async(lambda queue: queue.pause())
 
     def resume(self) -> None:
+        """Lets jobs start again after `pause`."""
         self._run(lambda queue: queue.resume())
 
     async def resume_async(self) -> None:
         await self._run_async(lambda queue: queue.resume())
 
     def is_paused(self) -> bool:
+        """Returns whether the queue is paused."""
         return self._run(lambda queue: queue.is_paused())
 
     async def is_paused_async(self) -> bool:
@@ -63,6 +68,7 @@ class Queue:
         return await self._run_async(lambda queue: queue.remove_waiting())
 
     def counts(self) -> QueueCounts:
+        """Returns the number of jobs in each state."""
         return self._run(lambda queue: queue.counts())
 
     async def counts_async(self) -> QueueCounts:

@@ -73,6 +73,7 @@ class _Parts:
         self._producer = Producer(self._brokers, self._registry,
                                   limit("push_timeout", push_timeout), max_buffer_bytes)
         self.queues = Queues(self._producer, self._registry)
+        """`queues[name]` returns a Queue, and declares nothing."""
 
 
 @checked

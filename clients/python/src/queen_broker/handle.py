@@ -28,6 +28,7 @@ JobState = Literal[
     "staged", "scheduled", "waiting", "running", "retrying",
     "completed", "dead", "cancelled", "removed",
 ]
+"""The state of a tracked job. The last four mean that it has finished."""
 
 _FINISHED = ("completed", "dead", "cancelled", "removed")
 # Seconds; all are guesses.
@@ -66,6 +67,8 @@ class UnreadMessage(NamedTuple):
 
 @dataclass(frozen=True)
 class JobStatus:
+    """The result of `JobHandle.status`."""
+
     state: JobState
     attempts: int = 0
     result: Any = None

@@ -23,6 +23,7 @@ Scalar = TypeVar("Scalar", str, bool, int, float)
 Calls = Iterable[Call[Any]]
 Errors = type[BaseException] | Collection[type[BaseException]]
 Interruption = Literal["timeout", "lease_lost", "shutdown", "cancelled"]
+"""Why a running job is asked to stop."""
 
 DEFAULT_TIMEOUT = 3600
 _STEP_BACKOFF = (1, 60)

@@ -180,6 +180,8 @@ def capture(app: App, *, eager: bool = False) -> Iterator["Recorder"]:
 
 
 class Recorder:
+    """The value of `capture`. It lists and runs the jobs that the App has enqueued since."""
+
     def __init__(self, app: App, eager: bool = False) -> None:
         self._eager = eager
         self._only_due = False
@@ -203,6 +205,7 @@ class Recorder:
                 if not job._debounce_key or newest[job.queue, job._debounce_key] is job]
 
     def clear(self) -> None:
+        """Forgets the recorded jobs."""
         self._jobs.clear()
 
     def skip(self, duration: Duration) -> None:

@@ -1,2 +1,3 @@
-"""The version of the library. tools/version writes it."""
+"""tools/version writes the number in this file."""
 __version__ = "0.3.0"
+"""The version of the library."""

@@ -36,6 +36,7 @@ export interface Children extends ChildCounts {
   outcomes(): AsyncIterable<ChildOutcome>;
 }
 
+/** The options of `Job.step`. */
 export interface StepOptions {
   /** How often the step alone is retried before the handler sees its failure. The default is 0. */
   retries?: number;
@@ -45,16 +46,19 @@ export interface StepOptions {
   timeoutMs?: Duration;
 }
 
+/** The options of a workflow's waits. */
 export interface WaitOptions {
   /** The wait then rejects with a `StepTimeoutError`. The default is 90 days, and the limit ten years. */
   timeoutMs?: Duration;
 }
 
+/** The result of `Job.waitForAny`. */
 export interface Signal<Name extends string = string, Value = unknown> {
   readonly name: Name;
   readonly value: Value;
 }
 
+/** The result of `Job.receive`. */
 export interface ReceivedMessage<Topic extends string = string, Value = unknown> {
   readonly topic: Topic;
   readonly value: Value;

@@ -27,6 +27,7 @@ const POP_LINGER_MS = 500;
 /** The workers that this process has created. */
 let created = 0;
 
+/** The options of a worker. */
 export interface WorkOptions extends HealthOptions {
   /** How many jobs of each queue run at a time. The default is 10, or the number of `processes`. */
   concurrency?: number;

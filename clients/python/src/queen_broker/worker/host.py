@@ -84,6 +84,7 @@ class Worker:
             run_as_main(work())
 
     async def run_async(self, stop: asyncio.Event | None) -> None:
+        """Like `run`, in the caller's event loop. If `stop` is given, it replaces the signals."""
         with nullcontext() if stop else stop_on_signal(self.stop, share=True):
             async with self:
                 stopping = asyncio.create_task((stop or asyncio.Event()).wait())
