@@ -1,6 +1,5 @@
 // app/collect.hpp - from the counters of each component to the page. One function a component, so
-// that a new one costs its families (metrics/families.hpp), a function here and a row in
-// docs/metrics.md.
+// that a new one costs its families (metrics/families.hpp) and a function here.
 #pragma once
 #include "base/permits.hpp"
 #include "broker/ack/ack_registry.hpp"

@@ -1,5 +1,7 @@
 #include "metrics/page.hpp"
 
+#include "metrics/plugin_metrics.hpp"
+
 #include <prometheus/metric_family.h>
 #include <prometheus/text_serializer.h>
 
@@ -171,7 +173,7 @@ bool Page::add_figure(const FigureKind& of, std::string_view plugin, std::string
         }
     }
     if (!model_->index.contains(full)) {
-        model_->announce(full, std::string(of.help), kind);
+        model_->announce(full, std::string(plugin_metric_help(full).value_or(of.help)), kind);
     }
     return add({.name = full, .kind = kind, .labels = of.label, .help = {}}, {plugin}, value);
 }

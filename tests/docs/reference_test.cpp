@@ -1,5 +1,5 @@
-// Compares the manual's tables, links and paths with the code. The metrics page is checked by
-// tests/core/metrics/families_test.cpp.
+// Compares the manual's tables, links and paths with the code. generated_test.py checks the
+// generated pages.
 #include "docs/manual.hpp"
 #include "http/routing/route_table.hpp"
 #include "model/queue_options.hpp"

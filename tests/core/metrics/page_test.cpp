@@ -26,6 +26,15 @@ TEST(MetricsPage, AnEmptyPageNamesEveryFamily) {
     }
 }
 
+TEST(MetricsPage, AKnownPluginMetricHasItsOwnHelp) {
+    Page page;
+    EXPECT_TRUE(page.add_figure(kMeshFigures, "net", "peers", 1));
+    EXPECT_TRUE(page.add_figure(kMeshFigures, "net", "custom", 1));
+    const auto read = parse_exposition(page.text());
+    EXPECT_EQ(read.families.at("queen_mesh_peers").help, "Configured peers.");
+    EXPECT_EQ(read.families.at("queen_mesh_custom").help, kMeshFigures.help);
+}
+
 TEST(MetricsPage, LabelValuesAreEscaped) {
     Page page;
     const std::string hostile = "a\"b\\c\nqueen_uptime_seconds 7\n# TYPE x";
