@@ -243,6 +243,16 @@ Result<std::vector<OptionSpec>> read_option_table(const queen_option* rows, std:
     return table;
 }
 
+std::optional<std::string> inherited_variable(const OptionSpec& option,
+                                              const settings::Environment& environment) {
+    const auto found = environment.find(option.inherits);
+    if (found == environment.end() || found->second.empty() ||
+        !read_value(option, found->second, Written::environment)) {
+        return std::nullopt;
+    }
+    return found->second;
+}
+
 tl::expected<OptionValues, settings::Problems>
 check_options(const settings::PluginSettings& plugin, const std::vector<OptionSpec>& table,
               const settings::Environment& environment, const Inherited& inherited) {
@@ -281,6 +291,8 @@ check_options(const settings::PluginSettings& plugin, const std::vector<OptionSp
         } else if (in_core != inherited.end()) {
             take(option, in_core->second, Written::yaml,
                  {"the broker's setting " + option.inherits, 0, 0});
+        } else if (const auto variable = inherited_variable(option, environment)) {
+            take(option, *variable, Written::environment, {"environment " + option.inherits, 0, 0});
         } else if (option.fallback) {
             take(option, *option.fallback, Written::yaml, {"the plugin's default", 0, 0});
         } else {

@@ -25,7 +25,7 @@ struct OptionSpec {
     std::int64_t min = 0, max = 0;       ///< inclusive; durations in ns
     std::string doc;
     std::string env;      ///< "" for none
-    std::string inherits; ///< core setting, "" for none
+    std::string inherits; ///< core setting or environment variable, "" for none
 };
 
 /// Copies and validates a plugin's option table.
@@ -49,6 +49,11 @@ using OptionValues = std::map<std::string, OptionValue, std::less<>>;
 /// The broker's settings by name, as YAML text. An option with `inherits` falls back to one of
 /// them.
 using Inherited = std::map<std::string, std::string, std::less<>>;
+
+/// The value of the environment variable that an option inherits, if the option accepts it. Another
+/// value is not an error, because the variable is not the option's own.
+std::optional<std::string> inherited_variable(const OptionSpec& option,
+                                              const settings::Environment& environment);
 
 /// Computes and validates the effective value of each option. The order of precedence is the
 /// environment, YAML, the inherited setting, and the default. All errors are reported, each as

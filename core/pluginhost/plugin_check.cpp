@@ -77,6 +77,9 @@ Findings check_configuration(const settings::Loaded& loaded,
     for (const PluginCheck& check : checks) {
         for (const auto& option : check.inspection.options) {
             variables.insert(option.env);
+            if (inherited_variable(option, environment)) {
+                variables.insert(option.inherits);
+            }
         }
         const auto verdict = problem(check.place, check.name, "", check.inspection.verdict);
         if (!check.found && missing == MissingLibrary::warning) {

@@ -27,6 +27,7 @@ constexpr std::array kOfPlugins{
     OfPlugins{"QUEEN_SYNC_SECRET", ""},
     OfPlugins{"QUEEN_SYNC_HEARTBEAT_MS", ""},
     OfPlugins{"QUEEN_SYNC_DEAD_THRESHOLD_MS", ""},
+    OfPlugins{"QUEEN_V2_FUSION_SHARDS", ""},
 };
 
 /// Name prefixes of unsupported variables. A plugin declares its own variables in its option table,

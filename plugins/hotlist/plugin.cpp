@@ -11,7 +11,12 @@ using namespace std::chrono_literals;
 constexpr queen_option kOptions[] = {
     plugin::integer(
         "shards",
-        {.unit = "sub-rings", .fallback = "8", .min = 1, .max = 256, .env = "QUEEN_HOTLIST_SHARDS"},
+        {.unit = "sub-rings",
+         .fallback = "8",
+         .min = 1,
+         .max = 256,
+         .env = "QUEEN_HOTLIST_SHARDS",
+         .inherits = "QUEEN_V2_FUSION_SHARDS"},
         "Number of separately locked shards per ring. More shards help a busy queue on many "
         "cores."),
     plugin::duration("pad", {.fallback = "300ms", .max = 10s, .env = "QUEEN_HOTLIST_PAD_MS"},

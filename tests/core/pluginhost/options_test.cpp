@@ -170,6 +170,19 @@ TEST(Options, EnvironmentThenYamlThenInheritedThenDefault) {
     EXPECT_EQ(label({}, {}, {}), "");
 }
 
+TEST(Options, AnInheritedVariableReplacesOnlyTheDefault) {
+    auto specs = table();
+    specs[0].env = "OWN";
+    specs[0].inherits = "SHARED";
+    const auto shards = [&](std::vector<Line> lines, const settings::Environment& env) {
+        return check_options(written(std::move(lines)), specs, env, {}).value().at("shards").number;
+    };
+    EXPECT_EQ(shards({}, {{"SHARED", "2"}}), 2);
+    EXPECT_EQ(shards({{"shards", "3"}}, {{"SHARED", "2"}}), 3);
+    EXPECT_EQ(shards({}, {{"SHARED", "2"}, {"OWN", "4"}}), 4);
+    EXPECT_EQ(shards({}, {{"SHARED", "many"}}), 8);
+}
+
 TEST(Options, ARequiredOptionMustBeGiven) {
     auto all = rows();
     all[0].fallback = nullptr;
