@@ -71,6 +71,22 @@ class LateSaves(Case):
         self.assertEqual(broker.sql(f"select count(*) from queen.notices where queue_id = {queue.id}"), "0")
         self.assertEqual(saved_names(queue), [])
 
+    def test_a_save_for_a_dead_job_causes_another_notice_and_its_retry_has_the_step(self) -> None:
+        queue, notices = subscribed()
+        message = queue.start()
+        broker.ack(message, "dlq", error="too slow", errorType="Timeout")
+        start_hook(first := notices.take(), True)
+        broker.ack(first)
+        self.assertEqual(broker.save(message, "charge")["status"], "lost")
+        self.assertEqual(retry(queue, force=True)[0], 409)
+        second = notices.take()
+        self.assert_has(second["data"], jobId="j", state="dead", error="too slow", errorType="Timeout", data=1)
+        self.assertEqual(saved_names(queue, uid=second["data"]["uid"]), ["charge"])
+        broker.ack(second)
+        retry(queue, force=True)
+        broker.save(message, "after the retry")
+        self.assertEqual((queue.take()["hasSteps"], saved_names(queue)), (True, ["charge"]))
+
     def test_another_tenant_cannot_save_for_a_cancelled_job(self) -> None:
         queue = Queue(broker)
         message = queue.start()
@@ -192,6 +208,18 @@ class Messages(Case):
         broker.sql("select queen.send_to_job_v1(tenant_id, name, 'j', 't', n::text, '1', false) "
                    f"from queen.queues, generate_series(1, 999) n where id = {queue.id}")
         self.assertEqual([send(queue, "t", 1)[0] for _ in range(2)], [200, 409])
+
+
+class DeadChildren(Case):
+    def test_only_the_parent_gets_the_result_of_the_ack_that_has_killed_its_child(self) -> None:
+        parents, children = Queue(broker), Queue(broker, encryptionEnabled=True, retryLimit=0)
+        broker.post("/steps/children", **fence(parents.start()), name="c", items=[children.item("j")])
+        for status, result in (("dlq", {"code": 402}), ("failed", "again"), ("dlq", None)):
+            broker.ack(children.take(), status, error="declined", result=result)
+            [child] = broker.get(parents.job_path() + "/children", name="c")["children"]
+            self.assert_has(child, outcome="dead", error="declined", result=result)
+            self.assert_has(children.job(), state="dead", result=None)
+            retry(children)
 
 
 class LongWaits(Case):
@@ -327,6 +355,15 @@ class Compensation(Case):
             self.assertEqual(broker.ctl("job-retry", queue.name, "j", f"--{option}").returncode, 0)
             self.assertEqual((queue.state(), saved_names(queue)), ("waiting", kept))
 
+    def test_a_restart_waits_for_a_hook_that_has_not_started(self) -> None:
+        queue, notice = self.dead_job()
+        status, response = retry(queue, restart=True)
+        self.assertEqual((status, saved_names(queue)), (409, ["charge"]))
+        self.assertIn("once the hook has finished", response["error"])
+        self.assertEqual(start_hook(notice, True), "saved")
+        broker.ack(notice)
+        self.assertEqual(retry(queue, restart=True)[0], 200)
+
     def test_bulk_retries_list_what_they_skip(self) -> None:
         queue, notice = self.dead_job()
         start_hook(notice, True)
@@ -354,7 +391,7 @@ class Compensation(Case):
         with ThreadPoolExecutor(1) as pool:
             for n in range(40):
                 notice = notices.take()
-                retried = pool.submit(retry, queue, notice["data"]["jobId"], restart=n % 2 == 0)
+                retried = pool.submit(retry, queue, notice["data"]["jobId"], force=n % 2 == 0)
                 for _ in range(n % 5):  # varies who comes first
                     queue.job("j0")
                 while (status := start_hook(notice, True)) == "again":

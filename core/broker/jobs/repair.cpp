@@ -37,6 +37,10 @@ Task<Result<std::string>> repair_job(Engine& engine, JobName job, const JobRepai
         co_return no_such_job();
     }
     QUEEN_CHECK(check_not_compensated(found->state, job.id));
+    if (found->state == "hook_pending") {
+        co_return fail(Errc::conflict, "the job's failure hook may have to undo its steps; "
+                                       "restart the job once the hook has finished");
+    }
     if (found->state != "dead") {
         co_return fail(Errc::conflict, "only a dead job can be retried with these options, "
                                        "and this one is " +

@@ -112,7 +112,7 @@ void read_ack_result(BodyObject& ack, broker::AckItem& item) {
     const BodyValue result = ack["result"];
     if (result.bytes().size() > kMaxBytes) {
         ack.reject("result must not exceed " + std::to_string(kMaxBytes) + " bytes");
-    } else if (result.given() && item.status == AckStatus::completed) {
+    } else if (result.given() && item.status != AckStatus::postponed) {
         item.result = result.bytes();
     }
 }

@@ -132,16 +132,22 @@ BEGIN
     RETURN queen._skip(p_cursor, 0, p_last, true);
 END $$;
 
--- Makes sure that a hook starts after this commit, which has changed the records of a message's cancelled job. A notice
--- that has not been sent gets a new id, because a broker may have read it already.
+-- Makes sure that a hook starts after this commit, which has changed the records of a message's dead or cancelled job.
+-- A notice that has not been sent gets a new id, because a broker may have read it already.
 CREATE OR REPLACE FUNCTION queen._notify_again(q queen.queues, p_pid uuid, p_offset bigint) RETURNS void
 LANGUAGE plpgsql AS $$
+DECLARE
+    v_job queen.jobs := (SELECT j FROM queen._job_at(p_pid, p_offset) j);
 BEGIN
     UPDATE queen.notices n SET
-        id = DEFAULT, due_at = queen._clock(),
-        facts = n.facts || jsonb_build_object('uid', (SELECT j.run_id FROM queen._job_at(p_pid, p_offset) j))
+        id = DEFAULT, due_at = queen._clock(), facts = n.facts || jsonb_build_object('uid', v_job.run_id)
     WHERE n.ending = queen._ending(p_pid, p_offset, NULL, NULL) COLLATE "C";
-    IF NOT FOUND AND queen._has_notices(q, queen._clock()) THEN
+    IF FOUND OR queen._has_notices(q, queen._clock()) IS NOT TRUE THEN
+        RETURN;
+    ELSIF v_job.outcome = 'dead' THEN
+        PERFORM queen._notify_messages(q, p_pid, queen._span(p_offset, p_offset), 'failed', NULL,
+                                       v_job.errors -> -1 ->> 'error', v_job.error_type, NULL);
+    ELSE
         PERFORM queen._notify_messages(q, p_pid, queen._span(p_offset, p_offset), 'cancelled', NULL, NULL, NULL, NULL);
     END IF;
 END $$;

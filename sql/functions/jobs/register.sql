@@ -96,7 +96,7 @@ BEGIN
         partition_id = excluded.partition_id, "offset" = excluded."offset", timer_key = excluded.timer_key,
         transaction_id = excluded.transaction_id, priority = excluded.priority, task = coalesce(excluded.task, j.task),
         outcome = NULL, finished_at = NULL, attempts = 0, waits_for = NULL, awaits = NULL, cancels_children = NULL,
-        started_at = CASE WHEN j.outcome IS NULL THEN j.started_at END,
+        result = NULL, started_at = CASE WHEN j.outcome IS NULL THEN j.started_at END,
         earlier_attempts = CASE WHEN j.outcome IS NULL THEN j.earlier_attempts END,
         earlier_failures = CASE WHEN j.outcome IS NULL THEN j.earlier_failures END
     WHERE j.ctid = ANY (v_continued);

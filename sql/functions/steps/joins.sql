@@ -65,8 +65,8 @@ CREATE OR REPLACE FUNCTION queen._record_child(j queen.jobs, p_outcome text, p_r
 LANGUAGE plpgsql AS $$
 BEGIN
     UPDATE queen.job_children c SET
-        outcome = p_outcome, result = CASE
-            WHEN p_outcome = 'completed' THEN j.result END, encrypted = j.result_encrypted,
+        outcome = p_outcome, result = CASE WHEN p_outcome IN ('completed', 'dead') THEN j.result END,
+        encrypted = j.result_encrypted,
         error = CASE WHEN p_outcome = 'dead' THEN j.errors -> -1 ->> 'error' END
     WHERE (c.run_id, c.step, c.n) = (j.parent_run, j.parent_step COLLATE "C", j.parent_index)
       AND (p_replaces OR c.outcome IS NULL);

@@ -104,6 +104,9 @@ END $$;
 -- Prepares the retry of a job if it is dead and can be replayed: forgets steps, and keeps any hook from compensating.
 -- Returns its state, its dead letter, and a name that it lacks. The state is that of _compensation if that forbids the
 -- retry. There is no row for an unknown job.
+--
+-- A restart is rejected as `hook_pending` until the hook has finished. It changes the idempotency keys, so nothing
+-- could undo the first run's effects afterwards.
 CREATE OR REPLACE FUNCTION queen.forget_steps_v1(
     p_tenant uuid, p_queue text, p_id text, p_names text[], p_restart boolean DEFAULT false,
     p_force boolean DEFAULT false)
@@ -125,6 +128,9 @@ BEGIN
     END IF;
     state := coalesce(nullif(queen._compensation(dead_letter), CASE WHEN p_restart OR p_force THEN 'compensated' END),
                       queen._listed_state(v_job, (queen._job_status(v_job)).state));
+    IF state = 'dead' AND p_restart AND queen._is_hook_pending(v_job.queue_id, queen._ending_of(v_job)) THEN
+        state := 'hook_pending';
+    END IF;
     unknown := CASE WHEN dead_letter IS NOT NULL THEN queen._unknown_step(v_job, p_names) END;
     IF state = 'dead' AND dead_letter IS NOT NULL AND unknown IS NULL THEN
         PERFORM queen._forget_steps(queen._with_run(v_job), p_names, p_restart) WHERE p_restart OR p_names <> '{}';

@@ -79,12 +79,13 @@ BEGIN
 END $$;
 
 -- Whether a request is applied although its worker must stop. What a step has done matters to the next attempt until
--- another lease takes the job. It matters to the hook of a cancelled job at any time.
+-- another lease takes the job. It matters to the hook of a dead or cancelled job at any time.
 CREATE OR REPLACE FUNCTION queen._is_late_save(j queen.jobs, p_run queen.log_runs, w queen.step_request) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
     SELECT (coalesce(queen._shown_job_id(j.job_id), j.former_id) IS NOT NULL AND CASE
         WHEN w.kind IN ('step', 'unstorable', 'interrupted')
-        THEN p_run.lease = w.lease OR j.outcome = 'cancelled' AND coalesce(j.started_at, p_run.first_at) IS NOT NULL
+        THEN p_run.lease = w.lease
+             OR j.outcome IN ('cancelled', 'dead') AND coalesce(j.started_at, p_run.first_at) IS NOT NULL
         ELSE w.kind IN ('failure', 'abandoned', 'attempt') AND p_run.lease = w.lease END) IS TRUE
 $$;
 
@@ -119,6 +120,10 @@ BEGIN
     o_status := v_held.o_status;
     o_error := v_held.o_error;
     IF o_status IS NOT NULL THEN
+        IF v_job.outcome = 'dead' THEN  -- a retry takes no cursor, and must see the notice that a late save causes
+            SELECT * INTO v_job FROM queen.jobs j
+            WHERE j.partition_id = w.partition_id AND j."offset" = w."offset" FOR UPDATE;
+        END IF;
         IF NOT queen._is_late_save(v_job, v_held.o_run, w) THEN
             RETURN;
         END IF;
@@ -161,9 +166,10 @@ BEGIN
     END IF;
     IF v_held.o_status IS NOT NULL THEN
         PERFORM queen._notify_again(q, w.partition_id, w."offset")
-        WHERE o_status = 'saved' AND v_job.outcome = 'cancelled';
+        WHERE o_status = 'saved' AND v_job.outcome IN ('cancelled', 'dead');
         o_records := CASE WHEN o_status <> 'rejected' THEN o_records END;
-        o_status := CASE WHEN (v_held.o_run).state IS NULL THEN 'cancelled' ELSE v_held.o_status END;
+        o_status := CASE WHEN (v_held.o_run).state IS NULL AND v_job.outcome = 'cancelled' THEN 'cancelled'
+                         ELSE v_held.o_status END;
     END IF;
 END $$;
 
