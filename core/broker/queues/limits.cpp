@@ -17,9 +17,12 @@ const Query<std::optional<ChangedLimits>(Tenant, Text queue, Text action,
                                          std::optional<std::string> key, Jsonb)>
     kChangeLimits{"change_limits", "select * from queen.change_limits_v1($1, $2, $3, $4, $5) c, "
                                    "queen.changed_partition_v1($1, $2, $4) p" QUEEN_REPLICATED};
-const Query<std::optional<std::string>(Tenant, Text queue, Text group, std::int32_t keys,
-                                       std::optional<std::int32_t> scanned)>
-    kReadLimits{"queue_limits", "select queen.queue_limits_v1($1, $2, $3, $4, $5)", kRead};
+const Query<std::optional<LimitsReport>(Tenant, Text queue, Text group, std::int32_t keys,
+                                        std::optional<std::int32_t> scanned)>
+    kReadLimits{"queue_limits",
+                "select r, (r -> 'keyed')::boolean "
+                "from queen.queue_limits_v1($1, $2, $3, $4, $5) r where r is not null",
+                kRead};
 const Query<std::optional<std::string>(Tenant, Text queue)> kTopKeys{
     "top_keys", "select queen.top_keys_v1($1, $2)", kRead};
 
@@ -47,10 +50,14 @@ Task<Result<void>> change_limits(Engine& engine, std::string_view tenant, std::s
     co_return {};
 }
 
-Task<Report> read_limits(Engine& engine, std::string_view tenant, std::string_view queue,
-                         std::string_view group, std::int32_t keys,
-                         std::optional<std::int32_t> scanned) {
-    return engine.database.run(kReadLimits(tenant, queue, group, keys, scanned));
+Task<Result<LimitsReport>> read_limits(Engine& engine, std::string_view tenant,
+                                       std::string_view queue, std::string_view group,
+                                       std::int32_t keys, std::optional<std::int32_t> scanned) {
+    QUEEN_TRY(auto limits, engine.database.run(kReadLimits(tenant, queue, group, keys, scanned)));
+    if (!limits) {
+        co_return fail(Errc::not_found, "Queue not found");
+    }
+    co_return std::move(*limits);
 }
 
 Task<Report> read_top_keys(Engine& engine, std::string_view tenant, std::string_view queue) {

@@ -19,11 +19,17 @@ struct LimitChange {
 Task<Result<void>> change_limits(Engine& engine, std::string_view tenant, std::string_view queue,
                                  const LimitChange& change);
 
+struct LimitsReport {
+    std::string json;
+    bool keyed = false;
+};
+
 /// @param keys how many of the held keys are listed
 /// @param scanned how many keys are read; nullopt: all
-Task<Report> read_limits(Engine& engine, std::string_view tenant, std::string_view queue,
-                         std::string_view group, std::int32_t keys,
-                         std::optional<std::int32_t> scanned);
+/// @errors not_found: the queue
+Task<Result<LimitsReport>> read_limits(Engine& engine, std::string_view tenant,
+                                       std::string_view queue, std::string_view group,
+                                       std::int32_t keys, std::optional<std::int32_t> scanned);
 
 /// The busiest and the longest-waiting keys.
 Task<Report> read_top_keys(Engine& engine, std::string_view tenant, std::string_view queue);

@@ -55,9 +55,8 @@ bool may_be_secret(std::string_view option) {
 }
 
 /// A source can hold jobs back too. Its options may name other tenants' customers.
-void add_serving_source(Call& call, std::string& report) {
+void add_serving_source(Call& call, std::string& report, bool keyed) {
     const std::string key = queue_key(call.tenant(), call.parameter("queue"));
-    const bool keyed = json::Document::parse(report).value().root()["keyed"].boolean() == true;
     const auto entry =
         call.engine().pop.sources().entry_for({key, call.tenant(), call.parameter("queue")}, keyed);
     report.replace(report.size() - 1, 1, R"(,"source":)");
@@ -82,12 +81,10 @@ Response report_limits(Call& call, std::optional<std::int32_t> scanned) {
     QUEEN_TRY(const auto named, call.query().text("group"));
     QUEEN_TRY(const auto group, read_group(named.value_or("")));
     QUEEN_TRY(const auto keys, read_number(call.query(), "limit", 100, 1, 1'000));
-    QUEEN_AWAIT(auto limits, broker::read_limits(call.engine(), call.tenant(),
-                                                 call.parameter("queue"), group, keys, scanned));
-    if (limits && *limits) {
-        add_serving_source(call, **limits);
-    }
-    co_return report_reply(std::move(limits));
+    QUEEN_TRY(auto limits, broker::read_limits(call.engine(), call.tenant(),
+                                               call.parameter("queue"), group, keys, scanned));
+    add_serving_source(call, limits.json, limits.keyed);
+    co_return json_reply(std::move(limits.json));
 }
 
 Response get_limits(Call& call) {
