@@ -12,7 +12,7 @@ namespace {
 constexpr std::array kAckOptions{
     Flag{"offset", "N", "Offset of the message. Its transaction id is then optional."},
     Flag{"lease", "ID", "Lease id returned by the pop. If omitted, the lease is not checked."},
-    Flag{"group", "NAME", "Consumer group (default: queue mode)."},
+    Flag{"group", "NAME", "Consumer group, if not the default one."},
     Flag{"status", "WORD", "completed (the default), failed, retry, dlq or postponed."},
     Flag{"delay", "TIME", "Delay before the redelivery, with --status failed, retry or postponed."},
     Flag{"error", "TEXT", "Reason for the failure, stored with the dead letter."},

@@ -243,9 +243,10 @@ void print_experiment(std::ostream& out, json::Value route) {
     }
     for (std::size_t i = 0; i < groups.size(); ++i) {
         const json::Value group = groups.at(i);
-        out << "\nGroup " << text(group["group"]) << " of " << text(group["queue"])
-            << (several_tenants ? ", tenant " + text(group["tenant"]) : "") << ", after "
-            << text(group["pairs"]) << " pairs of periods: " << text(group["verdict"]) << "\n";
+        out << "\nGroup " << printable(group_label(group["group"])) << " of "
+            << text(group["queue"]) << (several_tenants ? ", tenant " + text(group["tenant"]) : "")
+            << ", after " << text(group["pairs"]) << " pairs of periods: " << text(group["verdict"])
+            << "\n";
         print_ratios(out, route["split"], group["metrics"]);
         print_prefixes(out, group["prefixes"]);
     }

@@ -103,7 +103,7 @@ std::span<const Command> commands() {
             "depth", "QUEUE", "Show the backlog of a queue.",
             "PENDING messages are not yet delivered, PROCESSING messages are leased, and READY\n"
             "messages can be popped now. Without --group, the counts are those of the slowest\n"
-            "consumer group, or of queue mode if the queue has no groups.",
+            "consumer group, or of the default group if the queue has no others.",
             kDepthFlags, depth},
         Command{"overview", "", "Show a summary of all queues.",
                 "Computing the statistics takes about one second per 100,000 partitions. Use "
@@ -119,7 +119,8 @@ std::span<const Command> commands() {
                 "and the\n"
                 "age of the oldest unconsumed message. BEGINS is the starting point in partitions "
                 "where\n"
-                "the group has no cursor yet. __QUEUE_MODE__ stands for consumers without a group.",
+                "the group has no cursor yet. Consumers that name no group, such as task workers,\n"
+                "are in the group (default). As an argument, its name is __QUEUE_MODE__.",
                 {},
                 groups},
         Command{"groups delete", "GROUP [QUEUE]",

@@ -10,7 +10,7 @@
 namespace queen::ctl {
 namespace {
 
-constexpr Flag kGroup{"group", "NAME", "Consumer group (default: queue mode)."};
+constexpr Flag kGroup{"group", "NAME", "Consumer group, if not the default one."};
 
 constexpr std::array kLease{
     Flag{"for", "TIME", "New duration from now, such as 30s. 0s ends the lease. Required."},
@@ -147,7 +147,7 @@ Result<Exit> dlq_add(Session& session) {
     if (!session.json()) {
         const json::Value root = reply->document.root();
         session.terminal.out << printable("dead-lettered offset " + to_plain(root["offset"]) +
-                                          " for " + to_plain(root["consumerGroup"]))
+                                          " for " + group_label(root["consumerGroup"]))
                              << "\n";
     }
     return Exit::ok;

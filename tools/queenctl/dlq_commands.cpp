@@ -133,7 +133,7 @@ Result<Exit> dlq_list(Session& session) {
         const json::Value row = rows.at(i);
         const std::string error = printable(to_plain(row["errorMessage"]));
         table.add({to_plain(row["failedAt"]), to_plain(row["queue"]), to_plain(row["partition"]),
-                   to_plain(row["consumerGroup"]), to_plain(row["retryCount"]),
+                   group_label(row["consumerGroup"]), to_plain(row["retryCount"]),
                    to_plain(row["transactionId"]),
                    session.full() ? error : cut_to(error, kErrorColumns), to_plain(row["id"]),
                    to_plain(row["offset"]), to_plain(row["taskName"]), to_plain(row["jobId"]),

@@ -162,7 +162,7 @@ Result<Exit> groups(Session& session) {
         // The API calls a group that has consumed nothing "Dead", even while it polls.
         const std::string state = one["state"].string() == "Dead" ? "New" : to_plain(one["state"]);
         table.add(
-            {to_plain(one["name"]), to_plain(one["queueName"]), state,
+            {group_label(one["name"]), to_plain(one["queueName"]), state,
              to_plain(one["partitionCursors"]), to_plain(one["partitionsWithLag"]),
              to_plain(one["totalLag"]), to_plain(one["maxTimeLag"]),
              mode.empty() || mode == "all" ? "start" : to_plain(one["subscriptionTimestamp"])});
@@ -201,7 +201,7 @@ Result<Exit> lagging(Session& session) {
     const json::Value list = reply->document.root();
     for (std::size_t i = 0; i < list.size(); ++i) {
         const json::Value one = list.at(i);
-        table.add({to_plain(one["consumer_group"]), to_plain(one["queue_name"]),
+        table.add({group_label(one["consumer_group"]), to_plain(one["queue_name"]),
                    to_plain(one["partition_name"]), to_plain(one["offset_lag"]),
                    to_plain(one["time_lag_seconds"]), to_plain(one["oldest_unconsumed_at"]),
                    to_plain(one["worker_id"])});

@@ -1,5 +1,7 @@
 #include "queenctl/json_text.hpp"
 
+#include "model/names.hpp"
+
 namespace queen::ctl {
 namespace {
 
@@ -63,6 +65,10 @@ std::string to_plain(json::Value value) {
 
 std::string on_or_off(json::Value value) {
     return value.boolean() == true ? "on" : "off";
+}
+
+std::string group_label(json::Value name) {
+    return name.string() == kQueueModeGroup ? "(default)" : to_plain(name);
 }
 
 json::Value at_path(json::Value value, std::string_view path) {

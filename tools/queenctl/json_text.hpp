@@ -16,6 +16,9 @@ std::string to_plain(json::Value value);
 /// For a person: "on" for true.
 std::string on_or_off(json::Value value);
 
+/// For a person: a consumer group's name, or "(default)" for the consumers that name none.
+std::string group_label(json::Value name);
+
 /// Follows a path of member names, `customer.id`; missing when one is not there.
 json::Value at_path(json::Value value, std::string_view path);
 

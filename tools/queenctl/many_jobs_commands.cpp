@@ -81,11 +81,11 @@ void print_retrying(Session& session, json::Value page) {
                 {"ATTEMPTS", true},
                 {"LAST ERROR"}},
                "no message waits for a retry", [&](json::Value message) {
-                   auto cells =
-                       cells_of(message, {"retryAt", "partition", "offset", "consumerGroup",
-                                          "jobId", "taskName", "attempts"});
-                   cells.push_back(error_cell(session, message["lastError"]));
-                   return cells;
+                   return std::vector{
+                       to_plain(message["retryAt"]),  to_plain(message["partition"]),
+                       to_plain(message["offset"]),   group_label(message["consumerGroup"]),
+                       to_plain(message["jobId"]),    to_plain(message["taskName"]),
+                       to_plain(message["attempts"]), error_cell(session, message["lastError"])};
                });
     if (page["truncated"].boolean() == true && page["next"].string().empty()) {
         session.terminal.err << "there are more; raise --limit to see them\n";

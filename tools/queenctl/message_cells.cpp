@@ -26,7 +26,7 @@ std::string deliveries_cell(json::Value message) {
                     word;
             }
         }
-        text.append(text.empty() ? "" : "; ").append(to_plain(delivery["consumerGroup"]));
+        text.append(text.empty() ? "" : "; ").append(group_label(delivery["consumerGroup"]));
         text.append(": ").append(to_plain(delivery["attempts"]));
         text.append(outcomes).append(outcomes.empty() ? "" : ")");
     }

@@ -14,7 +14,8 @@ constexpr std::array kLimitOptions{
     Flag{"burst", "N", "How many of those may start together."},
     Flag{"weight", "N", "The key's share of the workers, from 1 to 1000."}};
 constexpr std::array kUnsetOptions{Flag{"weight", "", "Remove the weight instead of the limits."}};
-constexpr std::array kLimitsOptions{Flag{"group", "NAME", "Consumer group (default: queue mode)."}};
+constexpr std::array kLimitsOptions{
+    Flag{"group", "NAME", "Consumer group, if not the default one."}};
 
 /// Prints all pages of a list, for the queue that the command line may name.
 template <class Row>

@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 constexpr std::size_t kDataColumns = 60; ///< of a payload in the table, without --full
 
 constexpr std::array kPopOptions{
-    Flag{"group", "NAME", "Consumer group (default: queue mode)."},
+    Flag{"group", "NAME", "Consumer group, if not the default one."},
     Flag{"consumer-id", "NAME", "Identifies this consumer to sources such as sticky."},
     Flag{"partition", "NAME", "Pop from this partition only."},
     Flag{"namespace", "NAME", "Pop from all queues in this namespace (omit QUEUE)."},

@@ -14,7 +14,7 @@ constexpr std::array kPageOptions{
 };
 
 constexpr std::array kDepth{
-    Flag{"group", "NAME", "Consumer group to report on. Use \"\" for queue mode."},
+    Flag{"group", "NAME", "Consumer group to report on. Use \"\" for the default group."},
     kPageOptions[0],
     kPageOptions[1],
 };

@@ -31,10 +31,10 @@ TEST(GroupsCommands, GroupsAreListed) {
           false}}));
     const Outcome outcome = at(server, {"groups"});
     EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
-    EXPECT_EQ(outcome.out, "GROUP           QUEUE   STATE   CURSORS  BEHIND  LAG  SECONDS  BEGINS\n"
-                           "__QUEUE_MODE__  q       New           1       1    9       30  start\n"
-                           "bil\\x0aling     orders  Stable       20       0    0        0  start\n"
-                           "new             q       New           0       0    0        0  2026\n");
+    EXPECT_EQ(outcome.out, "GROUP        QUEUE   STATE   CURSORS  BEHIND  LAG  SECONDS  BEGINS\n"
+                           "(default)    q       New           1       1    9       30  start\n"
+                           "bil\\x0aling  orders  Stable       20       0    0        0  start\n"
+                           "new          q       New           0       0    0        0  2026\n");
     EXPECT_EQ(server.seen().at(0).target, "/api/v1/consumer-groups?limit=500");
     EXPECT_THAT(at(server, {"groups", "--json"}).out, HasSubstr("[{\"name\""));
 }
