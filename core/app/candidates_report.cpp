@@ -1,6 +1,8 @@
 #include "app/candidates_report.hpp"
 
 #include "app/experiment_report.hpp"
+#include "base/text/text.hpp"
+#include "broker/candidates/canary_history.hpp"
 #include "broker/candidates/counted_source.hpp"
 
 #include <algorithm>
@@ -44,12 +46,29 @@ void write_cost_fields(json::Writer& writer, const broker::PopCost& cost) {
     writer.key("lagSeconds").number(cost.lag_seconds);
 }
 
+void write_canary_history(json::Writer& writer, const broker::CanaryHistory& history) {
+    writer.begin_array();
+    for (const auto& minute : history.minutes(SystemClock::wall())) {
+        writer.begin_object().key("timestamp").string(format_micros(minute.start));
+        writer.key("seconds").number(minute.covered.count());
+        writer.key("calls").integer(minute.work.calls);
+        writer.key("messages").integer(minute.work.messages);
+        writer.key("claimSeconds").number(minute.work.claim_seconds);
+        writer.key("lagSeconds").number(minute.work.lag_seconds).end_object();
+    }
+    writer.end_array();
+}
+
 void write_arm(json::Writer& writer, std::string_view arm, const broker::Serving& serving,
                int percent) {
     writer.begin_object().key("arm").string(arm).key("source").string(serving.name);
     writer.key("percent").integer(percent).key("cost").begin_object();
     write_cost_fields(writer, serving.cost);
-    writer.end_object().end_object();
+    writer.end_object();
+    if (serving.history) {
+        write_canary_history(writer.key("history"), *serving.history);
+    }
+    writer.end_object();
 }
 
 void write_route(json::Writer& writer, const broker::Sources::Route& route) {

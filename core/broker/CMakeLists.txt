@@ -6,6 +6,7 @@ queen_library(broker
     ack/cursor_acks.cpp
     ack/failed_messages.cpp
     ack/logged_acks.cpp
+    candidates/canary_history.cpp
     candidates/cluster_shares.cpp
     candidates/counted_source.cpp
     candidates/experiment.cpp

@@ -1,5 +1,5 @@
 queen_test(routing_test WHOLE LABELS unit
-  SOURCES experiment_test.cpp routing_test.cpp
+  SOURCES canary_history_test.cpp experiment_test.cpp routing_test.cpp
   DEPENDS queen::broker queen::settings)
 
 queen_test(reload_test WHOLE PATHS LABELS plugin

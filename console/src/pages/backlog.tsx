@@ -1,24 +1,7 @@
 import { compactCount } from '../lib/format';
 import { bucketTimes, useHistory, type History } from '../lib/history';
-import { useSamples } from '../lib/poll';
 import { Chart } from '../ui/chart';
 import { Loaded } from '../ui/layout';
-
-/** Charts each new value of `counts`. */
-export function BacklogChart({ counts }: { counts: { pending: number; processing: number } }) {
-  const samples = useSamples(counts);
-  return (
-    <Chart
-      title="Backlog, live"
-      times={samples.map(({ time }) => time)}
-      format={compactCount}
-      series={{
-        Pending: samples.map(({ value }) => value.pending),
-        Processing: samples.map(({ value }) => value.processing),
-      }}
-    />
-  );
-}
 
 interface QueueHistory extends History {
   backlog: { bucket: string; messages: number }[];
@@ -34,10 +17,17 @@ function backlogs(times: number[], { backlog }: QueueHistory) {
   });
 }
 
-/** Charts the recorded backlog of a queue, and ends with the `current` one. */
-export function BacklogHistory({ queue, hours, current }: { queue: string; hours: number; current: number }) {
+interface Props {
+  queue: string;
+  group?: string;
+  hours: number;
+  current: number;
+}
+
+/** Charts the recorded backlog of a queue or of one of its groups, and ends with the `current` one. */
+export function BacklogHistory({ queue, group, hours, current }: Props) {
   return (
-    <Loaded from={useHistory<QueueHistory>('queue-ops', hours, { queue })}>
+    <Loaded from={useHistory<QueueHistory>('queue-ops', hours, { queue, group })}>
       {(history) => {
         const times = bucketTimes(history);
         const values = [...backlogs(times.slice(0, -1), history), current];

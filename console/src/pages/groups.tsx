@@ -7,7 +7,7 @@ import { Action } from '../ui/dialog';
 import { GroupLink, Loaded, Page, QueueLink, Tiles } from '../ui/layout';
 import { SearchTable } from '../ui/search-table';
 import { numeric, type Column } from '../ui/table';
-import { BacklogChart } from './backlog';
+import { BacklogHistory } from './backlog';
 import { Consumers } from './consumers';
 import { Partitions } from './partitions';
 import { Seek } from './seek';
@@ -112,7 +112,7 @@ export function Group() {
               }}
             />
             <div class="card charts">
-              <BacklogChart counts={counts} />
+              <BacklogHistory queue={queue} group={group} hours={1} current={counts.pending + counts.processing} />
             </div>
             <Consumers queue={queue} group={group} />
             <Partitions queue={queue} group={group} />

@@ -1,5 +1,5 @@
 import { compact, count, perSecond, seconds } from '../lib/format';
-import { rates, useSamples } from '../lib/poll';
+import { bucketValues } from '../lib/history';
 import { Chart } from '../ui/chart';
 import { Card } from '../ui/layout';
 import { Table, type Column } from '../ui/table';
@@ -10,19 +10,26 @@ export type Cost = Record<
   number
 >;
 
+type Work = Record<'calls' | 'messages' | 'claimSeconds' | 'lagSeconds', number>;
+type Minute = Work & { timestamp: string; seconds: number };
+
 export interface Arm {
   arm: string;
   source: string;
   percent: number;
   cost: Cost;
+  /** Only in a canary. */
+  history?: Minute[];
 }
 
 /** The arms get different shares of the traffic, so only values per message are comparable. */
 const PER_MESSAGE = [
-  { title: 'Mean delivery lag', format: seconds, total: (cost: Cost) => cost.lagSeconds },
-  { title: 'Claim time per message', format: seconds, total: (cost: Cost) => cost.claimSeconds },
-  { title: 'Claims and probes per message', format: compact, total: (cost: Cost) => cost.claims + cost.probes },
-];
+  { title: 'Mean delivery lag', format: seconds, total: 'lagSeconds' },
+  { title: 'Claim time per message', format: seconds, total: 'claimSeconds' },
+  { title: 'Claims and probes per message', format: compact, total: 'calls' },
+] as const;
+
+const perMessage = (work: Work, total: keyof Work) => (work.messages > 0 ? work[total] / work.messages : null);
 
 export const costColumns: Column<{ cost: Cost }>[] = [
   { title: 'Messages', kind: 'number', cell: ({ cost }) => count(cost.messages) },
@@ -30,7 +37,7 @@ export const costColumns: Column<{ cost: Cost }>[] = [
   ...PER_MESSAGE.map(({ title, format, total }): Column<{ cost: Cost }> => ({
     title,
     kind: 'number',
-    cell: ({ cost }) => format(cost.messages > 0 ? total(cost) / cost.messages : null),
+    cell: ({ cost }) => format(perMessage({ ...cost, calls: cost.claims + cost.probes }, total)),
   })),
 ];
 
@@ -38,26 +45,20 @@ export const armLabel = ({ arm, source, percent }: Arm) => `${arm.toUpperCase()}
 
 /** Shows the arms of a random split on shared axes. */
 export function Canary({ queue, arms }: { queue: string; arms: Arm[] }) {
-  const samples = useSamples(arms);
-  const times = samples.map(({ time }) => time);
-  const messages = (cost: Cost) => cost.messages;
-  const lines = (counter: typeof messages, per?: typeof messages) =>
-    Object.fromEntries(
-      arms.map((arm, index) => {
-        const costs = samples.map(({ time, value }) => ({ time, value: (value[index] ?? arm).cost }));
-        return [armLabel(arm), rates(costs, counter, per)];
-      }),
-    );
+  const times = (arms[0]?.history ?? []).map(({ timestamp }) => Date.parse(timestamp) / 1000);
+  const lines = (value: (minute: Minute) => number | null) =>
+    Object.fromEntries(arms.map((arm) => [armLabel(arm), bucketValues(times, arm.history ?? [], value)]));
+  const delivered = lines((minute) => minute.messages / minute.seconds);
   return (
-    <Card title={`Canary on ${queue}`} note="Live, with totals since the split began">
+    <Card title={`Canary on ${queue}`} note="The last hour, with totals since the split began">
       <p class="explanation muted">
         A canary shows whether a source works, not which one is better: the arms drain each other’s candidates and mix
         all groups. To compare them, replace the split’s percent with a period.
       </p>
       <div class="charts two">
-        <Chart title="Messages delivered" times={times} format={perSecond} series={lines(messages)} />
+        <Chart title="Messages delivered" times={times} format={perSecond} series={delivered} />
         {PER_MESSAGE.map(({ title, format, total }) => (
-          <Chart title={title} times={times} format={format} series={lines(total, messages)} />
+          <Chart title={title} times={times} format={format} series={lines((minute) => perMessage(minute, total))} />
         ))}
       </div>
       <Table rows={arms} columns={[{ title: 'Arm', cell: armLabel }, ...costColumns]} empty="" />

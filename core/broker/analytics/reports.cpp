@@ -32,8 +32,8 @@ const Query<Json(Tenant, Scope, Text interval)> kPushes{
     kRead};
 const ScopedReport kQueueLag{"report_queue_lag",
                              "select queen.report_queue_lag_v1(" QUEEN_SCOPE ")", kRead};
-const ScopedReport kQueueOps{"report_queue_ops",
-                             "select queen.report_queue_ops_v1(" QUEEN_SCOPE ")", kRead};
+const Query<Json(Tenant, Scope, Name group)> kQueueOps{
+    "report_queue_ops", "select queen.report_queue_ops_v1(" QUEEN_SCOPE ", $8)", kRead};
 const ScopedReport kParked{"report_parked", "select queen.report_parked_v1(" QUEEN_SCOPE ")",
                            kRead};
 const ScopedReport kWorkload{"report_workload", "select queen.report_workload_v1(" QUEEN_SCOPE ")",
@@ -68,7 +68,7 @@ Bound<Json> statement_for(ReportKind kind, Tenant tenant, const ReportQuery& que
     case ReportKind::queue_lag:
         return kQueueLag(tenant, scope);
     case ReportKind::queue_ops:
-        return kQueueOps(tenant, scope);
+        return kQueueOps(tenant, scope, query.group);
     case ReportKind::parked:
         return kParked(tenant, scope);
     case ReportKind::workload:

@@ -24,7 +24,7 @@ enum class ReportKind {
 
 /// The parameters of all reports. Each report uses those that apply to it.
 struct ReportQuery {
-    std::optional<std::string> queue, name_space, task, broker;
+    std::optional<std::string> queue, name_space, task, broker, group;
     std::optional<WallTime> from;
     std::optional<WallTime> to; ///< exclusive
     std::int32_t limit = 0;

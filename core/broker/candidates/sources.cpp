@@ -3,6 +3,7 @@
 #include "base/assert.hpp"
 #include "base/clock.hpp"
 #include "base/splitmix.hpp"
+#include "broker/candidates/canary_history.hpp"
 #include "broker/candidates/counted_source.hpp"
 #include "broker/candidates/experiment.hpp"
 #include "broker/claims/claim_result.hpp"
@@ -33,7 +34,8 @@ ServingPtr make_unsplit(const Sources::Entry& entry, const Sources::Table& old) 
 ServingPtr make_arm(const Serving& unsplit, const std::shared_ptr<Experiment>& experiment,
                     std::size_t arm) {
     return std::make_shared<Serving>(
-        unsplit.name, std::static_pointer_cast<CountedSource>(unsplit.source), experiment, arm);
+        unsplit.name, std::static_pointer_cast<CountedSource>(unsplit.source), experiment, arm,
+        experiment ? nullptr : std::make_shared<CanaryHistory>(SystemClock::wall()));
 }
 
 Nanoseconds period_of(const Sources::Route& split) {
@@ -67,15 +69,18 @@ Sources::Route make_route(const settings::RouteSettings& route, const Sources::T
 } // namespace
 
 Serving::Serving(std::string plugin_name, const std::shared_ptr<CountedSource>& counted_source,
-                 std::shared_ptr<Experiment> part_of, std::size_t arm_index)
+                 std::shared_ptr<Experiment> part_of, std::size_t arm_index,
+                 std::shared_ptr<CanaryHistory> canary)
     : name(std::move(plugin_name)), source(counted_source), counted(*counted_source),
-      experiment(std::move(part_of)), arm(arm_index) {}
+      experiment(std::move(part_of)), arm(arm_index), history(std::move(canary)) {}
 
 void Serving::count_probe(const plugin::Scope& scope) const {
     cost.probes.add();
     counted.cost().probes.add();
     if (experiment) {
         experiment->record(scope, arm, {.calls = 1}, SystemClock::wall());
+    } else if (history) {
+        history->record({.calls = 1}, SystemClock::wall());
     }
 }
 
@@ -111,6 +116,12 @@ void Serving::count_claim(const plugin::Scope& scope, plugin::Pick pick, const C
                             .claim_seconds = Seconds(elapsed).count(),
                             .calls = 1},
                            now, deliveries);
+    } else if (history) {
+        history->record({.calls = 1,
+                         .messages = static_cast<std::int64_t>(messages),
+                         .claim_seconds = Seconds(elapsed).count(),
+                         .lag_seconds = lag.count()},
+                        now);
     }
 }
 

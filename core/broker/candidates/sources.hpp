@@ -17,6 +17,7 @@ struct RouteSettings;
 
 namespace queen::broker {
 
+class CanaryHistory;
 class CountedSource;
 class Experiment;
 struct ClaimResult;
@@ -38,7 +39,8 @@ struct PopCost {
 /// @thread any
 struct Serving {
     Serving(std::string plugin_name, const std::shared_ptr<CountedSource>& counted_source,
-            std::shared_ptr<Experiment> part_of = nullptr, std::size_t arm_index = 0);
+            std::shared_ptr<Experiment> part_of = nullptr, std::size_t arm_index = 0,
+            std::shared_ptr<CanaryHistory> canary = nullptr);
 
     void count_probe(const plugin::Scope& scope) const;
     /// @param pick Pick::scan if the database chose the partitions
@@ -51,6 +53,7 @@ struct Serving {
     mutable PopCost cost;   ///< of this use only; `counted` has the total of the source
     const std::shared_ptr<Experiment> experiment; ///< null unless this is an arm of one
     const std::size_t arm;                        ///< 0 for a, 1 for b
+    const std::shared_ptr<CanaryHistory> history; ///< null unless this is an arm of a canary
 };
 using ServingPtr = std::shared_ptr<const Serving>;
 

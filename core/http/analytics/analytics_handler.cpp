@@ -46,6 +46,7 @@ Result<ReportQuery> read_query(const Call& call, ReportKind report, std::int32_t
                                        {"namespace", &query.name_space},
                                        {"task", &query.task},
                                        {"hostname", &query.broker},
+                                       {"group", &query.group},
                                        {"after", &query.after},
                                        {"interval", &interval}}) {
         auto value = read_filter(call.query(), name);

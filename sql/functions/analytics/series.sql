@@ -196,23 +196,28 @@ LANGUAGE sql STABLE AS $$
     FROM queen._traffic(p_scope, 'queue') t
 $$;
 
--- The backlog of a scope's only queue at the end of each bucket in which it changed. The last change
--- before the range counts for the first bucket.
-CREATE OR REPLACE FUNCTION queen._backlog_history(p_scope queen.report_scope) RETURNS jsonb
+-- The backlog of a scope's only queue, or of one of its groups, at the end of each bucket in which it changed. The last
+-- change before the range counts for the first bucket.
+CREATE OR REPLACE FUNCTION queen._backlog_history(p_scope queen.report_scope, p_group text) RETURNS jsonb
 LANGUAGE sql STABLE AS $$
     SELECT coalesce(jsonb_agg(jsonb_build_object('bucket', queen._iso_s(h.bucket), 'messages', h.backlog)
                               ORDER BY h.bucket), '[]')
     FROM (SELECT DISTINCT ON (1) queen._bucket(p_scope.minutes, greatest(b.minute, p_scope.from_at)) AS bucket,
                  b.backlog
-          FROM queen.queue_backlogs b
-          WHERE b.queue_id = p_scope.queue_ids[1] AND cardinality(p_scope.queue_ids) = 1 AND b.minute < p_scope.to_at
-            AND b.minute >= coalesce((SELECT max(e.minute) FROM queen.queue_backlogs e
-                                      WHERE e.queue_id = p_scope.queue_ids[1] AND e.minute <= p_scope.from_at),
-                                     p_scope.from_at)
+          FROM (SELECT b.minute, b.backlog FROM queen.queue_backlogs b
+                WHERE p_group IS NULL AND b.queue_id = p_scope.queue_ids[1]
+                  AND b.minute >= coalesce((SELECT max(e.minute) FROM queen.queue_backlogs e
+                                            WHERE e.queue_id = p_scope.queue_ids[1] AND e.minute <= p_scope.from_at),
+                                           p_scope.from_at)
+                UNION ALL
+                SELECT b.minute, b.backlog FROM queen.group_backlogs b
+                WHERE b.queue_id = p_scope.queue_ids[1] AND b.consumer_group = p_group) b
+          WHERE cardinality(p_scope.queue_ids) = 1 AND b.minute < p_scope.to_at
           ORDER BY 1, b.minute DESC) h
 $$;
 
-CREATE OR REPLACE FUNCTION queen.report_queue_ops_v1(p_scope queen.report_scope) RETURNS jsonb
+CREATE OR REPLACE FUNCTION queen.report_queue_ops_v1(p_scope queen.report_scope, p_group text DEFAULT NULL)
+RETURNS jsonb
 LANGUAGE sql STABLE SET enable_nestloop = off AS $$
     SELECT queen._time_range(p_scope) || jsonb_build_object(
         'series', coalesce(jsonb_agg(t.traffic || jsonb_build_object(
@@ -220,7 +225,7 @@ LANGUAGE sql STABLE SET enable_nestloop = off AS $$
             'partitionCount', t.partitions, 'partitionsCreated', coalesce(c.created, 0),
             'partitionsDeleted', NULL) ORDER BY t.bucket, (t.queue).name), '[]'),
         'queues', coalesce(jsonb_agg(DISTINCT (t.queue).name), '[]'),
-        'backlog', queen._backlog_history(p_scope), 'truncated', bool_or(t.truncated) IS TRUE)
+        'backlog', queen._backlog_history(p_scope, p_group), 'truncated', bool_or(t.truncated) IS TRUE)
     FROM queen._traffic(p_scope, 'queue') t
     LEFT JOIN (SELECT p.queue_id, queen._bucket(p_scope.minutes, p.created_at) AS bucket,
                       count(*) AS created

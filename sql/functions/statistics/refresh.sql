@@ -269,6 +269,7 @@ BEGIN
         RETURNING 1)
     SELECT (SELECT count(*) FROM gone) + (SELECT count(*) FROM stored) INTO v_rows;
     written := written + v_rows;
+    PERFORM queen._record_group_backlogs(v_qids, v_now);
 
     -- The statements above had their own snapshots: a fingerprint is valid only if it still holds.
     UPDATE queen.queue_stats s SET
