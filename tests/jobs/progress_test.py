@@ -19,13 +19,17 @@ def setUpModule() -> None:
     clock = Clock(broker)
 
 
+def refresh_after(milliseconds: int) -> None:
+    broker.get("/tasks", minutes=1)  # stores the task statistics
+    clock.advance(milliseconds)
+    broker.post("/stats/refresh")
+
+
 def minutes(count: int, step: int = 1) -> Iterator[int]:
     """Advances the clock after each pass of the caller's loop, and has the broker check the queues."""
     for minute in range(0, count, step):
         yield minute
-        broker.get("/tasks", minutes=1)  # stores the task statistics
-        clock.advance(step * MINUTE)
-        broker.post("/stats/refresh")
+        refresh_after(step * MINUTE)
 
 
 def wait(count: int, step: int = 1) -> None:
@@ -57,6 +61,15 @@ class Tasks(Queue):
             {"queue": self.name, **{name: job[name] for name in ("taskName", "partitionId", "offset")}, **fields}
             for job in jobs])
         eventually(lambda: column(broker.get("/workers", queue=self.name)["workers"], "state") == ["live"])
+
+    def keep_worker_alive(self) -> None:
+        self.report([])
+        broker.sql(f"update queen.workers set seen_at = seen_at + interval '1 day' where id = '{self.name}'")
+
+    def oldest_waiting(self) -> list[int]:
+        """In seconds, as the console's lists of queues and of groups show it."""
+        return [broker.get(f"/resources/search/{kind}", queue=self.name)["rows"][0]["lagSeconds"]
+                for kind in ("queues", "groups")]
 
     def found(self) -> list[Json]:
         return [each for each in broker.get("/resources/conditions")["conditions"]
@@ -93,12 +106,15 @@ class Stalled(Progress):
             queue.report(hung[:2])
         wait(5)
         self.assert_quiet(*queues)
+        self.assertEqual(queues[1].oldest_waiting(), [0, 0])  # so far, the limit excuses the wait
         wait(2)
         for queue in queues:
             found = self.assert_found(queue, "stalled", "t", cause="running", usualMs=50, toleratedMs=5 * MINUTE)
             self.assertEqual(found["messages"], 16)
+            self.assertEqual(queue.oldest_waiting(), [7 * 60, 7 * 60])
             self.assertEqual([(job["offset"], job["worker"]["host"]) for job in found["evidence"]["jobs"]],
                              [(job["offset"], "web-1") for job in hung])
+        self.assert_metric(f'queen_group_lag_seconds{{queue="{queue.name}",group="__QUEUE_MODE__"}} 420')
         self.assertRegex(broker.ctl("why", queue.name).stdout, r"(?s)stalled .* task t .*50 ms.*\nt .* web-1 +7")
         self.assert_metric(f'queen_queue_condition{{queue="{queue.name}",reason="stalled",task="t"}} 1')
         end(hung[:1])
@@ -158,8 +174,7 @@ class Stalled(Progress):
         queue = self.queue()
         queue.work()
         queue.add(1)
-        queue.report([])
-        broker.sql(f"update queen.workers set seen_at = seen_at + interval '1 hour' where id = '{queue.name}'")
+        queue.keep_worker_alive()
         wait(7)
         self.assert_found(queue, "stalled", "t", cause="idle")
 
@@ -241,6 +256,16 @@ class FallingBehind(Progress):
             end(queue.run(2))
         self.assert_found(queue, "falling_behind", None, completionsPerMinute=2)
 
+    def test_arrivals_that_exceed_a_rate_for_an_hour(self) -> None:
+        queue = self.queue(rate="10/h")
+        queue.keep_worker_alive()
+        for minute in minutes(64, 2):
+            if minute < 60:
+                self.assert_quiet(queue)
+            queue.add(2)
+            end(queue.run(10))
+        self.assert_found(queue, "falling_behind", None)
+
     def test_a_declared_wait_also_applies_to_a_batch(self) -> None:
         queue = self.queue(toleratedWaitSeconds=150)
         queue.add(20)
@@ -252,15 +277,24 @@ class FallingBehind(Progress):
 
 class Quiet(Progress):
     def test_jobs_that_always_take_20_minutes(self) -> None:
-        queue, jobs = self.queue(maxRunning=4), []
-        queue.add(40)
-        for minute in minutes(80, 2):
-            if minute % 20 == 0:
-                end(jobs, ms=20 * MINUTE)
-                jobs = queue.run(4)
-            elif minute % 20 < 8:
-                queue.add(1)
-            self.assert_quiet(queue)
+        """Three whole runs, of which the first has no history, and then one that hangs."""
+        slots = {self.queue(maxRunning=4): 4, self.queue(): 10,
+                 self.queue(ackMode="individual", ordering="partition"): 1}
+        jobs: dict[Tasks, list[Json]] = {}
+        for queue in slots:
+            queue.add(60)
+        for minute in minutes(61):
+            self.assert_quiet(*slots)
+            for queue, count in slots.items():
+                if minute % 20 == 0:
+                    end(jobs.get(queue, []), ms=20 * MINUTE)
+                    jobs[queue] = queue.run(count)
+                    self.assertEqual(len(jobs[queue]), count)
+                elif minute % 20 < count:
+                    queue.add(1)
+        wait(63, 9)
+        for queue in slots:
+            self.assert_found(queue, "stalled", "t", usualMs=20 * MINUTE)
 
     def test_a_job_that_postpones_itself_while_the_first_one_runs(self) -> None:
         queue = self.queue()
@@ -275,12 +309,12 @@ class Quiet(Progress):
                   self.queue(partitionRate="10/h")]
         for queue in queues:
             queue.add(50)
-            queue.report([])
-        broker.sql("update queen.workers set seen_at = seen_at + interval '1 day'")
-        for _ in minutes(64, 2):
+            queue.keep_worker_alive()
+        for minute in minutes(64, 2):
             self.assert_quiet(*queues)
             for queue in queues:
-                queue.add(1)
+                if minute < 30:
+                    queue.add(1)
                 end(queue.run(10))
 
     def test_a_nightly_batch_that_drains(self) -> None:
@@ -328,6 +362,26 @@ class Quiet(Progress):
             if minute == 10:
                 queue.work(key="resumed")
             self.assert_quiet(queue)
+
+
+class ManyBacklogs(Progress):
+    def test_both_conditions_appear_within_ten_minutes_beside_1000_backlogs(self) -> None:
+        others, hung, slow, batch = (self.queue() for _ in range(4))
+        others.add(2)
+        for group in range(1000):  # a check covers one group, so these take as many turns as 1,000 queues
+            others.pop(batch=1, consumerGroup=f"g{group}")
+        wait(1)
+        hung.work()
+        hung.add(5)
+        hung.run(1)
+        for second in range(0, 600, 20):
+            slow.add(6)
+            batch.add(30 if second < 180 else 1)
+            end(slow.run(3) + batch.run(3))
+            refresh_after(20_000)
+            self.assertFalse(batch.reasons() & {"stalled", "falling_behind"})
+        self.assertIn("stalled", hung.reasons())
+        self.assertIn("falling_behind", slow.reasons())
 
 
 class Suspended(Progress):

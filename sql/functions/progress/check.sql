@@ -54,7 +54,7 @@ RETURNS queen.group_progress
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_due       queen.due_work := queen._due_work(q, b.consumer_group, p_now);
-    v_may_stall boolean := p_now - s.waits_oldest > queen._least_tolerance(q);
+    v_may_stall boolean;
     v_watched   boolean := queen._is_within(g.checked_at, interval '10 minutes', p_now);
     v_running   queen.running_job[];
 BEGIN
@@ -74,10 +74,11 @@ BEGIN
 
     IF NOT queen._is_within((g.samples[1]).at, queen._check_interval(), p_now) THEN
         g.samples := ROW(p_now, g.progress_at, g.finished, v_due.jobs, v_due.since)::queen.progress_sample
-                     || g.samples[:59];
+                     || coalesce(queen._recent_samples(g.samples, 60), g.samples);
     END IF;
     g.postponed := queen._postponed_tasks(v_due.open, b.consumer_group, g.postponed, p_now);
     g.behind_since := queen._behind_since(q, g, v_due);
+    v_may_stall := p_now - s.waits_oldest > queen._least_tolerance(q) AND queen._may_stall(q, g, v_due);
     IF v_due.busy IS NOT NULL AND (v_may_stall OR g.behind_since IS NOT NULL) THEN
         v_running := queen._running_jobs(q, b.consumer_group, v_due, p_now);
     END IF;
@@ -111,15 +112,23 @@ LANGUAGE sql STABLE AS $$
     WHERE s.waits_oldest < p_now - interval '15 s' AND b.backlog > 0
 $$;
 
+-- How many groups may be checked now. It follows the time since the last check, so that neither the cost nor the delay
+-- depends on how often the statistics are refreshed. 1,000 groups get a check every two minutes, which finds both
+-- conditions within ten. docs/performance.md has the cost.
+CREATE OR REPLACE FUNCTION queen._check_allowance(p_now timestamptz) RETURNS integer
+LANGUAGE sql STABLE AS $$
+    SELECT least(greatest(ceil(extract(epoch FROM p_now - max(g.checked_at)) * 1000 / 120), 40), 500)::integer
+    FROM queen.group_progress g
+$$;
+
 -- Checks the groups that have waited longest for it, and counts the suspended jobs. A group with a condition is
--- checked at every refresh, so that the condition ends soon after its cause.
---
--- The two constants bound the cost; docs/performance.md has the measurements.
+-- checked at every refresh, so that the condition ends soon after its cause. Such a check costs twice as much, so at
+-- most c_rechecks of them run.
 CREATE OR REPLACE FUNCTION queen.check_progress_v1() RETURNS void
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
-    c_groups        CONSTANT integer := 40;
-    c_per_partition CONSTANT interval := '5 ms';
+    c_rechecks      CONSTANT integer := 40;
+    c_per_partition CONSTANT interval := '5 ms';  -- see docs/performance.md
     v_maintenance   boolean := (queen.read_switches_v1()).pop_maintenance;
     v_now           timestamptz;
     v_at            record;
@@ -129,12 +138,18 @@ BEGIN
     PERFORM pg_advisory_xact_lock(778120060);
     v_now := queen._clock();
     FOR v_at IN
-        SELECT queue_id, consumer_group, w.of_queue, w.of_group
-        FROM queen._watched_groups(v_now) w FULL JOIN queen.group_progress g USING (queue_id, consumer_group)
-        WHERE w.queue_id IS NULL OR NOT queen._is_within(g.checked_at, greatest(
-                  CASE WHEN g.conditions = '{}' THEN queen._check_interval() END,
-                  ((w.of_queue).behind - 1) * c_per_partition), v_now)
-        ORDER BY coalesce(g.checked_at, (w.of_queue).waits_oldest) LIMIT c_groups
+        WITH due AS (
+            SELECT queue_id, consumer_group, w.of_queue, w.of_group,
+                   coalesce(g.checked_at, (w.of_queue).waits_oldest) AS since,
+                   (w.queue_id IS NOT NULL AND g.conditions <> '{}') IS TRUE AS is_recheck
+            FROM queen._watched_groups(v_now) w FULL JOIN queen.group_progress g USING (queue_id, consumer_group)
+            WHERE w.queue_id IS NULL OR NOT queen._is_within(g.checked_at, greatest(
+                      CASE WHEN g.conditions = '{}' THEN queen._check_interval() END,
+                      ((w.of_queue).behind - 1) * c_per_partition), v_now))
+        (SELECT * FROM due d WHERE d.is_recheck ORDER BY d.since LIMIT c_rechecks)
+        UNION ALL
+        SELECT * FROM due d WHERE NOT d.is_recheck
+        ORDER BY since LIMIT (SELECT queen._check_allowance(v_now))
     LOOP
         SELECT * INTO v_queue FROM queen.queues q WHERE q.id = v_at.queue_id FOR KEY SHARE SKIP LOCKED;
         CONTINUE WHEN NOT FOUND;

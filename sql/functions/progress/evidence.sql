@@ -111,3 +111,13 @@ LANGUAGE sql STABLE AS $$
     FROM queen.group_progress g, unnest(g.conditions) c JOIN queen._condition_kinds() k ON k.reason = c ->> 'reason'
     WHERE g.queue_id = ANY (p_qids)
 $$;
+
+-- The time from which a group's lag counts. The statistics leave out the wait for a limit or a hold, but those excuse
+-- nothing in a group that is stalled or falling behind. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._lagging_since(b queen.group_stats) RETURNS TABLE (at timestamptz)
+LANGUAGE sql STABLE AS $$
+    SELECT least(b.waits_oldest, (
+        SELECT (g.samples[1]).due_since FROM queen.group_progress g
+        WHERE b.backlog > 0 AND g.queue_id = b.queue_id AND g.consumer_group = b.consumer_group
+          AND g.conditions <> '{}'))
+$$;

@@ -48,6 +48,15 @@ LANGUAGE sql STABLE AS $$
     SELECT * FROM queen._skipping_schedules(q, p_running) WHERE g.consumer_group = '__QUEUE_MODE__'
 $$;
 
+-- False if _waiting_work cannot have a row that is old enough. This spares a healthy backlog half the cost of a check.
+CREATE OR REPLACE FUNCTION queen._may_stall(q queen.queues, g queen.group_progress, d queen.due_work) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (g.checked_at - queen._least_tolerance(q) > ANY (g.progress_at || d.blocked_since)) IS TRUE
+        OR g.postponed IS NOT NULL OR q.name LIKE queen._notice_queue('%')
+        OR EXISTS (SELECT FROM queen.log_timers t WHERE t.queue = q.name COLLATE "C" AND t.skipped_at IS NOT NULL);
+END $$;
+
 -- A condition for each stalled task, with its most specific cause. Work of an unknown task counts only if it is alone.
 CREATE OR REPLACE FUNCTION queen._stalls(
     q queen.queues, g queen.group_progress, d queen.due_work, p_running queen.running_job[])
@@ -70,18 +79,36 @@ BEGIN
     RETURN v_stalls;
 END $$;
 
--- Whether the due jobs and their wait have grown over the last three periods of p_width samples, while jobs finished.
--- Both the peaks and the troughs must rise, so that a batch that drains does not count.
-CREATE OR REPLACE FUNCTION queen._keeps_growing(p_samples queen.progress_sample[], p_width integer) RETURNS boolean
+-- The samples of the last p_minutes, newest first; null if they do not reach back that far. There are fewer than one a
+-- minute while many groups take turns.
+CREATE OR REPLACE FUNCTION queen._recent_samples(p_samples queen.progress_sample[], p_minutes integer)
+RETURNS queen.progress_sample[]
 LANGUAGE plpgsql IMMUTABLE AS $$
+DECLARE
+    v_span interval := (p_minutes - 2) * interval '1 minute' + queen._check_interval();
 BEGIN
-    IF ((p_samples[1]).due > (p_samples[3 * p_width]).due) IS NOT TRUE THEN
+    FOR i IN 3 .. coalesce(cardinality(p_samples), 0) LOOP
+        IF (p_samples[1]).at - (p_samples[i]).at >= v_span THEN
+            RETURN p_samples[:i];
+        END IF;
+    END LOOP;
+    RETURN NULL;
+END $$;
+
+-- Whether the due jobs and their wait have grown from each third of the samples to the next, while jobs finished.
+-- Both the peaks and the troughs must rise, so that a batch that drains does not count.
+CREATE OR REPLACE FUNCTION queen._keeps_growing(p_samples queen.progress_sample[]) RETURNS boolean
+LANGUAGE plpgsql IMMUTABLE AS $$
+DECLARE
+    v_count integer := cardinality(p_samples);
+BEGIN
+    IF ((p_samples[1]).due > (p_samples[v_count]).due) IS NOT TRUE THEN
         RETURN false;
     END IF;
     RETURN (WITH periods AS (
-                SELECT (s.ordinality - 1) / p_width AS age, min(s.due) AS trough, max(s.due) AS peak,
+                SELECT (3 * s.ordinality - 1) / v_count AS age, min(s.due) AS trough, max(s.due) AS peak,
                        max(s.at - s.due_since) AS wait, max(s.progress_at) AS progress_at
-                FROM unnest(p_samples[:3 * p_width]) WITH ORDINALITY s GROUP BY 1)
+                FROM unnest(p_samples) WITH ORDINALITY s GROUP BY 1)
             SELECT count(*) = 2 FROM periods n JOIN periods o ON o.age = n.age + 1
             WHERE n.trough > o.trough AND n.peak > o.peak AND n.wait > o.wait AND n.progress_at > o.progress_at);
 END $$;
@@ -101,23 +128,27 @@ CREATE OR REPLACE FUNCTION queen._behind_since(q queen.queues, g queen.group_pro
 RETURNS timestamptz
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
-    -- Longer periods find slow jobs, and arrivals in bursts.
-    c_widths CONSTANT integer[] := '{2,5,20}';
-    v_width  integer;
-    v_first  queen.progress_sample;
+    -- In minutes. Longer windows find slow jobs, and arrivals in bursts.
+    c_windows CONSTANT integer[] := '{6,15,60}';
+    v_window  integer;
+    v_samples queen.progress_sample[];
+    v_first   queen.progress_sample;
 BEGIN
     IF q.tolerated_wait_seconds > 0 THEN
         RETURN CASE WHEN g.checked_at - d.since > queen._least_tolerance(q) THEN coalesce(g.behind_since, d.since) END;
     ELSIF (g.checked_at - d.since >= interval '2 minutes') IS NOT TRUE THEN
         RETURN NULL;
-    ELSIF g.behind_since IS NOT NULL AND d.jobs > (g.samples[6]).due THEN
-        RETURN g.behind_since;
     END IF;
-    FOREACH v_width IN ARRAY c_widths LOOP
-        CONTINUE WHEN NOT queen._keeps_growing(g.samples, v_width);
-        v_first := g.samples[3 * v_width];
-        -- A rate exists to spread bursts, so a queue that uses all of it gets the longest period.
-        CONTINUE WHEN v_width < c_widths[3]
+    FOREACH v_window IN ARRAY c_windows LOOP
+        v_samples := queen._recent_samples(g.samples, v_window);
+        EXIT WHEN v_samples IS NULL;
+        v_first := v_samples[cardinality(v_samples)];
+        IF v_window = c_windows[1] AND g.behind_since IS NOT NULL AND d.jobs > v_first.due THEN
+            RETURN g.behind_since;
+        END IF;
+        CONTINUE WHEN NOT queen._keeps_growing(v_samples);
+        -- A rate exists to spread bursts, so a queue that uses all of it gets the longest window.
+        CONTINUE WHEN v_window < c_windows[3]
                       AND (queen._finished_since(g, v_first) + 1) * q.rate_gap >= 0.8 * (g.checked_at - v_first.at);
         RETURN coalesce(g.behind_since, v_first.due_since, v_first.at);
     END LOOP;

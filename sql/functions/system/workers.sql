@@ -64,12 +64,15 @@ $$;
 -- The worker that has a lease in a queue; null if its consumer does not report.
 CREATE OR REPLACE FUNCTION queen._lease_holder(p_tenant uuid, p_queue text, p_lease text) RETURNS jsonb
 LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    c_tag CONSTANT integer := 6;  -- the broker's kConsumerTagLength
+    v_now timestamptz := queen._clock();  -- a volatile argument would keep _worker_state from being inlined
 BEGIN
     RETURN (SELECT jsonb_build_object('id', w.id, 'app', w.report -> 'app', 'host', w.report -> 'host',
                                       'pid', w.report -> 'pid',
-                                      'state', coalesce(queen._worker_state(w, queen._clock()), 'lost'))
+                                      'state', coalesce(queen._worker_state(w, v_now), 'lost'))
             FROM queen.workers w
-            WHERE w.tenant_id = p_tenant AND right(p_lease, length(w.tag)) = w.tag AND p_queue = ANY (w.queues)
+            WHERE w.tenant_id = p_tenant AND w.tag = right(p_lease, c_tag) AND p_queue = ANY (w.queues)
             ORDER BY w.seen_at DESC LIMIT 1);
 END $$;
 
