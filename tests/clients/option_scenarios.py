@@ -74,9 +74,15 @@ class QueueObjects(Scenario):
         driver.send(calls([4], jobId="next") + calls([5]))
         counts = {**NO_JOBS, "scheduled": 1, "completed": 1}
         self.assertEqual(control("counts"), {**counts, "dead": 2, "waiting": 2, "ready": 2})
-        self.assertEqual(
-            [(job["state"], job["args"]["n"]) for job in control("jobs", withArgs=True)],
-            [("waiting", 4), ("scheduled", 3), ("completed", 2), ("dead", 0)])
+        self.assertEqual([job["jobId"] for job in control("jobs")],
+                         ["next", "later", "done", "dead"])
+        self.assertCountEqual(
+            [(job["state"], job.get("jobId"), job["args"]["n"])
+             for job in control("jobs", task="step", withArgs=True)],
+            [("waiting", None, 5), ("waiting", "next", 4), ("scheduled", "later", 3),
+             ("completed", "done", 2), ("dead", None, 1), ("dead", "dead", 0)])
+        for job in control("jobs", state="dead", withArgs=True):
+            self.assertIn("PermanentError", job["lastError"])
         self.assertEqual([control("removeWaiting"), control("clearFailed", task="other"),
                           control("clearFailed"), control("jobs", state="dead")], [2, 0, 2, []])
         self.assertEqual(control("counts"), {**counts, "removed": 1})
@@ -114,9 +120,9 @@ class QueueObjects(Scenario):
 
     def test_the_arguments_of_an_encrypted_queue_are_listed(self) -> None:
         driver = self.driver(queues={self.queue: {"encryptionEnabled": True}}, **{"async": True})
-        driver.send(calls([0], jobId="a") + calls([1], jobId="b", delayMs=HOUR))
+        driver.send(calls([0], jobId="a") + calls([1], delayMs=HOUR) + calls([2]))
         self.assertCountEqual([job["args"] for job in self.control(driver, "jobs", withArgs=True)],
-                              [{"n": 0}, {"n": 1}])
+                              [{"n": 0}, {"n": 1}, {"n": 2}])
 
     def test_an_older_broker_counts_the_backlog_and_removes_nothing(self) -> None:
         driver = self.driver(via=(older := self.proxy()))

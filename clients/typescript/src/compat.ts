@@ -1,15 +1,18 @@
 // Finds out what an older broker lacks, and adapts requests and responses to it.
-// Other modules only ask whether a broker has a feature, by its name in the capabilities route.
-import { hasStatus, QueenError } from './errors.js';
-import { objectWith } from './http/response.js';
+// Other modules pass the features on, and may require one. Only this module branches on them.
+import { describe, hasStatus, QueenError } from './errors.js';
+import type { JobReport, RetryOptions, UnreadMessage } from './handle.js';
+import { objectWith } from './http/shapes.js';
 import type { RequestOptions, Transport } from './http/transport.js';
 import type { QueueCounts } from './queue.js';
 import type { QueueSettings } from './queues.js';
 import type { Ownership, Timer } from './schedules.js';
 import { pause } from './time.js';
+import type { Description } from './worker/keeper/protocol.js';
 
 /** The features that this library uses, each with the queue options that need it. */
 const FEATURES = {
+  allJobs: [],
   declarations: [],
   jobCounts: [],
   limits: ['keyed', 'maxRunning', 'rate', 'rateBurst', 'partitionRate', 'partitionRateBurst'],
@@ -81,24 +84,95 @@ export function lacksRoute(error: unknown): boolean {
   return isUnknownRoute(error) || hasStatus(error, 403);
 }
 
+/** Whether a 404 is about the queue or job, and not about the route. */
+export function isNotFound(error: unknown): boolean {
+  return hasStatus(error, 404) && !isUnknownRoute(error);
+}
+
+/** Before 0.3.0, the rejection of a queue's options has no code. */
+export function errorCode(status: number, { code, invalid }: Record<string, unknown>): unknown {
+  return code ?? (status === 400 && invalid !== undefined ? 'bad_request' : undefined);
+}
+
+export function flagsOf(job: JobReport): { held: boolean; suspended: boolean } {
+  return { held: job.held ?? job.state === 'running', suspended: job.suspended ?? job.waitsFor != null };
+}
+
+export function messagesOf({ messages }: { messages?: readonly UnreadMessage[] }): readonly UnreadMessage[] {
+  if (!messages) throw new QueenError(tooOldFor('messages'));
+  return messages;
+}
+
+/** An older broker would ignore these options, and retry the job as it is. */
+export function requireRepair(known: Features, { restart, force }: RetryOptions): void {
+  requireFeature(known, restart || force ? 'sagas' : 'workflows', 'the options of retry');
+}
+
+/** A broker whose notices have no `id` would reject the report that their hooks have started. */
+export function recordsHooks(notice: { id?: string | null }): boolean {
+  return Boolean(notice.id);
+}
+
+/** What an ack may say about its job's run. */
+export function ackFields(known: Features, { oldBroker }: QueueSettings, hasTasks: boolean) {
+  return { reportsTasks: hasTasks && !oldBroker, reportsDurations: !oldBroker, refunds: known.includes('refunds') };
+}
+
+/** Returns `undefined` if the broker has no list of workers. */
+export function supportedDescription(known: Features, description: Description): Description | undefined {
+  if (!known.includes('workers')) return undefined;
+  if (known.includes('workerDetails')) return description;
+  return { ...description, queues: description.queues.map(({ name, tasks }) => ({ name, tasks })) };
+}
+
+/** A broker that does not take a queue's slots takes neither its running jobs nor their timeouts. */
+export function supportedActivity(queues: { slots?: number }[], jobs: object[]): object {
+  if (queues.some(({ slots }) => slots !== undefined)) return { queues, jobs };
+  return {
+    queues: queues.map((queue) => ({ ...queue, running: undefined })),
+    jobs: jobs.map((job) => ({ ...job, timeoutMs: undefined })),
+  };
+}
+
+/** Whether a pop reports the failures of its messages. */
+export function countsFailures({ oldBroker, ordering, ackMode }: QueueSettings): boolean {
+  return !oldBroker && (ordering === 'none' || ackMode === 'individual');
+}
+
+/** An older broker reads every partition for them, and an ordered queue may have many. */
+export function mayPollSettings({ oldBroker, ordering }: QueueSettings): boolean {
+  return !oldBroker || ordering === 'none';
+}
+
+/** Returns why the mode `declare` is not available: the broker's age, or the token's role. It throws any other error. */
+export function obstacleToDeclaring(error: unknown): string {
+  if (lacksDeclarations(error)) return TOO_OLD;
+  if (hasStatus(error, 403)) return describe(error);
+  throw error;
+}
+
 /** Whether the broker is older than the mode `declare` of the route `configure`. */
-export function lacksDeclarations(error: unknown): boolean {
+function lacksDeclarations(error: unknown): boolean {
   return hasStatus(error, 400) && error.message.startsWith('unknown key "defaults"');
 }
 
-/** Returns `undefined` if the queue does not exist. An old broker reports the options only with the statistics. */
+/**
+ * Returns `undefined` if the queue does not exist. An old broker reports the options only with the statistics.
+ * `rejection` is an earlier error, which may have shown that the broker is one.
+ */
 export async function readQueue(
   transport: Transport,
   path: string,
   options: RequestOptions,
-  oldBroker: boolean,
+  rejection?: unknown,
 ): Promise<QueueSettings | undefined> {
+  const oldBroker = lacksDeclarations(rejection) || isUnknownRoute(rejection);
   const request = { ...options, expect: objectWith('options') };
   try {
     const suffix = oldBroker ? '?limit=1' : '/options';
     return { ...(await transport.request<{ options: QueueSettings }>(path + suffix, request)).options, oldBroker };
   } catch (error) {
-    if (isUnknownRoute(error) && !oldBroker) return readQueue(transport, path, options, true);
+    if (isUnknownRoute(error) && !oldBroker) return readQueue(transport, path, options, error);
     if (hasStatus(error, 404)) return undefined;
     throw error;
   }
@@ -125,6 +199,15 @@ export async function declareVersion(transport: Transport, known: Features, body
     if (lacksRoute(error)) return undefined;
     throw error;
   }
+}
+
+export function supportedTimer(known: Features, timer: Timer): object {
+  return known.includes('workflows') ? timer : { ...timer, track: undefined };
+}
+
+/** A broker without versions has no use for the declarations of an App without a name. */
+export function repeatsTimers(known: Features, { owner }: Ownership, timers: Timer[]): boolean {
+  return Boolean(owner) || (timers.length > 0 && known.includes('declarations'));
 }
 
 /** A broker without versions takes only the names of timers, and only from an owner. */

@@ -1,5 +1,6 @@
 // Failure hooks. The broker records a notice when a job dies or is cancelled, and the hooks run as that notice's job.
 import { convert, type Schema } from './arguments.js';
+import { recordsHooks } from './compat.js';
 import { lacksKey, Postpone, QueenError, WaitsForKey } from './errors.js';
 import { idempotencyKey, originOf, type MessageIds } from './identity.js';
 import { toPolicy, type Handler, type Job, type Subscription } from './job.js';
@@ -81,10 +82,11 @@ function waitForKey(error: unknown): never {
   throw lacksKey(error) ? new WaitsForKey() : error;
 }
 
-/** Reports the start of the hooks to the broker. An older broker, whose notices have no `id`, would reject that. */
+/** Reports the start of the hooks to the broker. */
 async function startHooks(job: Attempt, compensates: boolean): Promise<'saved' | 'superseded' | 'retried'> {
-  const { id, jobId } = job.payload as Notice;
-  if (!jobId || !(id || compensates)) return 'saved';
+  const notice = job.payload as Notice;
+  const { jobId } = notice;
+  if (!jobId || !(compensates || recordsHooks(notice))) return 'saved';
   const { status, error } = await job.link('write', members({ op: 'hook', name: jobId, compensates }));
   if (status === 'saved' || status === 'superseded' || status === 'retried') return status;
   if (status === 'again') throw new Postpone(RETRY_PAUSE_MS);

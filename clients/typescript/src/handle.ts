@@ -1,6 +1,6 @@
 // Follows and controls a tracked job.
 import { randomUUID } from 'node:crypto';
-import { tooOldFor } from './compat.js';
+import { flagsOf, messagesOf } from './compat.js';
 import type { Duration } from './durations.js';
 import { checkRange, JobFailedError, JobNotFoundError, QueenError, WaitTimeoutError } from './errors.js';
 import type { RequestOptions } from './http/transport.js';
@@ -199,9 +199,8 @@ export class JobHandle<Result = unknown> {
   async unread(): Promise<UnreadMessage[]> {
     const options = this.#producer.requestOptions();
     await this.#untilQueued(options.deadline, options);
-    const { messages } = (await this.#producer.steps(this.queue, this.jobId)) ?? this.#notFound();
-    if (!messages) throw new QueenError(tooOldFor('messages'));
-    return messages.map(({ id, topic, value }) => ({ id, topic, value }));
+    const listing = (await this.#producer.steps(this.queue, this.jobId)) ?? this.#notFound();
+    return messagesOf(listing).map(({ id, topic, value }) => ({ id, topic, value }));
   }
 
   /** Names the job and its queue. */
@@ -272,12 +271,11 @@ export function toStatus<Result>(job: JobReport<Result>): JobStatus<Result> {
   const lastError = job.lastError ?? undefined;
   return {
     state,
-    held: job.held ?? state === 'running',
+    ...flagsOf(job),
     attempts: attempts ?? 0,
     result,
     progress: job.progress,
     waitsFor: job.waitsFor ?? undefined,
-    suspended: job.suspended ?? job.waitsFor != null,
     failedStep: job.failedStep ?? undefined,
     hookRan: job.hookRan ?? false,
     compensation: job.compensation ?? undefined,

@@ -34,7 +34,7 @@ export { Interrupted, type HandlerOptions, type Interruption, type Job } from '.
 export type { Logger } from './logger.js';
 export type { Debounce, OutgoingJob, PushOptions, Receipt } from './message.js';
 export type { EnqueueMiddleware, RunMiddleware } from './middleware.js';
-export type { JobFilter, ListedJob, Queue, QueueCounts, WorkerInfo } from './queue.js';
+export type { JobFilter, JobQuery, JobWithArgs, ListedJob, Queue, QueueCounts, WorkerInfo } from './queue.js';
 export type { Limit, QueueOptions } from './queues.js';
 export type { ScheduleOptions } from './schedules.js';
 export type { SqlConnection, SqlFunction } from './sql.js';

@@ -5,7 +5,7 @@ import type { ResultOptions, RetryOptions, SendOptions } from './handle.js';
 import type { HandlerOptions } from './job.js';
 import type { Debounce, PushOptions } from './message.js';
 import type { Table } from './options.js';
-import type { JobFilter } from './queue.js';
+import type { JobQuery } from './queue.js';
 import type { Limit } from './queues.js';
 import type { ScheduleOptions } from './schedules.js';
 import type { StepOptions, WaitOptions } from './steps/api.js';
@@ -101,9 +101,9 @@ export const RETRY: Table<RetryOptions> = { forget: 'list', children: 'boolean',
 export const SEND: Table<SendOptions> = { id: 'string' };
 export const HOOK: Table<HookOptions> = { compensates: 'boolean' };
 
-export const FAILED_FILTER: Table<Pick<JobFilter, 'task'>> = { task: 'string' };
+export const FAILED_FILTER: Table<Pick<JobQuery, 'task'>> = { task: 'string' };
 
-export const JOB_FILTER: Table<JobFilter> = { ...FAILED_FILTER, state: 'string', limit: 'number', withArgs: 'boolean' };
+export const JOB_FILTER: Table<JobQuery> = { ...FAILED_FILTER, state: 'string', limit: 'number', withArgs: 'boolean' };
 
 export const STEP: Table<StepOptions> = { retries: 'number', backoffMs: 'msPair', timeoutMs: 'ms' };
 

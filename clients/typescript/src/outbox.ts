@@ -3,7 +3,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { sendHalves, takeBatch } from './batch.js';
 import { hasStatus, QueenError } from './errors.js';
-import { listOf } from './http/response.js';
+import { listOf } from './http/shapes.js';
 import type { Message, Receipt } from './message.js';
 import type { Transport } from './http/transport.js';
 

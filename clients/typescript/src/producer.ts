@@ -1,10 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
-import { featuresOf, isUnknownRoute, lacksRoute, requireFeature } from './compat.js';
+import { featuresOf, isNotFound, lacksRoute, requireRepair } from './compat.js';
 import { toTime, type Duration } from './durations.js';
 import { BufferFullError, describe, hasStatus, QueenError } from './errors.js';
 import type { JobAction, JobPost, JobReport, JobRequest } from './handle.js';
-import { objectWith } from './http/response.js';
+import { objectWith } from './http/shapes.js';
 import { MAX_CONNECTIONS, type Request, type RequestOptions, type Transport } from './http/transport.js';
 import type { Logger, Warn } from './logger.js';
 import { encode, jobPath, toName, type Message, type OutgoingJob, type PushOptions, type Receipt } from './message.js';
@@ -143,9 +143,7 @@ export class Producer {
   async job(queue: string, jobId: string, action: JobAction, options: JobRequest): Promise<JobReport | undefined> {
     if (this.interceptor) return this.interceptor.job(queue, jobId, action, options);
     const body = options.repair && JSON.stringify(options.repair);
-    const feature = options.repair?.restart || options.repair?.force ? 'sagas' : 'workflows';
-    // An older broker would ignore the body, and retry the job as it is.
-    if (body) requireFeature(await featuresOf(this.transport, options), feature, 'the options of retry');
+    if (options.repair) requireRepair(await featuresOf(this.transport, options), options.repair);
     let { waitMs = 0 } = options;
     if (++this.#waits > MAX_CONNECTIONS / 2) waitMs = Math.min(waitMs, CROWDED_WAIT_MS);
     const method = ({ read: 'GET', cancel: 'DELETE', retry: 'POST' } as const)[action];
@@ -249,6 +247,6 @@ function toOutgoing(
 }
 
 function ignoreUnknownJob(error: unknown): undefined {
-  if (hasStatus(error, 404) && !isUnknownRoute(error)) return undefined;
+  if (isNotFound(error)) return undefined;
   throw error;
 }

@@ -1,17 +1,15 @@
 // The requests behind a Queue's methods.
-import { featuresOf, isUnknownRoute, readCounts, requireFeature } from './compat.js';
-import { hasStatus } from './errors.js';
+import { featuresOf, isNotFound, readCounts, requireFeature, type Feature } from './compat.js';
 import { toStatus, type JobReport } from './handle.js';
-import { objectWith } from './http/response.js';
+import { objectWith } from './http/shapes.js';
 import type { Internals } from './internals.js';
 import type { Logger } from './logger.js';
 import type { Producer } from './producer.js';
-import type { JobFilter, ListedJob, QueueBackend, QueueCounts, WorkerInfo } from './queue.js';
+import type { JobQuery, JobWithArgs, QueueBackend, QueueCounts, WorkerInfo } from './queue.js';
 import { queuePath } from './queues.js';
 import { isEnvelope } from './task-queue.js';
 
 const MAX_PAGE = 1000; // the broker's limit
-const PARALLEL_READS = 4; // a broker runs only two browsing queries at a time
 /** How long a broker may take for a purge or a page of retries. A guess. */
 const WORK_MS = 60_000;
 
@@ -31,14 +29,7 @@ export const NO_JOBS: Required<QueueCounts> = {
 /** Stands in for every response about a declared queue that does not exist yet. */
 const UNUSED = { ...NO_JOBS, pending: 0, processing: 0, paused: false, jobs: [], replayed: 0, deleted: 0, changed: 0 };
 
-type StoredJob = JobReport & {
-  jobId: string;
-  taskName?: string | null;
-  transactionId: string;
-  timerKey: string | null;
-  partitionId: string | null;
-  offset: number | null;
-};
+type StoredJob = JobReport & { jobId: string | null; taskName?: string | null; data?: unknown };
 type WorkerReport = Omit<WorkerInfo, 'tasks' | 'seenAt'> & {
   state: string;
   seenAt: string;
@@ -81,8 +72,7 @@ export class QueueRequests implements QueueBackend {
   }
 
   async removeWaiting(): Promise<number> {
-    const features = await featuresOf(this.#producer.transport, this.#producer.requestOptions());
-    requireFeature(features, 'jobCounts', 'removing waiting jobs');
+    await this.#require('jobCounts', 'removing waiting jobs');
     return (await this.#request<{ removed: number }>(`${this.#path}/remove-waiting`, 'removed', {})).removed;
   }
 
@@ -92,17 +82,18 @@ export class QueueRequests implements QueueBackend {
     return counts;
   }
 
-  async jobs({ state, task, withArgs }: JobFilter, limit: number): Promise<ListedJob[]> {
+  async jobs({ state, task, withArgs }: JobQuery, limit: number): Promise<JobWithArgs[]> {
     type Page = { jobs: StoredJob[]; next?: string | null };
     const query = new URLSearchParams({ ...(state && { state }), ...(task !== undefined && { taskName: task }) });
-    const listed: ListedJob[] = [];
+    if (withArgs) {
+      await this.#require('allJobs', 'listing jobs with their arguments');
+      query.set('all', 'true');
+    }
+    const listed: JobWithArgs[] = [];
     for (;;) {
       query.set('limit', `${Math.min(limit - listed.length, MAX_PAGE)}`);
       const { jobs, next } = await this.#request<Page>(`${this.#jobsPath}?${query.toString()}`, 'jobs');
-      for (let start = 0; start < jobs.length; start += PARALLEL_READS) {
-        const some = jobs.slice(start, start + PARALLEL_READS);
-        listed.push(...(await Promise.all(some.map((job) => this.#toListed(job, withArgs)))));
-      }
+      listed.push(...jobs.map(toListed));
       if (!next || listed.length >= limit) return listed;
       query.set('after', next);
     }
@@ -129,28 +120,8 @@ export class QueueRequests implements QueueBackend {
     return count;
   }
 
-  async #toListed(job: StoredJob, withArgs?: boolean): Promise<ListedJob> {
-    const listed = { ...toStatus(job), jobId: job.jobId, task: job.taskName ?? undefined };
-    const payload = withArgs && (await this.#payloadOf(job));
-    return isEnvelope(payload) ? { ...listed, args: payload.args } : listed;
-  }
-
-  /** It is in the job's message, or in its timer while the job waits for a time. */
-  async #payloadOf({ timerKey, partitionId, transactionId, offset }: StoredJob): Promise<unknown> {
-    type Timer = { found: boolean; encrypted: boolean; payloadZstd: boolean; payload: string; data?: unknown };
-    if (timerKey) {
-      const path = `timers/${encodeURIComponent(this.#name)}/${encodeURIComponent(timerKey)}`;
-      const timer = await this.#send<Timer>(path, 'found');
-      if (!timer.found || timer.encrypted || timer.payloadZstd) return timer.data;
-      return JSON.parse(Buffer.from(timer.payload, 'base64').toString());
-    }
-    try {
-      const path = `messages/${partitionId}/${encodeURIComponent(transactionId)}?offset=${offset}`;
-      return (await this.#send<{ data?: unknown }>(path, 'transactionId')).data;
-    } catch (error) {
-      if (hasStatus(error, 404)) return undefined;
-      throw error;
-    }
+  async #require(feature: Feature, purpose: string): Promise<void> {
+    requireFeature(await featuresOf(this.#producer.transport, this.#producer.requestOptions()), feature, purpose);
   }
 
   async #changeAll<Field extends string>(path: string, field: Field, filter: object): Promise<number> {
@@ -172,7 +143,7 @@ export class QueueRequests implements QueueBackend {
     try {
       return await this.#send(path, field, body);
     } catch (error) {
-      if (this.#isDeclared && hasStatus(error, 404) && !isUnknownRoute(error)) return UNUSED as Body;
+      if (this.#isDeclared && isNotFound(error)) return UNUSED as Body;
       throw error;
     }
   }
@@ -181,6 +152,12 @@ export class QueueRequests implements QueueBackend {
     const change = body && { body: JSON.stringify(body), waitMs: WORK_MS };
     return this.#producer.request(path, { ...this.#producer.requestOptions(), ...change, expect: objectWith(field) });
   }
+}
+
+/** A producer need not name the task outside the payload. */
+function toListed(job: StoredJob): JobWithArgs {
+  const listed = { ...toStatus(job), jobId: job.jobId ?? undefined, task: job.taskName ?? undefined };
+  return isEnvelope(job.data) ? { ...listed, task: job.data.task, args: job.data.args } : listed;
 }
 
 function toWorker({ id, app, host, pid, slots, running, queues, seenAt }: WorkerReport): WorkerInfo {

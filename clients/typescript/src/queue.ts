@@ -31,17 +31,26 @@ export interface JobFilter {
   task?: string;
   /** The most jobs to return. The default is 100. */
   limit?: number;
-  /** Also reads the arguments, which costs a request for each job. */
-  withArgs?: boolean;
 }
 
 /** A job in the result of `Queue.jobs`. */
-export type ListedJob = JobStatus & {
-  readonly jobId: string;
+export type ListedJob = JobStatus & { readonly jobId: string; readonly task?: string };
+
+/** A job of a list with `withArgs`, tracked or not. */
+export type JobWithArgs = JobStatus & {
+  /** Missing for an untracked job. */
+  readonly jobId?: string;
+  /** The task's name, unless the message is a plain push. */
   readonly task?: string;
-  /** As JSON. Missing without `withArgs`, or if the broker can no longer read them. */
+  /** As JSON. Missing if the broker can no longer read them. */
   readonly args?: Record<string, unknown>;
 };
+
+/** The options of `Queue.jobs`. */
+export interface JobQuery extends JobFilter {
+  /** Adds each job's arguments, and the untracked jobs that are unfinished or dead. */
+  withArgs?: boolean;
+}
 
 /** From a worker's last report. `slots` and `running` cover all its queues. */
 export interface WorkerInfo {
@@ -65,7 +74,7 @@ export interface QueueBackend {
   purge(): Eventually<void>;
   removeWaiting(): Eventually<number>;
   counts(): Eventually<QueueCounts>;
-  jobs(filter: JobFilter, limit: number): Promise<ListedJob[]>;
+  jobs(filter: JobQuery, limit: number): Promise<JobWithArgs[]>;
   workers(): Eventually<WorkerInfo[]>;
   retryFailed(task?: string): Eventually<number>;
   clearFailed(task?: string): Eventually<number>;
@@ -117,7 +126,10 @@ export class Queue {
   }
 
   /** Lists tracked jobs, newest first. */
-  async jobs(filter: JobFilter = {}): Promise<ListedJob[]> {
+  jobs(filter?: JobFilter & { withArgs?: false }): Promise<ListedJob[]>;
+  /** With `withArgs`, it also lists untracked jobs, and each job has its arguments. */
+  jobs(filter: JobQuery): Promise<JobWithArgs[]>;
+  async jobs(filter: JobQuery = {}): Promise<JobWithArgs[]> {
     const { limit = 100 } = checkOptions('jobs', filter, JOB_FILTER, this.#app.producer.warn);
     checkInteger('limit', limit, 1);
     return this.#backend.jobs(filter, limit);

@@ -1,8 +1,8 @@
 // Creates queues, applies their declared options, and reads the settings that a worker depends on.
 import { isDeepStrictEqual } from 'node:util';
-import { featuresOf, lacksDeclarations, readQueue, TOO_OLD, unknownOptions } from './compat.js';
+import { featuresOf, obstacleToDeclaring, readQueue, TOO_OLD, unknownOptions } from './compat.js';
 import { checkInteger, describe, hasStatus, QueenError } from './errors.js';
-import { objectWith } from './http/response.js';
+import { objectWith } from './http/shapes.js';
 import type { RequestOptions, Transport } from './http/transport.js';
 import type { Logger } from './logger.js';
 
@@ -138,7 +138,7 @@ export interface QueueSettings {
   readonly maxDeliveries: number;
   readonly keyed?: boolean;
   readonly failureHooks?: boolean;
-  /** The broker has no route for the options alone, and its pops do not count failures. */
+  /** Only compat.ts sets and reads it. */
   readonly oldBroker?: boolean;
 }
 
@@ -203,8 +203,8 @@ export class Queues {
   }
 
   /** Returns `undefined` if the queue does not exist. */
-  read(queue: string, request: RequestOptions, oldBroker = false): Promise<QueueSettings | undefined> {
-    return readQueue(this.#transport, queuePath(queue), request, oldBroker);
+  read(queue: string, request: RequestOptions): Promise<QueueSettings | undefined> {
+    return readQueue(this.#transport, queuePath(queue), request);
   }
 
   /** Creates the queue if it is missing. The broker remembers the declaration, and applies what has changed in it. */
@@ -231,15 +231,12 @@ export class Queues {
       const { applied } = await configure({ queue, mode: 'declare', defaults, options });
       if (applied?.length) this.#log.info(`applied the options ${applied.join(', ')} to queue ${queue}`);
     } catch (error) {
-      // Neither a worker's usual role nor an older broker allows this mode.
-      const oldBroker = lacksDeclarations(error);
-      if (!oldBroker && !hasStatus(error, 403)) throw error;
-      const actual: object | undefined = await this.read(queue, request, oldBroker);
+      const cause = obstacleToDeclaring(error);
+      const actual: object | undefined = await readQueue(this.#transport, queuePath(queue), request, error);
       if (!actual) return void (await configure({ queue, mode: 'create', options: { ...defaults, ...options } }));
       const stored = (name: string): unknown => Reflect.get(actual, name);
       const different = Object.keys(options ?? {}).filter((name) => !isDeepStrictEqual(stored(name), options![name]));
       if (different.length === 0) return;
-      const cause = oldBroker ? TOO_OLD : describe(error);
       // Any other value may be an operator's.
       require(different.filter((name) => !stored(name) || stored(name) === NAMED_DEFAULTS[name]), cause);
       this.#log.warn(`cannot apply the options ${different.join(', ')} to queue ${queue}: ${cause}`);

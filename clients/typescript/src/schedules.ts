@@ -1,9 +1,9 @@
 // Keeps the broker's recurring timers in step with the schedules of the code.
 import { createHash } from 'node:crypto';
-import { lacksRoute, timerDeclaration, type Features } from './compat.js';
+import { lacksRoute, repeatsTimers, supportedTimer, timerDeclaration, type Features } from './compat.js';
 import type { Duration } from './durations.js';
 import { BrokerError, describe } from './errors.js';
-import { objectWith } from './http/response.js';
+import { objectWith } from './http/shapes.js';
 import type { Internals } from './internals.js';
 import type { Checked } from './options.js';
 import { now } from './time.js';
@@ -109,8 +109,7 @@ export class Scheduler {
   /** With `removes`, it returns the queues whose options no worker of the App declares. */
   async repeat(removes: boolean): Promise<string[]> {
     const { owner, retentionMs } = this.#app.ownership;
-    const hasVersions = this.#timers.length > 0 && this.#features().includes('declarations');
-    if (!this.#canDeclare || !(owner || hasVersions)) return [];
+    if (!this.#canDeclare || !repeatsTimers(this.#features(), this.#app.ownership, this.#timers)) return [];
     const removeAfterMs = removes && owner ? retentionMs : undefined;
     // One attempt, because a removal must not be the first request after an outage.
     const { missing, removed = [], staleQueues = [] } = await this.#declare({ removeAfterMs }, now());
@@ -159,7 +158,7 @@ export class Scheduler {
     const { producer } = this.#app;
     const signal = this.#signal;
     await producer.createQueue(timer.queue, { signal });
-    const body = JSON.stringify([this.#features().includes('workflows') ? timer : { ...timer, track: undefined }]);
+    const body = JSON.stringify([supportedTimer(this.#features(), timer)]);
     try {
       const request = { body, signal, expect: objectWith('results') };
       return (await producer.transport.request<Response>('timers', request)).results[0].messageId;

@@ -1,6 +1,6 @@
 import { DEFAULT_TENANT, tenantOf, type Identity } from './compat.js';
 import { QueenError } from './errors.js';
-import { objectWith } from './http/response.js';
+import { objectWith } from './http/shapes.js';
 import type { Transport } from './http/transport.js';
 import { now } from './time.js';
 

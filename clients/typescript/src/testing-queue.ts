@@ -1,7 +1,7 @@
 // A Queue's methods in the test mode, where they act on the captured jobs.
 import { toStatus, type JobReport } from './handle.js';
 import { NO_JOBS } from './queue-requests.js';
-import type { JobFilter, ListedJob, QueueBackend, QueueCounts, WorkerInfo } from './queue.js';
+import type { JobFilter, JobQuery, JobWithArgs, QueueBackend, QueueCounts, WorkerInfo } from './queue.js';
 import type { CapturedJob } from './testing.js';
 
 /** The parts of a capture that its queues use. */
@@ -42,20 +42,18 @@ export class CapturedQueue implements QueueBackend {
 
   counts(): QueueCounts {
     const counts = { ...NO_JOBS };
-    for (const job of this.#select()) {
-      const isForgotten = job.jobId === undefined && ['completed', 'cancelled', 'removed'].includes(job.state);
-      if (!isForgotten) counts[this.#stateOf(job)]++;
-    }
+    for (const job of this.#select().filter(isKept)) counts[this.#stateOf(job)]++;
     return { ...counts, ready: this.isPaused() ? 0 : counts.waiting };
   }
 
-  async jobs({ state, task, withArgs }: JobFilter, limit: number): Promise<ListedJob[]> {
+  async jobs({ state, task, withArgs }: JobQuery, limit: number): Promise<JobWithArgs[]> {
     const newest = new Map(this.#select().map((job) => [job.jobId, job]));
-    const listed: ListedJob[] = [];
+    const listed: JobWithArgs[] = [];
     for (const job of this.#select(state, task).reverse()) {
-      const { jobId, args } = job;
-      if (jobId === undefined || newest.get(jobId) !== job) continue;
-      const status = toStatus((await this.#capture.report(jobId))!);
+      const { jobId, args, attempts, errors } = job;
+      if (jobId === undefined ? !(withArgs && isKept(job)) : newest.get(jobId) !== job) continue;
+      const report = jobId === undefined ? undefined : await this.#capture.report(jobId);
+      const status = toStatus(report ?? { state: job.state, attempts, lastError: errors.at(-1) });
       const shown = this.#stateOf(job) === 'scheduled' ? 'scheduled' : status.state;
       if (listed.push({ ...status, state: shown, jobId, task: job.task, ...(withArgs && { args }) }) === limit) break;
     }
@@ -91,6 +89,10 @@ export class CapturedQueue implements QueueBackend {
     if (job.state === 'scheduled') return 'suspended';
     return job.state === 'waiting' && job.delayMs > 0 && !this.#capture.hasRun(job) ? 'scheduled' : job.state;
   }
+}
+
+function isKept({ jobId, state }: CapturedJob): boolean {
+  return jobId !== undefined || !['completed', 'cancelled', 'removed'].includes(state);
 }
 
 function remove(jobs: CapturedJob[]): number {

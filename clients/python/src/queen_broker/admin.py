@@ -76,7 +76,11 @@ class Queue:
 
     def jobs(self, *, state: State | None = None, task: str | None = None, limit: int = 100,
              with_args: bool = False) -> list[ListedJob]:
-        """Lists the tracked jobs, newest first. `with_args` costs a request for each."""
+        """Lists the tracked jobs, newest first.
+
+        with_args: Adds each job's arguments, and the untracked jobs that are unfinished or dead.
+            Their `job_id` is None.
+        """
         return self._run(lambda queue: queue.jobs(state, task, limit, with_args))
 
     async def jobs_async(self, *, state: State | None = None, task: str | None = None,

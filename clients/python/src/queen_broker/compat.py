@@ -1,20 +1,26 @@
 """Finds out what an older broker lacks, and adapts requests and responses to it.
 
-Other modules only ask whether a broker has a feature, by its name in the capabilities route.
+Other modules pass the features on, and may `require` one. Only this module branches on them.
 """
+from __future__ import annotations
+
 import logging
 import math
 from collections.abc import Awaitable, Callable, Collection, Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
+from .arguments import to_json
 from .errors import BrokerError, QueenError
-from .transport import Transport
+
+if TYPE_CHECKING:
+    from .transport import Transport
 
 log = logging.getLogger(__name__)
 
 Features = frozenset[str]
 
 ALL_FEATURES: Features = frozenset([
+    "allJobs",
     "declarations",
     "jobCounts",
     "limits",
@@ -34,7 +40,8 @@ TOO_OLD = "the broker is too old"
 # The feature that a queue option needs.
 _OPTIONS = {
     **dict.fromkeys(
-        ("maxRunning", "rate", "rateBurst", "partitionRate", "partitionRateBurst"), "limits"),
+        ("keyed", "maxRunning", "rate", "rateBurst", "partitionRate", "partitionRateBurst"),
+        "limits"),
     "rateWindow": "slidingWindows",
     "partitionRateWindow": "slidingWindows",
     "weights": "weights",
@@ -50,6 +57,13 @@ async def features(transport: Transport, deadline: float = math.inf) -> Features
             raise
         return frozenset()
     return frozenset(response["features"])
+
+
+async def after_upgrade(
+    transport: Transport, known: Features, deadline: float = math.inf
+) -> Features:
+    """Asks again, unless the broker had every feature."""
+    return known if known >= ALL_FEATURES else await features(transport, deadline)
 
 
 def require(known: Features, feature: str, purpose: str) -> None:
@@ -71,7 +85,76 @@ def steps_query(known: Features) -> str:
     return "steps?version=2&sagas=true" if "sagas" in known else "steps?version=2"
 
 
-def has_option(known: Features, option: str) -> bool:
+def is_not_found(error: BrokerError) -> bool:
+    """Whether a 404 is about the queue or job, and not about the route."""
+    return error.status == 404 and not error.unknown_route
+
+
+def error_code(status: int, body: Mapping[str, object]) -> object:
+    """Before 0.3.0, the rejection of a queue's options has no code."""
+    return body.get("code", "bad_request" if status == 400 and "invalid" in body else None)
+
+
+def is_suspended(job: Any) -> bool:
+    return bool(job.get("suspended", job.get("waitsFor")))
+
+
+def messages_of(listing: Any) -> Any:
+    if "messages" not in listing:
+        raise QueenError(too_old_for("messages"))
+    return listing["messages"]
+
+
+def require_repair(known: Features, options: Collection[str]) -> None:
+    """An older broker would ignore these options, and retry the job as it is."""
+    feature = "sagas" if "restart" in options or "force" in options else "workflows"
+    require(known, feature, "the options of retry")
+
+
+def has_notices(known: Features) -> bool:
+    return "notices" in known
+
+
+def records_hooks(known: Features) -> bool:
+    return "sagas" in known
+
+
+def has_holds(known: Features) -> bool:
+    return "limits" in known
+
+
+def unstarted_fields(known: Features) -> str:
+    """Returns the members of an ack that refund the rate of a job that has not started."""
+    return ',"started":false' if "refunds" in known else ""
+
+
+def ack_members(is_current: bool, run: str, outcome: Any) -> tuple[str, Any]:
+    """Leaves out the description of the run and the error's type, if the broker rejects them."""
+    return (run, outcome) if is_current else ("", _without(outcome, "errorType"))
+
+
+async def report_worker(
+    transport: Transport, known: Features, report: dict[str, Any], deadline: float
+) -> Any:
+    """Returns None if the broker has no list of workers."""
+    if "workers" not in known:
+        return None
+    if "workerDetails" not in known:
+        report = {**report, "jobs": [_without(job, "timeoutMs") for job in report["jobs"]],
+                  "queues": [_without(queue, "slots", "running") for queue in report["queues"]]}
+    return await transport.request("workers", to_json(report), expect="intervalMs",
+                                   deadline=deadline)
+
+
+def _without(fields: Mapping[str, Any], *names: str) -> dict[str, Any]:
+    return {name: value for name, value in fields.items() if name not in names}
+
+
+def known_options(known: Features, options: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in options.items() if _has_option(known, name)}
+
+
+def _has_option(known: Features, option: str) -> bool:
     return option not in _OPTIONS or _OPTIONS[option] in known
 
 
@@ -83,7 +166,7 @@ def supported_options(
     supported = {}
     for name, value in options.items():
         # The broker itself rejects any other option that it does not know.
-        if has_option(known, name) or not (name in limits or name == "weights"):
+        if _has_option(known, name) or not (name in limits or name == "weights"):
             supported[name] = value
         elif is_worker and name in limits:
             raise QueenError(f"cannot store the limit of queue {queue} ({name}): {TOO_OLD}")
@@ -101,7 +184,7 @@ async def read_queue(transport: Transport, path: str, deadline: float) -> tuple[
         try:
             return await transport.request(path + suffix, expect="options", deadline=deadline)
         except BrokerError as error:
-            if error.status != 404 or error.unknown_route:
+            if not is_not_found(error):
                 raise
             return {}
 
@@ -111,6 +194,19 @@ async def read_queue(transport: Transport, path: str, deadline: float) -> tuple[
         if not lacks_route(error):
             raise
     return await read("?limit=1"), False
+
+
+def obstacle_to_declaring(is_current: bool) -> str | None:
+    return None if is_current else TOO_OLD
+
+
+def counts_failures(is_current: bool, options: Mapping[str, Any]) -> bool:
+    return is_current and (options["ordering"] == "none" or options["ackMode"] == "individual")
+
+
+def may_poll_settings(is_current: bool, is_ordered: bool) -> bool:
+    """An older broker reads every partition for them, and an ordered queue may have many."""
+    return is_current or not is_ordered
 
 
 def tenant_of(identity: Any, wanted: str | None) -> str:
@@ -129,6 +225,16 @@ async def declare_version(transport: Transport, known: Features, body: str, dead
         if not lacks_route(error):
             raise
         return None
+
+
+def supported_timer(known: Features, is_current: bool, timer: dict[str, Any]) -> dict[str, Any]:
+    timer = timer if is_current else _without(timer, "taskName")
+    return timer if "workflows" in known else _without(timer, "track")
+
+
+def repeats_timers(known: Features, owner: str | None, has_timers: bool) -> bool:
+    """A broker without versions has no use for the declarations of an App without a name."""
+    return bool(owner) or has_timers and "declarations" in known
 
 
 def timer_declaration(

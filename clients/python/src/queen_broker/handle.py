@@ -15,7 +15,7 @@ from uuid import uuid4
 from . import compat
 from .arguments import to_json, to_stored
 from .durations import Duration, limit, parse_time
-from .errors import BrokerError, JobFailedError, JobNotFoundError, QueenError, WaitTimeoutError
+from .errors import BrokerError, JobFailedError, JobNotFoundError, WaitTimeoutError
 from .message import Receipt, check_name, job_path
 from .options import checked
 from .producer import Producer
@@ -108,15 +108,14 @@ def to_status(job: Any) -> JobStatus:
                      get("errors") or (), created, due, started, finished, get("held", False),
                      get("progress"), get("waitsFor"),
                      parent and (parent["queue"], parent["jobId"]),
-                     get("suspended", bool(get("waitsFor"))), get("failedStep"),
+                     compat.is_suspended(job), get("failedStep"),
                      counts and ChildCounts(*map(counts.get, ChildCounts._fields)),
                      get("jobId"), get("taskName"), get("hookRan", False), get("compensation"))
 
 
 def _unread(listing: Any) -> list[UnreadMessage]:
-    if "messages" not in listing:
-        raise QueenError(compat.too_old_for("messages"))
-    return [UnreadMessage(each["id"], each["topic"], each["value"]) for each in listing["messages"]]
+    return [UnreadMessage(each["id"], each["topic"], each["value"])
+            for each in compat.messages_of(listing)]
 
 
 @checked
@@ -273,9 +272,7 @@ class JobHandle(Generic[R]):
     def _change(self, method: str, suffix: str = "", repair: Any = None) -> Future[JobStatus]:
         async def send(transport: Transport, deadline: float) -> JobStatus:
             if repair:
-                feature = "sagas" if repair.keys() & {"restart", "force"} else "workflows"
-                compat.require(await compat.features(transport, deadline), feature,
-                               "the options of retry")
+                compat.require_repair(await compat.features(transport, deadline), repair)
             return await self._request(transport, suffix, method=method, deadline=deadline,
                                        body=repair and to_json(repair))
 
@@ -352,7 +349,7 @@ class JobHandle(Generic[R]):
         try:
             return await transport.request(self._path + suffix, expect=expect, **options)
         except BrokerError as error:
-            if error.status != 404 or error.unknown_route:
+            if not compat.is_not_found(error):
                 raise
             raise JobNotFoundError(f"{self} is not tracked, or has been forgotten") from None
 

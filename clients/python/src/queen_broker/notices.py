@@ -108,7 +108,8 @@ def route(notice: Any, tasks: Mapping[str, Handler], of_app: Sequence[DeclaredHo
 async def _start(job: Job, compensates: bool, is_async: bool) -> str:
     """Reports the start of the hooks to the broker. Returns "saved", "superseded" or "retried"."""
     job_id = job.payload.get("jobId")
-    if not (job_id and job._attempt and (compensates or "sagas" in job._settings.features)):
+    is_recorded = compensates or compat.records_hooks(job._settings.features)
+    if not (job_id and job._attempt and is_recorded):
         return "saved"
     write = to_json({"op": "hook", "name": job_id, "compensates": compensates})
     response = await result_of(job._attempt.link(job, "write", write), is_async)

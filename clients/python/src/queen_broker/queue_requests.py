@@ -1,7 +1,4 @@
 """The requests behind a Queue's methods."""
-import asyncio
-import base64
-import json
 import logging
 from collections.abc import AsyncIterator, Awaitable, Callable
 from time import monotonic
@@ -20,7 +17,6 @@ from .transport import Transport
 log = logging.getLogger(__name__)
 
 _MAX_PAGE = 1000  # the broker's limit
-_PARALLEL_READS = 4  # a broker runs only two browsing queries at a time
 # Stands in for every response about a declared queue that does not exist yet.
 _UNUSED = {**NO_JOBS, "pending": 0, "processing": 0, "paused": False, "jobs": [], "replayed": 0,
            "deleted": 0, "changed": 0}
@@ -52,8 +48,7 @@ class QueueRequests:
         await self._request(f"{self._path}/purge", "queue", "")
 
     async def remove_waiting(self) -> int:
-        known = await compat.features(self._transport, self._deadline())
-        compat.require(known, "jobCounts", "removing waiting jobs")
+        await self._require("jobCounts", "removing waiting jobs")
         return int((await self._request(f"{self._path}/remove-waiting", "removed", ""))["removed"])
 
     async def counts(self) -> QueueCounts:
@@ -62,18 +57,17 @@ class QueueRequests:
     async def jobs(
         self, state: State | None, task: str | None, limit: int, with_args: bool
     ) -> list[ListedJob]:
+        if with_args:
+            await self._require("allJobs", "listing jobs with their arguments")
         jobs: list[Any] = []
         async for page in _pages(
                 lambda query: self._request(f"{self._jobs_path}?{urlencode(query)}", "jobs"),
-                state=state, taskName=task, limit=min(limit, _MAX_PAGE)):
+                state=state, taskName=task, limit=min(limit, _MAX_PAGE),
+                all="true" if with_args else None):
             jobs += page["jobs"][:limit - len(jobs)]
             if len(jobs) >= limit:
                 break
-        for start in range(0, len(jobs), _PARALLEL_READS) if with_args else ():
-            some = jobs[start:start + _PARALLEL_READS]
-            for job, payload in zip(some, await asyncio.gather(*map(self._payload, some))):
-                job["args"] = payload.get("args") if isinstance(payload, dict) else None
-        return [ListedJob(**vars(to_status(job)), args=job.get("args")) for job in jobs]
+        return [_to_listed(job) for job in jobs]
 
     async def workers(self) -> list[WorkerInfo]:
         reports: list[Any] = []
@@ -94,22 +88,8 @@ class QueueRequests:
                                taskName=task)
         return count
 
-    async def _payload(self, job: Any) -> Any:
-        """It is in the job's message, or in its timer while the job waits for a time."""
-        if key := job.get("timerKey"):
-            path = f"timers/{quote(self._name, safe='')}/{quote(key, safe='')}"
-            timer = await self._request(path, "found")
-            if not timer["found"] or timer["encrypted"] or timer["payloadZstd"]:
-                return timer.get("data")
-            return json.loads(base64.b64decode(timer["payload"]))
-        path = f"messages/{job['partitionId']}/{quote(job['transactionId'], safe='')}"
-        try:
-            message = await self._request(f"{path}?offset={job['offset']}", "transactionId")
-        except BrokerError as error:
-            if error.status != 404:
-                raise
-            return None
-        return message.get("data")
+    async def _require(self, feature: str, purpose: str) -> None:
+        compat.require(await compat.features(self._transport, self._deadline()), feature, purpose)
 
     async def _change_all(self, path: str, count: str, **filters: object) -> int:
         pages = _pages(lambda body: self._request(path, count, to_json(body)), **filters)
@@ -126,12 +106,20 @@ class QueueRequests:
             return await self._transport.request(path, body, expect=expect,
                                                  deadline=self._deadline())
         except BrokerError as error:
-            if error.status != 404 or error.unknown_route or not self._declared:
+            if not (self._declared and compat.is_not_found(error)):
                 raise
             return _UNUSED
 
     def _deadline(self) -> float:
         return monotonic() + self._timeout
+
+
+def _to_listed(job: Any) -> ListedJob:
+    """A producer need not name the task outside the payload."""
+    payload, status = job.get("data"), vars(to_status(job))
+    if not (isinstance(payload, dict) and isinstance(payload.get("task"), str)):
+        return ListedJob(**status)
+    return ListedJob(**status | {"task": payload["task"]}, args=payload.get("args"))
 
 
 def _to_worker(report: Any) -> WorkerInfo:

@@ -70,7 +70,7 @@ class QueueSettings:
     counts_failures: bool = False
     """Whether pops report a message's failures, and acks may have a retry limit."""
     is_current: bool = True
-    """Whether the broker knows task names, and can report the settings without statistics."""
+    """From `compat.read_queue`, for the other functions of that module."""
     encrypted: bool = False
     features: compat.Features = frozenset()
     """The broker's. Only a worker asks for them."""
@@ -111,15 +111,14 @@ async def load_settings(
         return _to_settings(options, is_current, found)
     needs_features = declared.keyed or wanted is not None
     known = await compat.features(transport, deadline) if needs_features else frozenset()
-    keyed = {"keyed": True} if declared.keyed and "limits" in known else {}
+    keyed = compat.known_options(known, {"keyed": True}) if declared.keyed else {}
     if wanted is not None:
         wanted = compat.supported_options(known, queue, wanted, declared.limits, apply)
-        defaults |= {name: each for name, each in _NAMED_DEFAULTS.items()
-                     if compat.has_option(known, name)}
+        defaults |= compat.known_options(known, _NAMED_DEFAULTS)
     # Without App.queue, a declaration of options would erase that of another program.
     defaults, wanted = {**defaults, **keyed}, None if wanted is None else {**wanted, **keyed}
-    obstacle = None if is_current else compat.TOO_OLD
-    if is_current:
+    obstacle = compat.obstacle_to_declaring(is_current)
+    if not obstacle:
         extra = {"options": wanted} if wanted is not None and (apply or not options) else {}
         try:
             if apply and declared.implied and options and options["ackMode"] == "cumulative":
@@ -154,7 +153,7 @@ def _check_unapplied(declared: Declaration, wanted: Any, options: Any, obstacle:
 
 async def subscribe(transport: Transport, queue: str, deadline: float = math.inf) -> bool:
     """Asks for the queue's failure notices. Returns False if the broker has none."""
-    if has_notices := "notices" in await compat.features(transport, deadline):
+    if has_notices := compat.has_notices(await compat.features(transport, deadline)):
         await transport.request(f"{queue_path(queue)}/notices", "", expect="queue",
                                 deadline=deadline)
     return has_notices
@@ -166,8 +165,8 @@ def queue_path(queue: str) -> str:
 
 def _to_settings(options: Mapping[str, Any], is_current: bool, found: Any) -> QueueSettings:
     ordered = options["ordering"] != "none"
-    individual = not ordered or options["ackMode"] == "individual"
+    counts_failures = compat.counts_failures(is_current, options)
     return QueueSettings(ordered, options["leaseTime"], options["retryLimit"],
-                         options["maxDeliveries"], is_current and individual, is_current,
+                         options["maxDeliveries"], counts_failures, is_current,
                          options.get("encryptionEnabled", False), keyed=options.get("keyed", False),
                          has_notices=found.get("failureHooks", False))

@@ -2,6 +2,7 @@
 from collections import Counter
 from typing import TYPE_CHECKING
 
+from .handle import JobStatus
 from .queue_state import NO_JOBS, ListedJob, QueueCounts, State, WorkerInfo, to_counts
 
 if TYPE_CHECKING:
@@ -31,9 +32,7 @@ class RecordedQueue:
                         if not job.attempts and not job._steps.entries])
 
     async def counts(self) -> QueueCounts:
-        states = Counter[str](
-            _listed_state(job) for job in self._select()
-            if job.job_id or job.state not in ("completed", "cancelled", "removed"))
+        states = Counter[str](_listed_state(job) for job in self._select() if _is_kept(job))
         ready = 0 if await self.is_paused() else states["waiting"]
         waiting = states["waiting"] + states["retrying"]
         return to_counts({**NO_JOBS, **states, "waiting": waiting, "ready": ready})
@@ -43,8 +42,8 @@ class RecordedQueue:
     ) -> list[ListedJob]:
         newest = {job.job_id: job for job in self._select() if job.job_id}
         jobs = [job for job in reversed(self._select(state, task))
-                if job.job_id and newest[job.job_id] is job]
-        return [ListedJob(**vars(self._recorder.handle(self._name, job.job_id).status()),
+                if (newest[job.job_id] is job if job.job_id else with_args and _is_kept(job))]
+        return [ListedJob(**vars(self._status(job)),
                           args=job.args if with_args and job.task else None)
                 for job in jobs[:limit]]
 
@@ -62,10 +61,19 @@ class RecordedQueue:
             job._exists = lambda: False
         return len(dead)
 
+    def _status(self, job: "RecordedJob") -> JobStatus:
+        if job.job_id:
+            return self._recorder.handle(self._name, job.job_id).status()
+        return JobStatus(job.state, job.attempts, last_error=job.last_error, task=job.task)
+
     def _select(self, state: State | None = None, task: str | None = None) -> list["RecordedJob"]:
         return [job for job in self._recorder.enqueued
                 if job.queue == self._name and task in (None, job.task)
                 and state in (None, job.state, _listed_state(job))]
+
+
+def _is_kept(job: "RecordedJob") -> bool:
+    return bool(job.job_id) or job.state not in ("completed", "cancelled", "removed")
 
 
 def _listed_state(job: "RecordedJob") -> State:

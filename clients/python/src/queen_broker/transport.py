@@ -21,7 +21,7 @@ from typing import Any
 
 import aiohttp
 
-from . import durations
+from . import compat, durations
 from .brokers import Address, Brokers, check_token
 from .errors import BrokerError, UnavailableError, describe, is_undecryptable
 
@@ -216,11 +216,10 @@ def _has(value: object, field: str | None) -> bool:
 
 def _to_error(status: int, body: Any, text: str, retry_after: str) -> BrokerError:
     seconds = durations.retry_after(retry_after) or 0
-    if status >= 400 and _has(body, "error") and isinstance(body.get("code"), str):
+    code = compat.error_code(status, body) if status >= 400 and _has(body, "error") else None
+    if isinstance(code, str):
         reason = ": ".join(str(body[key]) for key in ("error", "detail") if body.get(key))
-        return BrokerError(f"{reason} (status {status})", status, body["code"], seconds)
-    if status == 400 and _has(body, "error") and "invalid" in body:  # it has no code before 0.3.0
-        return BrokerError(f"{body['error']} (status {status})", status, "bad_request")
+        return BrokerError(f"{reason} (status {status})", status, code, seconds)
     if status >= 400 and _has(body, None) and "index" in body[0]:  # a result for each item
         return BrokerError(f"{body[0].get('error')} (status {status})", status, None, seconds)
     return _ForeignResponse(f"the response is not the broker's: {text[:200]!r} (status {status})",

@@ -1,18 +1,9 @@
 // Tells the broker's responses from those of a proxy, whose status says nothing about the request.
+import { errorCode } from '../compat.js';
 import { parseRetryAfter } from '../durations.js';
 import { BrokerError } from '../errors.js';
 import type { Response } from './link.js';
-
-/** Whether the body of a success has the form that the route returns. A 204 has the body `undefined`. */
-export type Shape = (body: unknown) => boolean;
-
-export function objectWith(field: string): Shape {
-  return (body) => typeof body === 'object' && body !== null && field in body;
-}
-
-export function listOf(length: number, field: string): Shape {
-  return (body) => Array.isArray(body) && body.length === length && body.every(objectWith(field));
-}
+import type { Shape } from './shapes.js';
 
 /** A response that is not the broker's own. It counts as an outage. */
 export class ForeignResponse extends Error {
@@ -38,14 +29,12 @@ export function parse(response: Response, expect: Shape): unknown {
 
   const retryAfterMs = parseRetryAfter(headers['retry-after']) ?? 0;
   if (status >= 400) {
-    const { error, code, detail, invalid } = Object(body) as Record<string, unknown>;
+    const fields = Object(body) as Record<string, unknown>;
+    const { error, detail } = fields;
+    const code = errorCode(status, fields);
     if (typeof error === 'string' && typeof code === 'string') {
       const reason = typeof detail === 'string' && detail ? `${error}: ${detail}` : error;
       throw new BrokerError(`${reason} (status ${status})`, status, code, retryAfterMs);
-    }
-    // Before 0.3.0, this error has no code.
-    if (status === 400 && typeof error === 'string' && invalid !== undefined) {
-      throw new BrokerError(`${error} (status ${status})`, status, 'bad_request');
     }
     // The database has failed to store some items of a batch.
     if (Array.isArray(body) && expect(body)) {

@@ -4,8 +4,9 @@ import { BrokerError, describe, lacksKey, QueenError, UnavailableError } from '.
 import { warnOnce, type Logger, type Warn } from '../logger.js';
 import { now, pause } from '../time.js';
 import { Link, type Response } from './link.js';
-import { ForeignResponse, parse, type Shape } from './response.js';
+import { ForeignResponse, parse } from './response.js';
 import type { TransportSettings } from './settings.js';
+import type { Shape } from './shapes.js';
 import type { Tokens } from './tokens.js';
 
 // These are guesses. An attempt must be short enough to renew a 30 s lease through a second broker.

@@ -2,7 +2,7 @@
 // The broker decides which version counts while workers with different code are running.
 import { declareVersion, type Features } from '../compat.js';
 import { describe } from '../errors.js';
-import { objectWith } from '../http/response.js';
+import { objectWith } from '../http/shapes.js';
 import type { Internals } from '../internals.js';
 import type { Declaration } from '../queues.js';
 import { Scheduler } from '../schedules.js';

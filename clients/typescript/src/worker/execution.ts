@@ -1,5 +1,5 @@
 // The path of a message to its handler, which a worker, its child processes and the test mode share.
-import { ALL_FEATURES } from '../compat.js';
+import { ALL_FEATURES, countsFailures } from '../compat.js';
 import { describe } from '../errors.js';
 import type { Notice } from '../failures.js';
 import { originOf } from '../identity.js';
@@ -45,8 +45,7 @@ export function admit(
   const envelope = (handler && subscription.taskOf ? message.data : {}) as Partial<Envelope>;
   const { enqueuedAt, expiresAt, expiresInMs } = envelope;
   const attempt = message.deliveryAttempt;
-  const counted = !settings.oldBroker && (settings.ordering === 'none' || settings.ackMode === 'individual');
-  const failures = message.failures ?? (counted ? 0 : attempt - 1);
+  const failures = message.failures ?? (countsFailures(settings) ? 0 : attempt - 1);
   const outOfDeliveries = retries === undefined && settings.maxDeliveries > 0 && attempt >= settings.maxDeliveries;
   const data = {
     id: message.originalTransactionId ?? message.transactionId,

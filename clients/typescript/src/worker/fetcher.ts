@@ -1,4 +1,5 @@
 // Pops the jobs of one subscription as its pool has room for them.
+import { ackFields, mayPollSettings } from '../compat.js';
 import { BrokerError, describe } from '../errors.js';
 import { IMPLICIT_QUEUE, type Queues } from '../queues.js';
 import { now, pause } from '../time.js';
@@ -64,9 +65,8 @@ export class Fetcher {
     for (let subscribedAt = now(); ;) {
       await pause(SETTINGS_INTERVAL_MS, signal);
       signal.throwIfAborted();
-      const { ordering, oldBroker } = pool.settings;
-      // Such a broker would read every partition for this, and running an unordered queue in sequence is only slow.
-      if (oldBroker && ordering !== 'none') return;
+      if (!mayPollSettings(pool.settings)) return;
+      const { ordering } = pool.settings;
       try {
         pool.settings = (await queues.read(queue, { signal })) ?? IMPLICIT_QUEUE;
         if (ordering === 'none' && pool.settings.ordering !== 'none') log.warn(`queue ${queue} has become ordered`);
@@ -112,9 +112,7 @@ export class Fetcher {
       queue: subscription.queue,
       group: subscription.group,
       ordered: settings.ordering !== 'none',
-      reportsTasks: subscription.taskOf !== undefined && !settings.oldBroker,
-      reportsDurations: !settings.oldBroker,
-      refunds: features.includes('refunds'),
+      ...ackFields(features, settings, subscription.taskOf !== undefined),
       aliases: subscription.aliases,
       batch,
       partitions: settings.keyed || limited ? batch : Math.min(batch, MAX_PARTITIONS),

@@ -1,6 +1,6 @@
 // Starts and stops a worker: the keeper's thread, a runner, and one fetcher and one pool for each subscription.
 import { hostname } from 'node:os';
-import { featuresOf, requireFeature, watchUpgrade, type Features } from '../compat.js';
+import { featuresOf, requireFeature, supportedDescription, watchUpgrade, type Features } from '../compat.js';
 import type { Duration } from '../durations.js';
 import { checkInteger, checkRange } from '../errors.js';
 import type { Internals } from '../internals.js';
@@ -178,7 +178,6 @@ export class Worker {
   }
 
   #describe(): void {
-    if (!this.#features.includes('workers')) return;
     const tasks = new Map<string, readonly string[]>();
     for (const { subscription } of this.#pools) {
       tasks.set(subscription.queue, subscription.tasks ?? tasks.get(subscription.queue) ?? []);
@@ -187,15 +186,16 @@ export class Worker {
       const slots = this.#pools.reduce((sum, pool) => sum + (counts(pool.subscription) ? pool.concurrency : 0), 0);
       return Math.min(slots, this.#options.processes ?? Infinity);
     };
-    this.#shared.keeper.channel.notify('describe', {
+    const description = supportedDescription(this.#features, {
       app: this.#app.ownership.owner,
       slots: slotsOf(({ noticesOf }) => noticesOf === undefined),
       queues: [...tasks].map(([name, names]) => ({
         name,
         tasks: names,
-        slots: this.#features.includes('workerDetails') ? slotsOf(({ queue }) => queue === name) : undefined,
+        slots: slotsOf(({ queue }) => queue === name),
       })),
     });
+    if (description) this.#shared.keeper.channel.notify('describe', description);
   }
 
   async #prepare(pool: Pool): Promise<void> {

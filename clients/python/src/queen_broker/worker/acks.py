@@ -13,6 +13,7 @@ from time import monotonic
 from typing import Any
 
 from ..arguments import to_json
+from ..compat import ack_members
 from ..errors import QueenError, is_invalid
 from ..journal import lacks_key
 from ..outbox import take
@@ -152,12 +153,9 @@ def _size(ack: Ack) -> int:
 
 def _encode(job: Delivery, outcome: Outcome) -> str:
     """The default status is `completed`."""
-    ack = "{" + job.fence
-    if not job._settings.is_current:
-        outcome = outcome.copy()
-        outcome.pop("errorType", None)
-    else:
-        ack += f',"taskName":{_quoted(job.task)}{job.run_fields}' if job.task else job.run_fields
+    run = f',"taskName":{_quoted(job.task)}{job.run_fields}' if job.task else job.run_fields
+    run, outcome = ack_members(job._settings.is_current, run, outcome)
+    ack = f"{{{job.fence}{run}"
     if outcome == COMPLETED:
         return ack + "}"
     if "result" in outcome:

@@ -59,8 +59,8 @@ class Declarations:
         while True:
             await asyncio.sleep(interval)
             try:
-                if "declarations" not in self._features:  # the broker may have been upgraded
-                    self._features = await compat.features(self._transport, monotonic())
+                self._features = await compat.after_upgrade(self._transport, self._features,
+                                                            monotonic())
                 await asyncio.gather(*map(self._repeat, self._queues))
                 if (now := monotonic()) - latest > 2 * interval:
                     since = now

@@ -3,6 +3,7 @@ from functools import lru_cache
 from time import monotonic, time
 from typing import Any
 
+from ..compat import unstarted_fields
 from ..durations import parse_time
 from ..identity import first_ids
 from ..job import Handler, Job
@@ -30,7 +31,7 @@ class Delivery(Job):
         self.last_delivery: bool = message.get("lastDelivery", False)
         self.undecryptable: bool = message.get("undecryptable", False)
         self.lease = lease
-        self.run_fields = ',"started":false' if "refunds" in settings.features else ""
+        self.run_fields = unstarted_fields(settings.features)
         """The fields of the ack that say whether and how long the job ran, each after a comma."""
 
     @property

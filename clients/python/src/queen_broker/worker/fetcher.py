@@ -168,11 +168,8 @@ class Fetcher:
         return replace(settings, features=features)
 
     async def _watch_settings(self) -> None:
-        """Notices above all when the queue becomes ordered, which a pop does not report.
-
-        With an older broker, reading an ordered queue with many partitions is too expensive.
-        """
-        while self._settings.is_current or not self._settings.ordered:
+        """Notices above all when the queue becomes ordered, which a pop does not report."""
+        while compat.may_poll_settings(self._settings.is_current, self._settings.ordered):
             await asyncio.sleep(_SETTINGS_INTERVAL)
             was_ordered = self._settings.ordered
             try:

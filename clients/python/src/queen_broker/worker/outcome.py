@@ -6,6 +6,7 @@ import traceback
 from typing import Any, Literal, TypedDict
 
 from ..arguments import to_stored
+from ..compat import has_holds
 from ..durations import retry_delay
 from ..errors import Postpone, Retry, Throttled, decisive, describe, is_permanent
 from ..job import Handler, Job
@@ -54,7 +55,7 @@ def raised(job: Job, handler: Handler, error: BaseException) -> Outcome:
     cause = decisive(error)
     if isinstance(cause, Postpone):
         outcome: Outcome = {"status": "postponed", "delayMs": math.ceil(cause.delay * 1000)}
-        if isinstance(cause, Throttled) and "limits" in job._settings.features:
+        if isinstance(cause, Throttled) and has_holds(job._settings.features):
             outcome["hold"] = "queue" if cause.queue else "partition"
         return outcome
     is_final = job._steps is not None and job._steps.branches.is_final

@@ -10,7 +10,7 @@ from time import monotonic, time
 from typing import Any
 
 from ..arguments import to_json
-from ..compat import Features, features
+from ..compat import Features, after_upgrade, report_worker
 from ..errors import BrokerError, QueenError
 from ..version import __version__
 from .pool import Pool
@@ -41,10 +41,9 @@ class Reports:
         while True:
             interval = _INTERVAL
             try:
-                if "workers" not in self._features:
-                    self._features = await features(self._state.transport)
-                if "workers" in self._features:
-                    interval = max((await self._send(False))["intervalMs"] / 1000, 1)
+                self._features = await after_upgrade(self._state.transport, self._features)
+                if response := await self._send(False):
+                    interval = max(response["intervalMs"] / 1000, 1)
             except QueenError as error:
                 if isinstance(error, BrokerError) and error.status in (400, 403):
                     self._features = frozenset()
@@ -53,8 +52,7 @@ class Reports:
 
     async def stop(self) -> None:
         try:
-            if "workers" in self._features:
-                await self._send(True)
+            await self._send(True)
         except QueenError as error:
             log.info("cannot report that the worker has stopped: %s", error)
 
@@ -65,16 +63,15 @@ class Reports:
         by_queue = [[slot for slot in running if slot.job.queue == queue]
                     for queue in dict.fromkeys(slot.job.queue for slot in running)]
         longest = [slot for turn in zip_longest(*by_queue) for slot in turn if slot]
-        body = to_json({
+        report = {
             **self._fields, "stopped": stopped, "running": len(running), "queues": self._queues(),
             "slots": self._slots([pool for pool in self._pools if not pool.subscription.source]),
             "jobs": [{"queue": (job := slot.job).queue, "taskName": job.task, "jobId": job.job_id,
                       "partitionId": job.partition_id, "offset": job.offset,
                       "startedAt": _to_text(time() - monotonic() + slot.created_at),
-                      **self._timeout(slot.handler.timeout)}
-                     for slot in longest[:_MAX_JOBS]]})
-        return await self._state.transport.request(
-            "workers", body, expect="intervalMs", deadline=monotonic())
+                      "timeoutMs": round(min(slot.handler.timeout, _MAX_TIMEOUT) * 1000)}
+                     for slot in longest[:_MAX_JOBS]]}
+        return await report_worker(self._state.transport, self._features, report, monotonic())
 
     def _slots(self, pools: list[Pool]) -> int:
         slots = sum(pool.concurrency for pool in pools)
@@ -95,14 +92,7 @@ class Reports:
                            **self._load(name)})
         return queues
 
-    def _timeout(self, seconds: float) -> dict[str, int]:
-        if "workerDetails" not in self._features:
-            return {}
-        return {"timeoutMs": round(min(seconds, _MAX_TIMEOUT) * 1000)}
-
     def _load(self, queue: str) -> dict[str, int]:
-        if "workerDetails" not in self._features:
-            return {}
         pools = [pool for pool in self._pools if pool.subscription.queue == queue]
         return {"slots": self._slots(pools), "running": sum(len(pool.running) for pool in pools)}
 

@@ -62,7 +62,8 @@ class Timers:
     async def repeat(self, features: compat.Features, removes: bool) -> list[str]:
         """With `removes`, it returns the queues whose options no worker of the App declares."""
         self._features, owner = features, self._registry.name
-        if not self._can_declare or not (owner or self._schedules and "declarations" in features):
+        is_useful = compat.repeats_timers(features, owner, bool(self._schedules))
+        if not (self._can_declare and is_useful):
             return []
         fields = {"removeAfterMs": self._retention_ms} if removes and owner else {}
         # There is no second attempt, because one after an outage must not remove anything.
@@ -110,11 +111,7 @@ class Timers:
         """Returns the timer's message id. An unchanged timer keeps its next occurrence."""
         # A timer would create an ordered queue.
         settings = await load_settings(self._transport, self._registry.queue(schedule.queue))
-        timer = _to_timer(schedule)
-        if not settings.is_current:
-            del timer["taskName"]
-        if "workflows" not in self._features:
-            timer.pop("track", None)
+        timer = compat.supported_timer(self._features, settings.is_current, _to_timer(schedule))
         try:
             response = await self._transport.request("timers", to_json([timer]), expect="results")
         except BrokerError as error:

@@ -4,7 +4,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { sendHalves, takeBatch } from '../../batch.js';
 import { describe, hasStatus } from '../../errors.js';
-import { listOf, objectWith } from '../../http/response.js';
+import { listOf, objectWith } from '../../http/shapes.js';
 import { members } from '../../steps/protocol.js';
 import { now, pause } from '../../time.js';
 import { afterSuspension, invalidResult, UNDECRYPTABLE, type Outcome } from '../outcome.js';

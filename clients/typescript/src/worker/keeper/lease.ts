@@ -1,5 +1,5 @@
 import { describe } from '../../errors.js';
-import { objectWith } from '../../http/response.js';
+import { objectWith } from '../../http/shapes.js';
 import type { Transport } from '../../http/transport.js';
 import type { Interruption, Policy } from '../../job.js';
 import { now } from '../../time.js';

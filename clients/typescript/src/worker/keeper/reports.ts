@@ -1,7 +1,8 @@
 // Reports the worker to the broker, for operators. A failed report never affects the work.
 import { hostname } from 'node:os';
+import { supportedActivity } from '../../compat.js';
 import { describe } from '../../errors.js';
-import { objectWith } from '../../http/response.js';
+import { objectWith } from '../../http/shapes.js';
 import { now, pause } from '../../time.js';
 import { VERSION } from '../../version.js';
 import type { Context, Lease } from './lease.js';
@@ -70,16 +71,13 @@ export class Reports {
         return { ...job, turn };
       });
     const longest = ranked.sort((a, b) => a.turn - b.turn).slice(0, MAX_JOBS);
-    const queues = this.#description?.queues.map((queue) =>
-      queue.slots === undefined ? queue : { ...queue, running: counts.get(queue.name) ?? 0 },
-    );
-    // A broker that does not know a queue's slots does not know a job's timeout either.
-    const hasDetails = queues?.some(({ slots }) => slots !== undefined);
+    const queues = (this.#description?.queues ?? []).map((each) => ({ ...each, running: counts.get(each.name) ?? 0 }));
     const jobs = longest.map(({ lease, index, at }) => {
       const { jobId, partitionId, offset } = lease.messages[index]!;
-      const run = { startedAt: new Date(at), timeoutMs: hasDetails ? lease.timeoutOf(index) : undefined };
+      const run = { startedAt: new Date(at), timeoutMs: lease.timeoutOf(index) };
       return { queue: lease.queue, taskName: lease.taskOf(index), jobId, partitionId, offset, ...run };
     });
+    const activity = supportedActivity(queues, jobs);
     const origin = {
       id,
       host: hostname(),
@@ -89,7 +87,7 @@ export class Reports {
     };
     try {
       const { intervalMs } = await transport.request<{ intervalMs: number }>('workers', {
-        body: JSON.stringify({ ...origin, ...this.#description, queues, running: running.length, jobs, stopped }),
+        body: JSON.stringify({ ...origin, ...this.#description, ...activity, running: running.length, stopped }),
         expect: objectWith('intervalMs'),
         deadline: now() + (stopped ? 0 : this.#intervalMs),
         signal: state.closed.signal,

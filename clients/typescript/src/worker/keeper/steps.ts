@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import { sendHalves, takeBatch } from '../../batch.js';
 import { isUnknownRoute, tooOldFor } from '../../compat.js';
 import { BrokerError, describe, hasStatus, lacksKey, UnavailableError } from '../../errors.js';
-import { objectWith } from '../../http/response.js';
+import { objectWith } from '../../http/shapes.js';
 import { jobPath } from '../../message.js';
 import type { StepRequest, StepResponse } from '../../steps/protocol.js';
 import { now, within } from '../../time.js';

@@ -3,7 +3,7 @@ import { writeSync } from 'node:fs';
 import { parentPort, workerData } from 'node:worker_threads';
 import { isUnknownRoute } from '../../compat.js';
 import { describe } from '../../errors.js';
-import { objectWith } from '../../http/response.js';
+import { objectWith } from '../../http/shapes.js';
 import { Tokens } from '../../http/tokens.js';
 import { Transport } from '../../http/transport.js';
 import type { Policy } from '../../job.js';
