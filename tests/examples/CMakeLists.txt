@@ -9,3 +9,8 @@ set_tests_properties(examples.lint_workers PROPERTIES LABELS sdk TIMEOUT 300)
 
 add_test(NAME examples.django COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run-django")
 set_tests_properties(examples.django PROPERTIES LABELS sdk TIMEOUT 300 ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>")
+
+add_test(NAME examples.testing COMMAND /usr/bin/python3 -B -m unittest -v testing_example
+  WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
+set_tests_properties(examples.testing PROPERTIES LABELS sdk TIMEOUT 600 FIXTURES_REQUIRED clients_build
+  ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>;QUEEN_CLIENTS_WORK=${PROJECT_BINARY_DIR}/tests/clients/work")
