@@ -16,7 +16,7 @@ QUEEN_TEST_PACKAGES=(
     clang libclang-rt-dev clang-tidy
     chromium
     curl git jq libfaketime openssl pgbouncer
-    flake8 mypy shellcheck
+    flake8 mypy shellcheck python3-griffe
     python3-psycopg python3-aiohttp python3-django python3-psycopg2 python3-pydantic gunicorn
     haproxy nginx libnss-wrapper
     python3-boto3 python3-celery python3-pycurl python3-requests
