@@ -19,7 +19,7 @@ QUEEN_TEST_PACKAGES=(
     flake8 mypy shellcheck python3-griffe
     python3-psycopg python3-aiohttp python3-django python3-psycopg2 python3-pydantic gunicorn
     haproxy nginx libnss-wrapper
-    python3-boto3 python3-celery python3-pycurl python3-requests
+    python3-boto3 python3-celery python3-pycurl python3-requests python3-jsonschema
 )
 QUEEN_SLOW_TEST_PACKAGES=(
     patroni etcd-server python3-etcd buildah mmdebstrap dpkg-dev file iproute2

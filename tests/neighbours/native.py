@@ -8,6 +8,7 @@ import uuid
 from glob import glob
 from urllib.parse import urlencode
 
+import openapi
 import support
 
 SECRET = "0123456789abcdef0123456789abcdef"
@@ -35,6 +36,12 @@ class Broker(support.Broker):
     def ctl(self, *arguments, **environment):
         return subprocess.run([os.environ["QUEENCTL"], *arguments], capture_output=True, text=True, check=False,
                               env={**os.environ, "QUEEN_URL": self.url, **environment})
+
+    def http(self, method, target, body=None, headers=None):
+        """Also checks the response against openapi.json."""
+        status, text = super().http(method, target, body, headers)
+        openapi.check(method, target, status, text)
+        return status, text
 
     def call(self, method, path, body=None, headers=None):
         """Returns the status and the parsed body."""
