@@ -140,7 +140,8 @@ BEGIN
     FOR v_at IN
         WITH due AS (
             SELECT queue_id, consumer_group, w.of_queue, w.of_group,
-                   coalesce(g.checked_at, (w.of_queue).waits_oldest) AS since,
+                   -- A new backlog goes ahead of a full round, because its trend needs an early sample.
+                   coalesce(g.checked_at, (w.of_queue).waits_oldest - interval '2 minutes') AS since,
                    (w.queue_id IS NOT NULL AND g.conditions <> '{}') IS TRUE AS is_recheck
             FROM queen._watched_groups(v_now) w FULL JOIN queen.group_progress g USING (queue_id, consumer_group)
             WHERE w.queue_id IS NULL OR NOT queen._is_within(g.checked_at, greatest(
