@@ -194,8 +194,9 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Group {{ $labels.group }} is {{ $value | humanizeDuration }} behind on {{ $labels.queue }}.
+          summary: Consumers are {{ $value | humanizeDuration }} behind on {{ $labels.queue }}.
           description: >-
+            {{ if ne $labels.group "__QUEUE_MODE__" }}Their group is {{ $labels.group }}. {{ end -}}
             Run `queenctl why {{ if match "^-" $labels.queue }}-- {{ end }}'{{ reReplaceAll "'" "'\\''" $labels.queue }}'`.
             If nothing holds the messages back, add consumers.
 

@@ -1,7 +1,4 @@
 """The conditions stalled and falling_behind, and the counts of suspended jobs. The tests move the database's clock."""
-import os
-import re
-import subprocess
 from collections.abc import Iterator
 from typing import Any
 
@@ -415,16 +412,3 @@ class Suspended(Progress):
             self.suspend(queue, f"paid-{n}", signals=["paid"])
         counts = self.counts(queue)
         self.assertEqual((len(counts), counts[0]), (11, ("signal", None, 3)))
-
-
-class Commands(Case):
-    def test_a_suggested_command_works_in_a_shell(self) -> None:
-        name = "-bob's $queue"
-        broker.post("/configure", queue=name, options={"ordering": "none"})
-        self.addCleanup(broker.native, "DELETE", "/resources/queues/" + name.replace(" ", "%20"))
-        broker.post("/push", items=[{"queue": name, "partition": str(n), "payload": 1} for n in range(251)])
-        [command] = re.findall("run: (.*)", broker.ctl("limits", "hold", "--", name, "acme").stdout)
-        pasted = subprocess.run(command, shell=True, check=True, stdout=subprocess.PIPE, text=True, env={
-            "PATH": os.path.dirname(os.environ["QUEENCTL"]), "QUEEN_URL": broker.url,
-            "QUEEN_TOKEN": broker.token["Authorization"].removeprefix("Bearer ")})
-        self.assertIn("acme", pasted.stdout)

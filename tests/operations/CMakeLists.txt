@@ -4,7 +4,8 @@ queen_test(operations_test WHOLE PATHS LABELS cluster
   DEPENDS queen::ctl queen_source_tree queen_test_support yaml-cpp Poco::Foundation)
 add_dependencies(operations_test queend queenctl shipped_plugins)
 
-add_test(NAME operations.alerts COMMAND promtool test rules "${CMAKE_CURRENT_SOURCE_DIR}/alerts_test.yaml")
+add_test(NAME operations.alerts COMMAND promtool test rules alerts_test.yaml broker_alerts_test.yaml
+  WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
 set_tests_properties(operations.alerts PROPERTIES LABELS unit TIMEOUT 60)
 
 # jemalloc prints its options at exit. They are missing if the linker drops the library or hides

@@ -300,7 +300,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: queen, queue: mail, group: __QUEUE_MODE__, severity: warning}
             exp_annotations:
-              summary: Group __QUEUE_MODE__ is 10m 0s behind on mail.
+              summary: Consumers are 10m 0s behind on mail.
               description: Run `queenctl why 'mail'`. If nothing holds the messages back, add consumers.
 
   - name: A back-off does not hide the lag of other messages

@@ -143,7 +143,7 @@ Result<Exit> dlq_list(Session& session) {
     table.print(out);
     const std::string next = to_plain(root["pagination"]["next"]);
     out << (root["atLeast"].boolean() == true ? "at least " : "") << to_plain(root["total"])
-        << " in total" << (next.empty() ? "" : "; more with --after " + printable(next)) << "\n";
+        << " in total" << (next.empty() ? "" : "; more with --after " + shell_word(next)) << "\n";
     return Exit::ok;
 }
 

@@ -203,7 +203,7 @@ Result<Exit> messages(Session& session) {
     table.print(out);
     const std::string next = to_plain(root["pagination"]["next"]);
     if (!next.empty()) {
-        out << "more with --after " << printable(next) << "\n";
+        out << "more with --after " << shell_word(next) << "\n";
     }
     if (root["complete"].boolean() == false) {
         out << "incomplete: the scan limit was reached; specify a partition or a shorter time "

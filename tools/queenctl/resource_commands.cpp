@@ -92,7 +92,7 @@ void print_rest(Session& session, json::Value answer) {
         session.terminal.out << answer["partitions"].size() << " of "
                              << printable(to_plain(answer["partitionCount"]))
                              << " partitions are listed; continue with --after "
-                             << printable(next.string()) << "\n";
+                             << shell_word(next.string()) << "\n";
     }
 }
 

@@ -87,7 +87,7 @@ Result<Exit> show_selected(Session& session, const std::string& path,
         }
         print(session, root);
         if (const auto next = root["next"].string(); !next.empty()) {
-            session.terminal.err << "there may be more; continue with --after " << printable(next)
+            session.terminal.err << "there may be more; continue with --after " << shell_word(next)
                                  << "\n";
         }
         return Exit::ok;

@@ -43,6 +43,14 @@ std::size_t length_at(std::string_view text, std::size_t at) {
     return std::min(length, text.size() - at);
 }
 
+std::string in_single_quotes(std::string_view text) {
+    std::string word = "'";
+    for (const char each : printable(text)) {
+        word += each == '\'' ? std::string(R"('\'')") : std::string(1, each);
+    }
+    return word + "'";
+}
+
 } // namespace
 
 std::string printable(std::string_view text) {
@@ -67,12 +75,16 @@ std::string printable(std::string_view text) {
     return out;
 }
 
+std::string shell_word(std::string_view value) {
+    constexpr std::string_view kLiteral =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%+,-./:@_";
+    const bool literal =
+        !value.empty() && value.find_first_not_of(kLiteral) == std::string_view::npos;
+    return literal ? std::string(value) : in_single_quotes(value);
+}
+
 std::string last_argument(std::string_view name) {
-    std::string word = name.starts_with('-') ? "-- '" : "'";
-    for (const char each : printable(name)) {
-        word += each == '\'' ? std::string(R"('\'')") : std::string(1, each);
-    }
-    return word + "'";
+    return (name.starts_with('-') ? "-- " : "") + in_single_quotes(name);
 }
 
 std::size_t display_width(std::string_view utf8) {

@@ -11,6 +11,9 @@ namespace queen::ctl {
 /// What others wrote into a message must not move the cursor or ring the bell.
 std::string printable(std::string_view text);
 
+/// The value of a suggested option, quoted if a shell would change it.
+std::string shell_word(std::string_view value);
+
 /// A name as the last argument of a suggested command, so that a shell and queenctl both take it
 /// literally.
 std::string last_argument(std::string_view name);

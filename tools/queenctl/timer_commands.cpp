@@ -251,7 +251,7 @@ Result<Exit> timers_list(Session& session) {
     table.print(session.terminal.out);
     const json::Value next = reply->document.root()["nextAfter"];
     if (next.is(json::Kind::string)) {
-        session.terminal.out << "more with --after " << printable(next.string()) << "\n";
+        session.terminal.out << "more with --after " << shell_word(next.string()) << "\n";
     }
     return Exit::ok;
 }
