@@ -19,8 +19,8 @@ endforeach()
 # It limits the time of an enqueue, so it runs alone. Its first run also builds the previous release.
 add_test(NAME packaging.procedures COMMAND /usr/bin/python3 -B -W ignore::ResourceWarning -m unittest -v procedures_test
   WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
-set_tests_properties(packaging.procedures PROPERTIES LABELS slow RUN_SERIAL ON TIMEOUT 2400 ENVIRONMENT
-  "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/sqs:${PROJECT_SOURCE_DIR}/clients/python/src")
+set_tests_properties(packaging.procedures PROPERTIES LABELS slow RUN_SERIAL ON TIMEOUT 2400 FIXTURES_REQUIRED clients_build ENVIRONMENT
+  "QUEEN_CLIENTS_WORK=${PROJECT_BINARY_DIR}/tests/clients/work;QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/sqs:${PROJECT_SOURCE_DIR}/clients/python/src")
 
 if(NOT QUEEN_SANITIZE)
   add_test(NAME packaging.release COMMAND /usr/bin/python3 -B -W ignore::ResourceWarning -m unittest -v release_test

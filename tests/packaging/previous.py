@@ -17,6 +17,12 @@ def export(folder, *paths):
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
 
 
+def libraries(work: Path) -> Path:
+    """Returns the folder of the release's libraries. `work` is the folder of tests/clients/run."""
+    subprocess.run([ROOT / "tests/clients/run", work, "released", COMMIT], check=True)
+    return work / f"released-{COMMIT}"
+
+
 def broker():
     """Returns QUEEND_PREVIOUS, or else builds the release's broker beside that of QUEEND."""
     if path := os.environ.get("QUEEND_PREVIOUS"):

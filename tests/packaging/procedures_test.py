@@ -2,6 +2,7 @@
 
 Nothing that was confirmed may be lost, and no enqueue may fail or wait 3 s outside an outage that
 the manual announces. A broker of the previous release is built, unless QUEEND_PREVIOUS names one.
+QUEEN_CLIENTS_WORK is the folder in which `tests/clients/run` has done its step `build`.
 """
 import json
 import os
@@ -17,6 +18,7 @@ import previous
 from applications import MAX_WAIT, PACE, Applications, Load
 from deployment import ROOT, Proxy, scratch
 from shards import ACME, DEFAULT, GLOBEX, OPERATOR, ShardTest, by_header, configuration
+from shops import Shop, Shops
 from support import eventually
 
 
@@ -163,10 +165,20 @@ class Upgrade(ProcedureTest):
     def test_beside_a_broker_of_the_previous_release(self):
         with mock.patch.dict(os.environ, QUEEND=previous.broker()):
             self.start(self.a)
+        shops = Shops(self, ACME)
+        shops.each(Shop.start, f"http://{self.proxy.address}")
         load = Load(self, self.broker, ACME)
         new = self.upgrade()
+        shops.each(Shop.resume_workflows, "old broker")
+        shops.each(Shop.add_worker, new.url)
+        shops.each(Shop.resume_workflows, "both brokers")
         load.verify()
         self.replace_broker(new)
+        shops.each(Shop.resume_workflows, "new broker")
+        shops.each(Shop.finish_long_jobs)
+        shops.each(Shop.upgrade_library, new.url)
+        shops.each(Shop.resume_workflows, "new libraries")
+        shops.each(Shop.verify)
         self.acme.verify()
 
 
