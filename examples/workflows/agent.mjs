@@ -1,7 +1,7 @@
 // An agent that calls a tool or asks its user, until the model has an answer.
 import { app, askModel, mail } from './services.mjs';
 
-const search = app.task('search', { queue: 'workflows', track: true }, ({ query }) => `3 results for ${query}`);
+const search = app.task('search', { queue: 'workflows' }, ({ query }) => `3 results for ${query}`);
 
 export const agent = app.workflow('agent', { queue: 'workflows' }, async ({ user, goal }, job) => {
   const history = [goal];

@@ -4,7 +4,7 @@ from services import app, ask_model, mail
 from queen_broker import current_job
 
 
-@app.task(queue="workflows", track=True)
+@app.task(queue="workflows")
 def search(query: str) -> str:
     return f"3 results for {query}"
 

@@ -74,6 +74,12 @@ class Identity(IdentityScenario):
         self.assertEqual((forced, restarted), (first, self.events("hook")[-1]["key"]))
         self.assertNotEqual(restarted, first)
 
+    def test_a_restart_waits_for_any_hook(self) -> None:
+        self.start()
+        flow = self.enqueue("job", 1, permanent=True, hookGate="never")
+        self.events("hook")
+        self.assertIn("hook has finished", flow.try_call("retry", restart=True)["text"])
+
     def test_a_bulk_retry_skips_a_compensated_job(self) -> None:
         worker = self.start()
         self.await_compensation(self.enqueue("saga", 1, permanent=True))

@@ -1,5 +1,7 @@
 """Messages, single children, long waits, and the races in which they take part."""
-from support.flows import FlowScenario, also
+import uuid
+
+from support.flows import Flow, FlowScenario, also
 from support.programs import (
     DAY, attempt, children, choose, invoke, loop, nap, progress, race, receive, sleep, step,
     together, wait,
@@ -23,16 +25,35 @@ class Sequences(FlowScenario):
 
     def test_invoke_returns_the_result_of_its_child_or_raises_its_error(self) -> None:
         flow = self.submit(invoke("a"), invoke("b", dead=[1]))
-        self.assertRegex(flow.error(), "(?s)of step b is dead.*a bad row")
+        self.assertRegex(flow.error(), "PermanentError: a bad row")
         self.assertEqual((flow.status()["failedStep"], len(flow.find("failed"))), ("b", 1))
         flow.open("fixed")
         flow.call("retry", children=True)
         self.assertEqual((flow.result(), len(flow.find("row", name="a"))), ([2, 2], 1))
 
-    def test_invoke_has_a_timeout_and_needs_a_tracked_task(self) -> None:
+    def test_the_error_of_a_child_keeps_its_class_and_attributes_and_is_not_retried(self) -> None:
+        card = invoke("pay", task="untracked", program=[step("card", then="declined")])
+        nested = invoke("pay", task="workflow", program=[card])
+        for task, child in (("workflow", card), ("task", card), ("workflow", nested)):
+            flow = self.submit(child, task=task)
+            self.assertIn("card#4", flow.error())
+            self.assertEqual((flow.status()["failedStep"], len(flow.find("failed"))), ("pay", 1))
+        flow = self.submit(attempt([nested], [step("wallet")], catches="declined"), nap())
+        self.assertEqual(flow.wake().result()[0], ["caught", "Declined card#4 402", ["wallet#1"]])
+
+    def test_a_cancelled_child_has_no_error_of_its_own(self) -> None:
+        child = Flow(self.app, uuid.uuid4().hex)
+        flow = self.submit(attempt([
+            invoke("a", task="task", program=[nap()], childOptions={1: {"jobId": child.id}})]))
+        child.wait("ended")
+        child.call("cancel")
+        self.assertEqual(flow.result()[0][1], "ChildFailedError cancelled")
+
+    def test_invoke_has_a_timeout_and_gets_the_result_of_an_untracked_task(self) -> None:
         slow = invoke("a", task="task", program=[nap()], options={"timeoutMs": 1})
         self.assertEqual(self.submit(attempt([slow])).result()[0][1], "StepTimeoutError")
-        self.assertIn("`track`", self.submit(invoke("a", task="untracked", program=[])).error())
+        flow = self.submit(invoke("a", task="untracked", program=[step("s")]))
+        self.assertEqual(flow.result(), [["s#1"]])
 
     def test_a_replay_writes_no_old_progress(self) -> None:
         flow = self.submit(progress(1), step("a", body=[progress(2)]), wait("first"),
@@ -42,6 +63,19 @@ class Sequences(FlowScenario):
         self.assertEqual(flow.suspended("second")["progress"], 2)
         flow.signal("second")
         self.assertEqual(flow.finished("completed")["progress"], 3)
+
+
+class AtMostOnce(FlowScenario):
+    def test_a_task_that_has_received_a_message_goes_on_and_does_not_start_twice(self) -> None:
+        self.own_app().tasks["task"].update(atMostOnce=True, retries=0)
+        flow = self.submit(receive("order", "pay"), step("card", "halt"), task="task")
+        worker = self.app.work(graceMs=0)
+        flow.suspended()
+        flow.call("send", "pay", 1)
+        flow.wait("ran")
+        worker.stop()
+        self.app.work()
+        self.assertIn("at most once", flow.error())
 
 
 class Years(FlowScenario):
@@ -69,12 +103,25 @@ class Races(FlowScenario):
             flow.call("send", "vote", n)
         self.assertEqual(flow.wake().result()[2:], [["vote", 1], None, ["vote", 2]])
 
+    def test_the_loser_takes_no_message_while_the_job_only_waits(self) -> None:
+        for task in ("workflow", "task"):
+            flow = self.submit(race([receive("lost", "vote")], [wait("remind")], direct=True),
+                               nap(), receive("next", "vote", 0), task=task)
+            flow.signal("remind")
+            flow.wait("reached", name="nap")
+            for n in (1, 2):
+                flow.call("send", "vote", n)
+            self.assertEqual(flow.wake().result()[2], ["vote", 1])
+            self.assertEqual([each["value"] for each in flow.call("unread")], [2])
+
     def test_a_receive_can_win_against_a_branch_with_many_steps_and_waits(self) -> None:
-        flow = self.submit(race([receive("end", "cancel")], [loop(3, step("bill"), wait("year"))]))
-        flow.signal("year.0")
-        flow.wait("reached", name="year.1")
-        flow.call("send", "cancel", "now")
-        self.assertEqual(flow.result(), [[0, [["cancel", "now"]]]])
+        for direct in (False, True):
+            years = loop(3, step("bill"), wait("year"))
+            flow = self.submit(race([receive("end", "cancel")], [years], direct=direct))
+            flow.signal("year.0")
+            flow.wait("reached", name="year.1")
+            flow.call("send", "cancel", "now")
+            self.assertEqual(flow.result(), [[0, [["cancel", "now"]]]])
 
     def test_receives_of_one_topic_that_are_all_awaited_each_get_a_message(self) -> None:
         flow = self.submit(together([receive("a", "vote")], [step("s"), receive("b", "vote")]))

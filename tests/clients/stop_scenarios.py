@@ -8,6 +8,7 @@ from support.programs import (
 from support.scenario import slow
 
 OVERRUN = "StepOverrunError step {} timed out after 0.02 s"
+BROKEN = 500, {}, {"error": "broken", "code": "internal"}
 
 
 @also(plain=True)
@@ -71,6 +72,24 @@ class Stopping(FlowScenario):
         self.assertEqual(flow.result(), ["a#1", "b#1"])
 
 
+class FailingSaves(FlowScenario):
+    def test_a_save_is_resent_after_an_error_of_the_broker(self) -> None:
+        self.own_app().work(proxy := self.app.proxy())
+        proxy.inject("steps", [BROKEN, (403, {}, {"error": "denied", "code": "forbidden"})])
+        flow = self.submit(step("a"), step("b"))
+        self.assertEqual((flow.result(), len(flow.find("began"))), (["a#1", "b#1"], 1))
+
+    @slow
+    def test_a_save_that_keeps_failing_is_recorded_as_unstorable(self) -> None:
+        self.own_app(leaseTime=2).work(proxy := self.app.proxy())
+        proxy.inject("steps", itertools.repeat(lambda body: BROKEN if b"card#" in body else None))
+        flow = self.submit(step("card"))
+        self.assertRegex(flow.error(), "card cannot be stored.*broken")
+        flow.call("retry")
+        self.assertIn("`forget`", flow.error())
+        self.assertEqual(flow.effects(), ["card"])
+
+
 @also(plain=True, captured=True)
 class Unstorable(FlowScenario):
     def test_a_step_whose_value_cannot_be_stored_runs_again_only_after_forget(self) -> None:
@@ -124,6 +143,21 @@ class StubbornSteps(FlowScenario):
             self.assertIn("step card timed out after 0.02 s, and has not stopped", flow.error())
             self.assertEqual(flow.wait("compensated")[0]["uncertain"], ["card"])
             self.assertEqual(flow.effects(), ["card"])
+
+    def test_no_retry_runs_beside_it_and_its_late_value_reaches_the_hook(self) -> None:
+        self.own_app().settings["sagas"] = {"workflow": {}}
+        self.app.work(graceMs=100)
+        card = step("card", "deaf", timeoutMs=20)
+        branches = [] if self.plain else [[together([card], [step("b", "declined")])],
+                                          [race([card], [nap()])]]
+        for flow in self.app.submit_all([[card], *branches]):
+            self.assertIn("a retry would run beside it", flow.error())
+            self.assertEqual(flow.wait("compensated")[0]["uncertain"], ["card"])
+            flow.open("card#1")
+            flow.wait("compensated", steps=["card"], uncertain=[])
+            flow.call("retry")
+            flow.result()
+            self.assertEqual(flow.effects().count("card"), 1)
 
 
 @also(captured=True)

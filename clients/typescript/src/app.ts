@@ -100,12 +100,12 @@ export class App<Track extends boolean = false> {
     name: string,
     options: TaskOptions<Input> & { schema: Schema<Input, Output>; track?: undefined },
     handler?: Handle<Output, Result>,
-  ): Task<Input, ByDefault<Track, Result>, Output>;
-  task<Input extends object, Output>(
+  ): Task<Input, ByDefault<Track, Result>, Output, Saved<Result, undefined>>;
+  task<Input extends object, Output, Result = unknown>(
     name: string,
     options: TaskOptions<Input> & { schema: Schema<Input, Output> },
-    handler?: Handle<Output>,
-  ): Task<Input, Receipt, Output>;
+    handler?: Handle<Output, Result>,
+  ): Task<Input, Receipt, Output, Saved<Result, undefined>>;
   task<Args extends object, Result = unknown>(
     name: string,
     options: WithoutSchema<TaskOptions<Args>> & { track: true },
@@ -115,12 +115,12 @@ export class App<Track extends boolean = false> {
     name: string,
     options: WithoutSchema<TaskOptions<Args>> & { track?: undefined },
     handler?: Handle<Args, Result>,
-  ): Task<AsJson<Args>, ByDefault<Track, Result>, Args>;
-  task<Args extends object>(
+  ): Task<AsJson<Args>, ByDefault<Track, Result>, Args, Saved<Result, undefined>>;
+  task<Args extends object, Result = unknown>(
     name: string,
     options: WithoutSchema<TaskOptions<Args>> & { track?: false },
-    handler?: Handle<Args>,
-  ): Task<AsJson<Args>, Receipt, Args>;
+    handler?: Handle<Args, Result>,
+  ): Task<AsJson<Args>, Receipt, Args, Saved<Result, undefined>>;
   task<Args extends object>(
     name: string,
     options: WithoutSchema<TaskOptions<Args>>,

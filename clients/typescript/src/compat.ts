@@ -1,12 +1,13 @@
 // Finds out what an older broker lacks, and adapts requests and responses to it.
 // Other modules pass the features on, and may require one. Only this module branches on them.
-import { describe, hasStatus, QueenError } from './errors.js';
+import { checkRange, describe, hasStatus, QueenError } from './errors.js';
 import type { JobReport, RetryOptions, UnreadMessage } from './handle.js';
 import { objectWith } from './http/shapes.js';
 import type { RequestOptions, Transport } from './http/transport.js';
 import type { QueueCounts } from './queue.js';
 import type { QueueSettings } from './queues.js';
 import type { Ownership, Timer } from './schedules.js';
+import { LONGEST_WAIT_MS, MAX_WAIT_MS, type StepResponse, type Suspension, type Wait } from './steps/protocol.js';
 import { pause } from './time.js';
 import type { Description } from './worker/keeper/protocol.js';
 
@@ -226,4 +227,80 @@ export async function readCounts(read: <Body>(suffix: string, field: string) => 
   }
   const depth = await read<Depth>('/depth?group=&limit=1', 'pending');
   return { running: depth.processing, waiting: depth.pending, ready: depth.ready, limited: depth.limited ?? 0 };
+}
+
+/**
+ * What a broker understands of steps. Without `workflows`, it saves only values, and a job has one wait at a time.
+ * Without `sagas`, it has no messages, no steps without a value, and no waits of over 90 days.
+ */
+export class StepDialect {
+  #hasWorkflows: boolean;
+  readonly #hasSagas: boolean;
+
+  constructor(known: Features) {
+    this.#hasWorkflows = known.includes('workflows');
+    this.#hasSagas = known.includes('sagas');
+  }
+
+  get listingPath(): string {
+    return this.#hasWorkflows ? '/steps?version=2&sagas=true' : '/steps';
+  }
+
+  /** Why no workflow can run, if that is so. */
+  get workflowError(): Error | undefined {
+    return this.#hasWorkflows ? undefined : new QueenError(tooOldFor('workflows'));
+  }
+
+  /** The brokers may have changed since the worker asked. */
+  learn(listing: StepResponse): void {
+    this.#hasWorkflows = listing.pending !== undefined;
+  }
+
+  /** Whether the broker has records of this kind, or the `parent` of a record. */
+  stores(kind: 'failure' | 'attempt' | 'join' | 'parent' | 'unstorable' | 'interrupted'): boolean {
+    return kind === 'unstorable' || kind === 'interrupted' ? this.#hasSagas : this.#hasWorkflows;
+  }
+
+  /** Returns `undefined` if the broker does not tell steps from signals. */
+  kindOf(record?: { kind?: string }): string | undefined {
+    return this.#hasWorkflows ? record?.kind : undefined;
+  }
+
+  /** Returns the fields that the broker accepts for a save or a list of children. */
+  head<Fields extends { name: string }>(fields: Fields): { name: string } {
+    return this.#hasWorkflows ? fields : { name: fields.name };
+  }
+
+  /** Checks a wait, and returns it as the broker takes it. */
+  wait(name: string, wait: Partial<Wait>): Partial<Wait> {
+    const { signals, topics, until, timeoutMs } = wait;
+    if (topics && !this.#hasSagas) throw new Error(tooOldFor('receive'));
+    if (!this.#hasWorkflows) {
+      if (signals?.some((each) => each !== name)) throw new Error(tooOldFor('waitForAny'));
+      if (until) return { timeoutMs: this.#toLength(Math.max(Date.parse(until) - Date.now(), 0)) };
+    }
+    return 'timeoutMs' in wait ? { ...wait, timeoutMs: this.#toLength(timeoutMs!) } : wait;
+  }
+
+  joinTimeout(timeoutMs?: number): number | undefined {
+    if (timeoutMs === undefined) return undefined;
+    if (!this.#hasSagas) throw new Error(tooOldFor('the timeout of children'));
+    return this.#toLength(timeoutMs);
+  }
+
+  /** Returns the waits that the broker can check without suspending their job. */
+  pollable<Each>(waits: Each[]): Each[] {
+    return this.#hasWorkflows ? waits : [];
+  }
+
+  /** Returns the write that suspends a job, for at most `timeoutMs`. */
+  suspension(waits: Wait[], timeoutMs?: number): Suspension {
+    if (this.#hasWorkflows) return { op: 'await', waits, suspend: true, timeoutMs };
+    return { op: 'wait', name: waits[0]!.name, timeoutMs: waits[0]!.timeoutMs };
+  }
+
+  #toLength(ms: number): number {
+    checkRange('the milliseconds of a wait', ms, 0, this.#hasSagas ? LONGEST_WAIT_MS : MAX_WAIT_MS);
+    return Math.ceil(ms);
+  }
 }

@@ -105,7 +105,7 @@ export class StepOverrunError extends StepTimeoutError {
   }
 }
 
-/** The child of `job.invoke` has finished without completing. The message ends with its error. */
+/** The child of `job.invoke` was cancelled or removed, or has died without throwing an error. */
 export class ChildFailedError extends JobFailedError {
   override name = 'ChildFailedError';
 

@@ -13,6 +13,8 @@ export interface Envelope {
   expiresAt?: number;
   /** Of a schedule: how long after its time an occurrence may start. */
   expiresInMs?: number;
+  /** Of the child of `job.invoke`. */
+  invoked?: true;
 }
 
 export interface DeclaredTask {

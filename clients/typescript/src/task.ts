@@ -71,9 +71,9 @@ export type CallOptions = Omit<EnqueueOptions, 'delayMs' | 'at' | 'debounce' | '
 
 /**
  * A named function that runs in a worker. `Enqueued` is a `JobHandle` if the task is tracked, and `Received` is what
- * the handler gets for `Args`.
+ * the handler gets for `Args`. `Result` is what `job.invoke` returns for a task that is not tracked.
  */
-export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
+export class Task<Args extends object, Enqueued = Receipt, Received = unknown, Result = unknown> {
   readonly queue: string;
   readonly #options: Checked<TaskOptionsWithSchema>;
   readonly #registry: Registry;
@@ -122,20 +122,21 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown> {
   }
 
   /** Describes a child for `job.children` or `job.invoke`, and enqueues nothing. */
-  call(args: Args, given: CallOptions = {}): Call<Enqueued extends JobHandle<infer Result> ? Result : never> {
+  call(args: Args, given: CallOptions = {}): Call<Enqueued extends JobHandle<infer Stored> ? Stored : Result> {
     const options = checkOptions(`call of task ${this.name}`, given, ENQUEUE, this.#producer.warn);
     const { delayMs, at, debounce, connection } = options as PushOptions;
     if (delayMs || at || debounce || connection) {
       throw new TypeError('a child cannot have a delay, debounce or a connection');
     }
-    return {
-      isTracked: this.#options.track === true,
-      encode: async (isEncrypted) => {
+    const encoder =
+      (isInvoked: boolean): Call['encode'] =>
+      async (isEncrypted) => {
         const { queue, payload, partition, checked } = this.#wrap(args, options, Date.now());
+        if (isInvoked) payload.invoked = true;
         if (checked) await checked;
         return this.#producer.encodeChild(queue, payload, withPartition(options, partition), this.name, isEncrypted);
-      },
-    };
+      };
+    return { encode: encoder(false), invoked: () => ({ encode: encoder(true) }) };
   }
 
   /** Declares a recurring job. It takes effect when a worker of this application starts. */

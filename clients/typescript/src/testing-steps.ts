@@ -41,6 +41,7 @@ export interface Surroundings {
   isOrdered(): boolean;
   /** Returns an error, and creates nothing, if the broker would reject a child. */
   create(items: Item[]): CapturedJob[] | string;
+  savedErrorOf(child: CapturedJob): unknown;
   /** For a notice. */
   startHooks(compensates: boolean): StepResponse['status'];
 }
@@ -63,6 +64,8 @@ export class CapturedSteps {
   /** The retries that the job has used. */
   failures = 0;
   failedStep?: string;
+  /** Of an invoked child: its last error, for the parent. */
+  savedError?: unknown;
   readonly #job: CapturedJob;
   readonly #around: Surroundings;
   readonly #entries = new Map<string, Entry & { seq: number; bytes: number; sleep?: true }>();
@@ -261,7 +264,7 @@ export class CapturedSteps {
       if (!first || (first.kind === 'message' && hasFinished)) return hasFinished;
       const { wait, id, kind, value, signal, topic } = first;
       if (id !== undefined) this.#unread.delete(id);
-      if (kind === 'children') this.#outcomes.set(wait.name, this.children.get(wait.name)!.map(toRow));
+      if (kind === 'children') this.#outcomes.set(wait.name, this.#rowsOf(wait.name));
       this.#store({ name: wait.name, parent: wait.parent, sleep: wait.sleep, kind, value, signal, topic });
     }
   }
@@ -289,9 +292,12 @@ export class CapturedSteps {
     const value = { total, completed, dead, cancelled, removed };
     return [{ at: time, order: order + 1, wait, kind: 'children', value }];
   }
-}
 
-function toRow({ queue, jobId, state, result, errors }: CapturedJob, index: number): ChildRow {
-  const error = state === 'dead' ? errors.at(-1) : undefined;
-  return { index, queue, jobId: jobId!, outcome: state as ChildOutcome['state'], result, error };
+  #rowsOf(name: string): ChildRow[] {
+    return this.children.get(name)!.map((child, index) => {
+      const { queue, jobId, state, result, errors } = child;
+      const ending = state === 'dead' ? { error: errors.at(-1), result: this.#around.savedErrorOf(child) } : { result };
+      return { index, queue, jobId: jobId!, outcome: state as ChildOutcome['state'], ...ending };
+    });
+  }
 }

@@ -17,7 +17,7 @@ import { CapturedSteps, countChildren, isFinished, type Item } from './testing-s
 import { within } from './time.js';
 import type { Attempt } from './worker/attempt.js';
 import { admit, callHandler, UNKNOWN_TASK } from './worker/execution.js';
-import { afterSuspension, RELEASED, timedOut, type Outcome } from './worker/outcome.js';
+import { afterSuspension, RELEASED, stillRunning, timedOut, type Outcome } from './worker/outcome.js';
 
 /** A job that the application has enqueued, as a broker would have received it. */
 export interface CapturedJob {
@@ -171,7 +171,8 @@ class Capture {
   }
 
   #throwIfDead(jobs: CapturedJob[]): void {
-    const dead = jobs.find((job) => job.state === 'dead');
+    // The parent of an invoked child gets its error.
+    const dead = jobs.find((job) => job.state === 'dead' && !this.#attempts.get(job)?.isInvoked);
     if (!dead) return;
     const error = new JobFailedError(`a job of ${dead.task ?? dead.queue} is dead: ${dead.errors.at(-1)}`, 'dead');
     throw Object.assign(error, { cause: this.#causes.get(dead) });
@@ -292,7 +293,11 @@ class Capture {
     const isOrdered = () => this.#settingsOf(queue).ordering !== 'none';
     const create = (items: Item[]) => this.#addChildren(items);
     const startHooks = (compensates: boolean) => this.#startHooks(job, compensates);
-    this.#steps.set(job, new CapturedSteps(job, { time: () => this.#time, isOrdered, create, startHooks }));
+    const savedErrorOf = (child: CapturedJob) => this.#steps.get(child)!.savedError;
+    this.#steps.set(
+      job,
+      new CapturedSteps(job, { time: () => this.#time, isOrdered, create, startHooks, savedErrorOf }),
+    );
     return job;
   }
 
@@ -325,6 +330,10 @@ class Capture {
         "a failure hook undoes the job's steps; once it has finished, retry with restart or force",
         409,
       );
+    }
+    const notice = this.#endings.get(job)?.notice;
+    if (repair?.restart && notice && !isFinished(notice)) {
+      throw new BrokerError('restart the job once its hook has finished', 409);
     }
     if (repair?.restart) this.#steps.get(job)!.restart();
     if (state === 'dead') this.#steps.get(job)!.repair(repair?.forget);
@@ -470,7 +479,7 @@ class Capture {
           outcome = (await ended)[0];
           this.#causes.set(captured, (await ended)[1]);
         } else {
-          outcome = timedOut(handler.policy, failures, job.overrun);
+          outcome = stillRunning(handler.policy, failures, job.overrun);
           job.interrupt('timeout');
         }
       }
@@ -496,6 +505,7 @@ class Capture {
         captured.result = outcome.result && JSON.parse(outcome.result);
         return 'completed';
       }
+      steps.savedError = outcome.result && JSON.parse(outcome.result);
       captured.errors.push(outcome.error!);
       if (outcome.status === 'dlq' || job.lastAttempt) return end('dead', outcome.errorType);
       steps.failures++;

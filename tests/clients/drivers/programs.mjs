@@ -31,7 +31,7 @@ function bug(name, fatal) {
 function label(error) {
   if (isSuspension(error)) return 'suspension';
   if (error instanceof Declined) return `Declined ${error.message} ${error.code}`;
-  if (error.name === 'ChildFailedError' && error.message.includes('a bad row')) return `${error.name} ${error.state}`;
+  if (error.name === 'ChildFailedError') return `${error.name} ${error.state}`;
   if (error.constructor === StepTimeoutError) return 'StepTimeoutError';
   if (error instanceof StepError && error.message.includes('taken')) return 'StepError taken';
   return `${error.name} ${error.message}`.slice(0, 300);
@@ -187,7 +187,7 @@ class Interpreter {
     if (node.gate) await this.until(node.gate);
     if (node.delayMs !== undefined) await sleep(node.delayMs);
     if (outcome === 'halt') await this.until('never');
-    if (outcome === 'deaf') await new Promise(() => undefined);
+    while (outcome === 'deaf' && !existsSync(counter(this.id, `${name}#${n}`))) await sleep(50);
     if (outcome === 'pause') await this.until(`${name}#${n}`);
     if (outcome === 'withdraw') await this.withdraw();
     if (outcome === 'overrun' || outcome === 'late') await this.overrun();
@@ -314,7 +314,11 @@ class Interpreter {
     return Promise.all(branches.map((each) => this.block(each, suffix)));
   }
 
-  race({ branches }, _, suffix) {
-    return Promise.race(branches.map(async (each, index) => [index, await this.block(each, suffix)]));
+  race({ branches, direct }, _, suffix) {
+    // An async function would go on awaiting its receive after the race.
+    const receive = ([{ name, topics, options }]) =>
+      this.job.receive(name + suffix, topics, options).then(({ topic, value }) => [[topic, value]]);
+    const start = (branch) => (direct && branch[0].op === 'receive' ? receive(branch) : this.block(branch, suffix));
+    return Promise.race(branches.map((each, index) => start(each).then((values) => [index, values])));
   }
 }

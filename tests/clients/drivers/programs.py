@@ -53,7 +53,7 @@ def to_python(options):
 def label(error):
     if isinstance(error, Declined):
         return f"Declined {error} {error.code}"
-    if type(error).__name__ == "ChildFailedError" and "a bad row" in str(error):
+    if type(error).__name__ == "ChildFailedError":
         return f"ChildFailedError {error.state}"
     if type(error) is StepTimeoutError:
         return "StepTimeoutError"
@@ -233,9 +233,9 @@ class Interpreter:
                 await self.pause(node["delayMs"] / 1000)
             if outcome == "halt":
                 await self.hold("never")
-            while outcome == "deaf":
+            while outcome == "deaf" and not counter(self.id, f"{name}#{n}").exists():
                 with suppress(BaseException):
-                    await self.pause(60)
+                    await self.pause(0.05)
             if outcome == "pause":
                 await self.hold(f"{name}#{n}")
             if outcome == "withdraw":

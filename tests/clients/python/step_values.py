@@ -66,7 +66,7 @@ class StepValues(unittest.TestCase):
         response = requests.Response()
         response.status_code, response.headers["Set-Cookie"] = 402, "secret"
         response.request = requests.Request(headers={"Authorization": "secret"})
-        error = requests.HTTPError("declined", response=response)
+        error = requests.HTTPError("402 for https://me:secret@pay/?key=secret", response=response)
         self.assertEqual(self.caught(error, lambda it: it.response.status_code), 402)
         self.assertNotIn("secret", str(self.jobs.enqueued[0].steps))
         for name, read in {"response.headers": lambda it: it.response.headers,
@@ -100,6 +100,44 @@ class StepValues(unittest.TestCase):
             return [job.invoke("child", due.call()).year, handle.result().day]
 
         self.assertEqual((self.result(flow), len(self.jobs.enqueued)), ([2030, 2], 3))
+
+    def test_a_test_does_not_fail_for_a_child_whose_error_its_parent_catches(self) -> None:
+        @self.app.task(retries=0)
+        def find() -> None:
+            raise FileNotFoundError(2, "missing", "a.csv")
+
+        @self.app.workflow()
+        def flow() -> str:
+            with self.assertRaises(FileNotFoundError) as raised:
+                current_job().invoke("child", find.call())
+            return raised.exception.filename
+
+        handle = flow.enqueue()
+        self.jobs.run()
+        self.assertEqual(handle.result(), "a.csv")
+
+    def test_a_loser_that_is_awaited_again_and_a_background_task_get_messages(self) -> None:
+        ways = [lambda task: task, asyncio.gather, asyncio.shield,
+                lambda task: asyncio.wait([task]), lambda task: asyncio.wait_for(task, 3600)]
+
+        @self.app.workflow()
+        async def flow(way: int) -> list[str]:
+            job = current_job()
+            background = asyncio.create_task(job.receive_async("background", "note"))
+            vote, *sleeps = map(asyncio.create_task, [
+                job.receive_async("vote", "vote"), job.sleep_async("short", 0),
+                job.sleep_async("long", 3600)])
+            await asyncio.wait([vote, *sleeps], return_when=asyncio.FIRST_COMPLETED)
+            await job.sleep_async("pause", 0)
+            await ways[way](vote)
+            return [background.result().value, vote.result().value]
+
+        for way in range(len(ways)):
+            handle = flow.enqueue(way)
+            self.jobs.run()
+            handle.send("note", "first")
+            handle.send("vote", "second")
+            self.assertEqual(handle.result(), ["first", "second"])
 
     def test_a_task_group_does_not_repeat_the_sibling_of_a_failed_step(self) -> None:
         has_failed = threading.Event()

@@ -18,7 +18,8 @@ def step(name, *first, retries=None, backoffMs=(0, 0), timeoutMs=None, **fields)
         `cancel` (cancels its job), `unstorable`, and `native` (a value whose JSON form differs).
         `pause` waits for the gate `name#n`, and `withdraw` cancels its job and waits until the
         worker knows. `overrun` fails a moment after the step's timeout, and `late` returns then.
-        `deaf` ignores every interruption. `postponeMs` is the delay of `postpone`.
+        `deaf` is like `pause`, but ignores every interruption.
+        `postponeMs` is the delay of `postpone`.
     gate: The function waits until the test opens this gate, or a step or mark of this name has run.
         The gate `failed` opens when the handler has failed.
     delayMs: The function takes this long.
@@ -90,9 +91,10 @@ def together(*branches):
     return op("together", branches=branches)
 
 
-def race(*branches, cancel=None):
-    """Its value is [winner, values]. With `cancel`, Python cancels the losers."""
-    return op("race", branches=branches, cancel=cancel)
+def race(*branches, cancel=None, direct=None):
+    """Its value is [winner, values]. With `cancel`, Python cancels the losers. With `direct`,
+    JavaScript races a branch's only receive without an async function around it."""
+    return op("race", branches=branches, cancel=cancel, direct=direct)
 
 
 def choose(on, cases):

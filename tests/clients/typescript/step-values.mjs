@@ -23,7 +23,11 @@ async function run(options, handler, args = {}) {
 
 function caught(options, read) {
   const headers = { authorization: 'secret' };
-  const error = Object.assign(new HttpError('declined'), { config: { headers }, response: { status: 402, headers } });
+  const response = new Response(null, { status: 402, headers });
+  const error = Object.assign(new HttpError('402 for https://me:secret@pay/?key=secret'), {
+    config: { headers },
+    response,
+  });
   return run(options, async (_, job) => {
     const saved = await job.step('pay', () => job.step('card', () => Promise.reject(error))).catch((each) => each);
     await job.sleep('pause', 1000);
@@ -48,6 +52,47 @@ export default function () {
     const charge = t.mock.fn(() => Promise.reject(new HttpError()));
     const { state } = await run({ noRetryOn: [HttpError] }, (_, job) => job.step('card', charge, { retries: 3 }));
     assert.deepEqual([state, charge.mock.callCount()], ['dead', 1]);
+  });
+
+  it('does not fail a test for a child whose error its parent catches', async () => {
+    const app = new App('http://127.0.0.1:1');
+    const jobs = capture(app);
+    const find = app.task('find', { retries: 0 }, () => Promise.reject(new RangeError('missing')));
+    const handler = (_, job) => job.invoke('child', find.call({})).catch((error) => error instanceof RangeError);
+    const handle = await app.workflow('flow', {}, handler).enqueue({});
+    await jobs.run();
+    assert.equal(await handle.result(), true);
+  });
+
+  it('gives messages to a loser that is awaited again, and to a callback', async () => {
+    const ways = [(it) => it, (it) => Promise.any([it]), (it) => Promise.all([it]), (it) => it.finally(() => 0)];
+    const app = new App('http://127.0.0.1:1');
+    const jobs = capture(app);
+    const flow = app.workflow('flow', {}, async ({ way }, job) => {
+      let noted;
+      const [note, vote] = ['note', 'vote'].map((name) => job.receive(name, name));
+      note.then(({ value }) => (noted = value));
+      await Promise.race(new Set([note, vote, job.sleep('short', 0), job.sleep('long', '1h')]));
+      await job.sleep('pause', 0);
+      await ways[way](vote);
+      return [noted, (await vote).value];
+    });
+    for (const way of ways.keys()) {
+      const handle = await flow.enqueue({ way });
+      await jobs.run();
+      await handle.send('note', 'first');
+      await handle.send('vote', 'second');
+      assert.deepEqual(await handle.result(), ['first', 'second']);
+    }
+  });
+
+  it('leaves other races as they are', async () => {
+    await run({}, () => undefined);
+    class Custom extends Promise {}
+    assert.ok(Custom.race([1]) instanceof Custom);
+    assert.equal(await Promise.race([Promise.resolve(1), 2]), 1);
+    await assert.rejects(Promise.race(7), TypeError);
+    await assert.rejects(Promise.any([]), AggregateError);
   });
 
   it('names the remedy for arguments that have become invalid', async () => {

@@ -203,16 +203,19 @@ class _Generator:
     def inbox(self, place: _Place) -> dict:
         """Receives that must get their messages in order, after some that must get none."""
         topics = [f"t{next(self.numbers)}" for _ in range(self.random.randint(1, 2))]
-        body = []
+        body, direct = [], self.case.seed % 3 > 0
         if self.chance(0.3):
             body.append(p.attempt([p.receive(self.name("r"), topics, self.duration())]))
         if self.branches and self.chance(0.6):
             body.append(p.race([p.receive(self.name("r"), topics, NEVER)],
-                               [p.sleep(self.name("z"), self.tick)], cancel=self.chance(0.3)))
+                               [p.sleep(self.name("z"), self.tick)], cancel=self.chance(0.3),
+                               direct=direct))
         body.append(p.step(trigger := self.name("s"), delayMs=20))
         messages = [(self.random.choice(topics), self.name("m"))
                     for _ in range(self.random.randint(1, 3))]
         self.case.messages[trigger] = messages
+        if direct:  # the job only waits, while the race's loser is its newest receive
+            body.append(p.sleep(f"after {trigger}", self.tick))
         for message in messages:
             body += [{**p.receive(self.name("r"), topics, TEN_YEARS), "gets": message},
                      *self.line()[:1]]

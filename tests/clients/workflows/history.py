@@ -8,8 +8,7 @@ from collections import defaultdict
 from .generate import NEVER, STEP_TIMEOUT
 from .reference import allows, entries
 
-ERRORS = ("Declined", "PermanentError", "StepTimeoutError", "StepError taken", "StepOverrunError",
-          "ChildFailedError")
+ERRORS = ("Declined", "PermanentError", "StepTimeoutError", "StepError taken", "StepOverrunError")
 VALUES = ("value", "pause", "withdraw", "late")
 """The outcomes with which a step's function returns."""
 UNCERTAIN = ("unstorable", "overrun", "cancelled")

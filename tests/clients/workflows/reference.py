@@ -193,7 +193,7 @@ class _Reference:
     def endings(self, name, node):
         """How a wait or a join can end. A signal's value is its name in capitals."""
         if node["op"] == "invoke":
-            return [("error", "ChildFailedError dead") if node["dead"] else ("value", 2)]
+            return [("error", "PermanentError a bad row") if node["dead"] else ("value", 2)]
         if "gets" in node:
             return [("value", node["gets"])]
         if node["op"] == "receive":

@@ -18,6 +18,8 @@ class Branches:
         self.reached: dict[str, Operation] = {}
         self.failed: list[Operation] = []
         """Those whose error the handler has received."""
+        self.child_errors: dict[str, BaseException] = {}
+        """Those that `invoke` has raised, by its name. Every retry would get the same."""
         self.ended_at: str | None = None
         """The wait that has failed, unless a step has followed; or the interrupted step."""
         self.is_final = False
@@ -60,7 +62,8 @@ class Branches:
         """Names the step at which the attempt has failed, and forgets what a task must repeat."""
         direct = set(map(id, causes(error, False) if self._is_workflow else wrapped(error)))
         failed = [each for each in self.failed if id(each.error) in direct]
-        self.is_final = self._is_workflow and any(each.is_saved for each in failed)
+        invoked = [name for name, each in self.child_errors.items() if id(each) in direct]
+        self.is_final = bool(invoked) or self._is_workflow and any(each.is_saved for each in failed)
         forgets = {} if self._is_workflow else dict.fromkeys(self._to_repeat(error, failed), True)
         kept = [name for name, each in self.reached.items()
                 if each.is_saved and each.entry["kind"] in FAILURES and name not in forgets]
@@ -68,7 +71,7 @@ class Branches:
             self.advice = (f" (the failure of step {kept[0]} is saved; with save_failures=False, "
                            "a retry runs every failed step again)")
         # The broker shows the last name.
-        last: list[str | None] = [each.name for each in failed] or [self.ended_at]
+        last: list[str | None] = [*(each.name for each in failed), *invoked] or [self.ended_at]
         for name in () if isinstance(decisive(error), Postpone) else filter(None, last):
             forgets[name] = forgets.pop(name, False)
         for name, forget in forgets.items():

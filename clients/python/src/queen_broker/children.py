@@ -7,6 +7,7 @@ from typing import Any, Literal
 from .arguments import to_json
 from .background import blocking, running_loop
 from .errors import ChildFailedError, StepError
+from .failures import rebuild
 from .journal import Journal
 from .message import Call
 
@@ -66,10 +67,12 @@ class Children:
                 for each in page["children"]], page["next"]
 
 
-def to_error(name: str, child: ChildOutcome) -> ChildFailedError | None:
+def to_error(name: str, child: ChildOutcome) -> BaseException | None:
     """Returns the error that `invoke` raises, if any."""
     if child.state == "completed":
         return None
+    if isinstance(child.result, dict) and "classes" in child.result:
+        return rebuild(child.result)
     text = f"the child {child.job_id} of step {name} is {child.state}"
     return ChildFailedError(f"{text}: {child.error}" if child.error else text, child.state)
 
@@ -82,7 +85,8 @@ async def create(
     if not all(isinstance(each, Call) for each in calls):
         raise StepError("a child must be the result of a task's method call")
     # With the older request, the broker says where an earlier attempt has ended.
-    list_id = str(uuid.uuid4()) if journal.is_current and name not in journal.older_lists else None
+    as_list = journal.dialect.stores("join") and name not in journal.older_lists
+    list_id = str(uuid.uuid4()) if as_list else None
 
     async def send(first: int, items: list[str]) -> int:
         fields = {"list": list_id, "last": first + len(items) == len(calls)} if list_id else {}
@@ -101,7 +105,7 @@ async def create(
     while created < len(calls):
         items, size = [], 0
         for call in calls[created:created + _MAX_CHILDREN]:
-            message = await call.encode(bool(running_loop()), encrypted)
+            message = await call.encode(bool(running_loop()), encrypted, call.is_invoked)
             items.append(message.json)
             if (size := size + message.size) > _MAX_BYTES:
                 break

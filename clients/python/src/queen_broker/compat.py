@@ -7,10 +7,14 @@ from __future__ import annotations
 import logging
 import math
 from collections.abc import Awaitable, Callable, Collection, Mapping
+from datetime import datetime
+from time import time
 from typing import TYPE_CHECKING, Any
 
-from .arguments import to_json
-from .errors import BrokerError, QueenError
+from .arguments import MAX_STORED, to_json
+from .durations import LONGEST_WAIT, MAX_WAIT, Duration, milliseconds
+from .errors import BrokerError, QueenError, StepError
+from .states import Operation
 
 if TYPE_CHECKING:
     from .transport import Transport
@@ -257,3 +261,85 @@ async def read_counts(read: Callable[[str, str], Awaitable[Any]], path: str) -> 
     depth = await read(f"{path}/depth?group=&limit=1", "pending")
     return {"waiting": depth["pending"], "running": depth["processing"], "ready": depth["ready"],
             "limited": depth.get("limited", 0)}
+
+
+class StepDialect:
+    """What a broker understands of steps.
+
+    Without `workflows`, it saves only values, and a job has one wait at a time. Without `sagas`, it
+    has no messages, no steps without a value, and no waits of over 90 days.
+    """
+
+    def __init__(self, known: Features) -> None:
+        self._known = known
+
+    @property
+    def listing_path(self) -> str:
+        return steps_query(self._known) if "workflows" in self._known else "steps"
+
+    @property
+    def max_value(self) -> int:
+        """The bytes of a step's value."""
+        return 2**20 if "workflows" in self._known else MAX_STORED
+
+    def learn(self, listing: Any) -> None:
+        """The brokers may have changed since the worker asked."""
+        others = self._known - {"workflows"}
+        self._known = others | {"workflows"} if "pending" in listing else others
+
+    def require_workflows(self) -> None:
+        require(self._known, "workflows", "workflows")
+
+    def stores(self, kind: str) -> bool:
+        """Whether the broker has records of this kind, which is not `step`."""
+        return ("sagas" if kind in ("unstorable", "interrupted") else "workflows") in self._known
+
+    def kind_of(self, entry: Any) -> str | None:
+        """Returns None if the broker does not tell steps from signals."""
+        return entry["kind"] if "workflows" in self._known else None
+
+    def save_fields(
+        self, kind: str, parent: str | None, numbers: Mapping[str, int], renews: bool
+    ) -> str:
+        """Returns JSON members, each after a comma. The encoder would cost a tenth of a step."""
+        if "workflows" not in self._known:
+            return ""
+        fields = f',"kind":"{kind}"' + (f',"parent":{to_json(parent)}' if parent else "")
+        for key in numbers:
+            fields += f',"{key}":{numbers[key]}'
+        return fields + ',"renew":true' if renews else fields
+
+    def check_wait(self, wait: Mapping[str, Any]) -> None:
+        if "topics" in wait and "sagas" not in self._known:
+            raise StepError(too_old_for("receive"))
+        if "workflows" not in self._known and wait.get("signals") != [wait["name"]]:
+            raise StepError(too_old_for("wait_for_any"))
+
+    def timeout(self, length: Duration) -> dict[str, Any]:
+        """Like `deadline` and `join_timeout`, it returns the field that limits a wait."""
+        longest = LONGEST_WAIT if "sagas" in self._known else MAX_WAIT
+        return {"timeoutMs": milliseconds("a wait", length, longest)}
+
+    def deadline(self, until: datetime) -> dict[str, Any]:
+        if "workflows" in self._known:
+            return {"until": until.isoformat(timespec="milliseconds")}
+        return self.timeout(max(until.timestamp() - time(), 0))
+
+    def join_timeout(self, length: Duration | None) -> dict[str, Any]:
+        if length is None:
+            return {}
+        if "sagas" not in self._known:
+            raise StepError(too_old_for("the timeout of children"))
+        return self.timeout(length)
+
+    def pollable(self, waits: list[Operation]) -> list[Operation]:
+        """Returns those that the broker can check without suspending their job."""
+        return waits if "workflows" in self._known else []
+
+    def suspension(self, waits: list[Any], pause: float | None) -> dict[str, Any]:
+        """Returns the write that suspends a job, for at most `pause` seconds."""
+        if "workflows" not in self._known:
+            return {"op": "wait", "name": waits[0]["name"],
+                    "timeoutMs": waits[0].get("timeoutMs", MAX_WAIT * 1000)}
+        timeout = {} if pause is None else {"timeoutMs": math.ceil(pause * 1000)}
+        return {"op": "await", "waits": waits, "suspend": True, **timeout}

@@ -86,7 +86,7 @@ class StepOverrunError(StepTimeoutError):
 
 
 class ChildFailedError(JobFailedError, PermanentError):
-    """The child of `Job.invoke` has finished without completing. The text ends with its error."""
+    """The child of `Job.invoke` was cancelled or removed, or has died without raising an error."""
 
 
 class Unwind(BaseException):

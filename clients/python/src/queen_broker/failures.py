@@ -1,6 +1,7 @@
 """Stores the error of a step as JSON, and rebuilds it from the classes that are loaded."""
 import inspect
 import math
+import re
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any, NoReturn
@@ -13,6 +14,7 @@ _MAX_DROPPED = 50  # names; a guess
 # Where requests, httpx and botocore keep the status. Headers, URLs and bodies can hold credentials.
 _RESPONSE_ATTRIBUTES = ("status_code", "status", "reason", "reason_phrase", "ok")
 _RESPONSE_KEYS = {"Error": ("Code", "Message"), "ResponseMetadata": ("HTTPStatusCode", "RequestId")}
+_URL = re.compile(r"(https?://)(?:[^\s/?]*@)?([^\s?'\"]*)(?:\?[^\s'\"]*)?")
 
 
 class _Response:
@@ -46,16 +48,24 @@ def to_failure(error: BaseException) -> dict[str, Any]:
              and (value := getattr(error, name, None)) is not None}
     values = {**slots, **vars(error)}
     attributes = _scalars(values) | {name: None for name in values if values[name] is None}
+    details = {} if "response" in attributes else _to_details(values.get("response"))
+    to_text = _without_credentials if details else _scalar
     return {
         "classes": [each.__name__ for each in classes],
         "modules": [each.__module__ for each in classes],
-        "message": _scalar(describe(error, default="")),
-        "args": [_scalar(each) for each in error.args],
+        "message": to_text(describe(error, default="")),
+        "args": [to_text(each) for each in error.args],
         "attributes": attributes,
-        "details": {} if "response" in attributes else _to_details(values.get("response")),
+        "details": details,
         "dropped": [name for name in values if name not in attributes][:_MAX_DROPPED],
         "errors": [to_failure(each) for each in members(error)[:_MAX_MEMBERS]],
     }
+
+
+def _without_credentials(value: object) -> object:
+    """The message of a failed request has its URL, which loses its user, password and query."""
+    value = _scalar(value)
+    return _URL.sub(r"\1\2", value) if isinstance(value, str) else value
 
 
 def _to_details(response: Any) -> dict[str, Any]:
@@ -79,6 +89,8 @@ def _from_details(stored: dict[str, Any]) -> object:
 def rebuild(failure: dict[str, Any]) -> BaseException:
     """Calls no constructor. A class that is not loaded is replaced by its nearest base."""
     names, message = failure["classes"], failure["message"]
+    if "modules" not in failure:  # it comes from JavaScript, and many modules have a class Error
+        names = [*(name for name in names if name != "Error"), "Exception"]
     errors = [rebuild(each) for each in failure.get("errors", ())]
     loaded = list(dict.fromkeys(_subclasses(BaseException)))
     for name, module in zip(names, failure.get("modules") or [None] * len(names)):

@@ -121,6 +121,11 @@ class Job:
         return value / 1000 if type(value) in (int, float) and 0 <= value < 10**14 else None
 
     @property
+    def _is_invoked(self) -> bool:
+        """Whether a parent waits for the job's result or error."""
+        return bool(self.job_id and self.task and self.payload.get("invoked"))
+
+    @property
     def _steps(self) -> Steps | None:
         """None until the job uses steps."""
         return vars(self).get("_used_steps")
@@ -191,7 +196,10 @@ class Job:
     def invoke(self, name: str, call: Call[T], timeout: Duration | None = ...) -> T: ...
 
     def invoke(self, name: str, call: Call[Any], timeout: Duration | None = None) -> Any:
-        """Runs a tracked task as a child, and returns its result. Raises ChildFailedError."""
+        """Runs a task as a child, and returns its result or raises a copy of its error.
+
+        Raises ChildFailedError if the child has ended in another way, such as a cancellation.
+        """
         return blocking(self.invoke_async(name, call, timeout))
 
     @overload

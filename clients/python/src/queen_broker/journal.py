@@ -7,10 +7,9 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Any, NoReturn
 
-from . import compat
 from .arguments import to_json
 from .background import Mailbox, running_loop
-from .durations import MAX_WAIT
+from .compat import StepDialect
 from .errors import QueenError, StepError, Unwind
 from .identity import Resets
 from .states import Attempt, Halt, Operation
@@ -23,16 +22,12 @@ class Journal:
     """An entry is a finished step as the broker lists it."""
 
     def __init__(self, job: Any, attempt: Attempt) -> None:
-        self.is_current: bool = "workflows" in job._settings.features
-        """Whether the broker has the feature `workflows`."""
-        self.has_sagas: bool = "sagas" in job._settings.features
+        self.dialect = StepDialect(job._settings.features)
         self.unreached: dict[str, Any] = {}
         """The entries that the handler has not reached, by name."""
         self.pending: dict[str, Any] = {}
         self.ahead: set[str] = set()
         """What a workflow has yet to replay. Until that is empty, its progress is old."""
-        self.receives: dict[str, int] = {}
-        """By topic, the turn in which the handler has reached its last receive."""
         self.signals: set[str] = set()
         self.names: set[str] = set()
         self.older_lists: set[str] = set()
@@ -52,15 +47,14 @@ class Journal:
     @property
     def may_suspend(self) -> bool:
         """For a back-off."""
-        return self.is_current and not self._job._settings.ordered
+        return self.dialect.stores("attempt") and not self._job._settings.ordered
 
     async def load(self) -> None:
-        query = compat.steps_query(self._job._settings.features)
-        listing = await self.request("read", query if self.is_current else "steps")
+        listing = await self.request("read", self.dialect.listing_path)
         self._job._resets = Resets.of(listing)
         if listing.get("holderCancelled"):
             self._interrupt("cancelled")
-        self.is_current = "pending" in listing
+        self.dialect.learn(listing)
         self.unreached = {each["name"]: {"seq": None, **each} for each in listing["steps"]}
         for each in () if self._handler.saves_failures else listing["steps"]:
             if each["kind"] in FAILURES:  # it was saved before the task had that option
@@ -98,7 +92,7 @@ class Journal:
     def note_seen(self, entry: Any) -> None:
         if entry["kind"] not in FAILURES:
             self._seen = max(self._seen, entry.get("seq") or 0)
-        elif "seq" not in entry and self.is_current and self._handler.saves_failures:
+        elif "seq" not in entry and self.dialect.stores("failure") and self._handler.saves_failures:
             entry["value"]["after"] = self._seen
             self.unsaved.append(entry)
 
@@ -112,8 +106,10 @@ class Journal:
 
         Any thread may call this. The request is under way when it returns, so it precedes the ack.
         """
+        if step.sort != "step" or not self.dialect.stores("interrupted"):
+            return
         with self._cutting_off:
-            if self.has_sagas and step.sort == "step" and step.name not in self._cut_off:
+            if step.name not in self._cut_off:
                 self._cut_off.add(step.name)
                 write = to_json({"op": "save", "kind": "interrupted", "name": step.name})
                 self.send("write", write).add_done_callback(self._answered)
@@ -121,14 +117,8 @@ class Journal:
     def send_save(
         self, value: str, name: str, kind: str, parent: str | None = None, **numbers: int
     ) -> Future[Any]:
-        """The JSON encoder would cost a tenth of a step."""
-        fields = ""
-        if self.is_current:
-            fields = f',"kind":"{kind}"' + (f',"parent":{to_json(parent)}' if parent else "")
-            for key in numbers:
-                fields += f',"{key}":{numbers[key]}'
-            if self._handler.is_workflow and kind != "attempt":  # or retries never end
-                fields += ',"renew":true'
+        renews = self._handler.is_workflow and kind != "attempt"  # or retries never end
+        fields = self.dialect.save_fields(kind, parent, numbers, renews)
         return self.send("write", f'{{"op":"save","value":{value},"name":{to_json(name)}{fields}}}')
 
     async def saved(self, request: Future[Any], kind: str, value: str) -> Any:
@@ -158,7 +148,8 @@ class Journal:
                 request.add_done_callback(self._answered)
 
     async def report_failure(self, name: str, forget: bool) -> None:
-        await self.request("write", to_json({"op": "fail", "name": name, "forget": forget}))
+        if self.dialect.stores("failure"):
+            await self.request("write", to_json({"op": "fail", "name": name, "forget": forget}))
 
     async def poll(self, waits: list[Any]) -> tuple[dict[str, Any], dict[str, float]]:
         """Returns the entries of the finished waits, and the milliseconds that the others have."""
@@ -174,13 +165,6 @@ class Journal:
         self._highest = max([self._highest, *(each["seq"] or 0 for each in response["steps"])])
         return ({each["name"]: each for each in response["steps"]},
                 {each["name"]: each["remainingMs"] for each in response["pending"]})
-
-    def to_suspension(self, waits: list[Any], pause: float | None) -> dict[str, Any]:
-        if not self.is_current:
-            return {"op": "wait", "name": waits[0]["name"],
-                    "timeoutMs": waits[0].get("timeoutMs", MAX_WAIT * 1000)}
-        timeout = {} if pause is None else {"timeoutMs": math.ceil(pause * 1000)}
-        return {"op": "await", "waits": waits, "suspend": True, **timeout}
 
     async def request(self, kind: str, text: str) -> Any:
         return await self.response(self.send(kind, text))

@@ -98,10 +98,13 @@ class Message:
 class Call(Generic[R]):
     """A task with its arguments, for `Job.children` and `Job.invoke`."""
 
-    encode: Callable[[bool, bool], Awaitable[Message]]
-    """Applies the hooks. Takes whether they may be async, and whether the parent is encrypted."""
-    decode: Callable[[Any], R] | None = None
-    """Converts the result, if the task stores one."""
+    encode: Callable[[bool, bool, bool], Awaitable[Message]]
+    """Applies the hooks. Takes whether they may be async, whether the parent is encrypted, and
+    `is_invoked`."""
+    decode: Callable[[Any], R]
+    """Converts the result."""
+    is_invoked: bool = False
+    """Whether the parent needs the child's result or error, even if its task stores none."""
 
 
 def check_priority(priority: int) -> None:

@@ -24,8 +24,8 @@ from typing import Any
 from .background import result_of, running_loop
 from .errors import StepError, Throttled, Unwind, decisive
 from .journal import Journal, new_response
+from .receives import Receives
 from .states import ATTEMPT, ENCLOSING, PAUSED, Attempt, Halt, Operation, Sort, State
-from .waits import eligible
 
 # All are guesses.
 _MAX_REST = 1  # seconds of back-off for which a job keeps its worker
@@ -47,6 +47,7 @@ class _Line:
 class Replay:
     def __init__(self, job: Any, attempt: Attempt, journal: Journal) -> None:
         self.operations: set[Operation] = set()
+        self.receives = Receives()
         self.reacting_to: Operation | None = None
         """The completion to which the handler is reacting. Otherwise, a timer has woken it."""
         self.detached: dict[Operation, asyncio.Future[Any]] = {}
@@ -76,6 +77,7 @@ class Replay:
 
     def close(self, operation: Operation) -> None:
         self.operations.remove(operation)
+        self.receives.discard(operation)
         if self._attempt.phase == "stopping" and self._is_cancelled and not self.operations:
             self._job._interrupt("cancelled")
         self.changed()
@@ -186,11 +188,14 @@ class Replay:
             step in each.ancestors() and each.state != "waiting" for each in self._alive()))
 
     async def abort(self) -> None:
-        """Cancels the running steps. The job's ack must not overtake the save of another."""
+        """Cancels the running steps. The job's ack must not overtake the save of another, and
+        its retry must not run beside a step that has outlasted its own timeout."""
         for operation in list(self.operations):
             if task := operation.task:
                 with suppress(RuntimeError):  # its loop is closed
                     task.get_loop().call_soon_threadsafe(task.cancel)
+        await self._until(lambda: not any(
+            each.state == "running" and each.timeout_error for each in self._alive()))
         for request in list(self._journal.requests):
             await result_of(request, bool(running_loop()))
 
@@ -311,6 +316,7 @@ class Replay:
         return None
 
     def _deliver(self, operation: Operation) -> None:
+        self.receives.observe()
         if operation.entry:
             self._journal.note_seen(operation.entry)
             self._turn += not operation.parent
@@ -335,9 +341,9 @@ class Replay:
 
     async def _wait_or_end(self, line: _Line, live: list[Operation]) -> float:
         journal, attempt, now = self._journal, self._attempt, monotonic()
-        waits = eligible([each for each in live if each.state == "waiting"],
-                         list(self.operations), journal.receives, self._turn)
-        polled = waits if journal.is_current else []
+        waits = self.receives.eligible([each for each in live if each.state == "waiting"],
+                                       list(self.operations), self._turn)
+        polled = journal.dialect.pollable(waits)
         rest = min((each.due - now for each in live
                     if each.state == "resting" and not self.is_held_back(each)), default=math.inf)
         # The blocking wait of a task may be in a step, also in a thread that lacks its context.
@@ -395,7 +401,7 @@ class Replay:
         if errors and (len(errors) == len(live) or not self._journal.may_suspend):
             return Halt("postponed", errors[0])
         delay = max(timed[0].due - monotonic(), 0) if timed else None
-        write = self._journal.to_suspension([each.wait for each in waits], delay)
+        write = self._journal.dialect.suspension([each.wait for each in waits], delay)
         return Halt("suspended", suspension=((waits or live)[0].name, write))
 
     def _cancel_detached(self, steps: list[Operation]) -> None:

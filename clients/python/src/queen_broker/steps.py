@@ -10,15 +10,15 @@ import math
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from copy import deepcopy
+from dataclasses import replace
 from time import monotonic
 from typing import Any, NamedTuple, NoReturn
 from urllib.parse import urlencode
 
 from . import children
-from .arguments import MAX_STORED, as_annotated, to_json, to_stored
+from .arguments import as_annotated, to_json, to_stored
 from .background import running_loop
 from .branches import Branches
-from .compat import too_old_for
 from .durations import Backoff, Duration, retry_delay
 from .errors import (
     Postpone,
@@ -37,11 +37,10 @@ from .journal import MAX_NAMES, Journal
 from .message import Call, check_name
 from .replay import Replay
 from .states import Attempt, Halt, Operation, Sort
-from .waits import to_length, to_wait
+from .waits import to_wait
 
 log = logging.getLogger(__name__)
 
-_MAX_VALUE = 2**20  # bytes; the broker's limit
 _MARGIN = 2  # seconds by which a replay may be late in cancelling an abandoned step; a guess
 _KINDS = {"step": ("step", "unstorable"), "wait": ("signal", "timeout"),
           "receive": ("message", "timeout"), "fan-out": ("children", "timeout")}
@@ -69,7 +68,8 @@ class Steps:
 
     def free_frames(self) -> None:
         """Follows the attempt. An asyncio task has its own reference to its error's traceback."""
-        drop_tracebacks(self._raised)
+        for error in (self._raised, *self.branches.child_errors.values()):
+            drop_tracebacks(error)
         for operation in list(self.branches.reached.values()):
             drop_tracebacks(operation.error)
             if operation not in self.replay.operations:
@@ -87,11 +87,11 @@ class Steps:
         if attempt.lacks_key or attempt.suspension:
             return None
         if job.interruption:
-            if job.interruption == "timeout" and branches.ended_at and self.journal.is_current:
+            if job.interruption == "timeout" and branches.ended_at:
                 await branches.report(branches.ended_at)
             return error or (Unwind() if attempt.phase == "closed" else None)
         error = (halt.error if halt else None) or error or branches.deviation()
-        if error and self.journal.is_current:
+        if error:
             branches.explain(error)
             await branches.record_failure(error)
         if not error or branches.is_final or job.last_attempt or is_permanent(error):
@@ -118,18 +118,19 @@ class Steps:
     async def receive(self, name: str, topics: list[str], timeout: Duration) -> Any:
         """Returns the entry."""
         with self._operation(name, "receive") as operation:
-            self.journal.receives |= dict.fromkeys(topics, operation.turn)
+            self.replay.receives.add(operation, topics)
             await self._wait(operation, topics, timeout, {})
             return await self._result(
                 operation, f"no message of the topic {' or '.join(topics)} has arrived in time")
 
     async def invoke(self, name: str, call: Call[Any], timeout: Duration | None) -> Any:
-        if isinstance(call, Call) and not call.decode:
-            raise StepError(f"{name} cannot invoke a task that stores no result; give it `track`")
+        if isinstance(call, Call):  # or else `children` rejects it
+            call = replace(call, is_invoked=True)
         outcomes, _ = await (await self.children(name, [call], timeout))._page(-1)
         if len(outcomes) != 1:
             raise StepError(f"{name} invokes one child now, but is saved as a fan-out")
         if error := children.to_error(name, outcomes[0]):
+            self.branches.child_errors[name] = error
             self.branches.ended_at = name
             raise error
         return call.decode(outcomes[0].result)
@@ -215,8 +216,8 @@ class Steps:
 
     def _reach(self, name: str, sort: Sort) -> Operation:
         journal, branches = self.journal, self.branches
-        if self._is_workflow and not journal.is_current:
-            raise QueenError(too_old_for("workflows"))
+        if self._is_workflow:
+            journal.dialect.require_workflows()
         if self._job.interruption:
             self._attempt.enter("closed")
             raise Unwind(f"{self._job} must stop: {self._job.interruption}")
@@ -244,8 +245,9 @@ class Steps:
     def _check_kind(self, entry: Any, name: str, sort: Sort) -> None:
         if entry["kind"] in ("failure", "abandoned", *_KINDS[sort]):
             return
-        # An older library saves an empty fan-out as a step, and an older broker has no kinds.
-        if entry["value"] != _NO_CHILDREN if sort == "fan-out" else self.journal.is_current:
+        if sort == "fan-out" and entry["value"] == _NO_CHILDREN:  # as an older library saves it
+            return
+        if sort == "fan-out" or self.journal.dialect.kind_of(entry):
             raise StepError(f"{name} is a {sort} now, but is saved as a {entry['kind']}")
 
     def _cancelled(self, operation: Operation) -> None:
@@ -352,7 +354,7 @@ class Steps:
     async def _save(self, operation: Operation, value: object, started_at: float) -> None:
         journal, name, parent = self.journal, operation.name, operation.parent
         try:
-            text = to_stored(value, _MAX_VALUE if journal.is_current else MAX_STORED)
+            text = to_stored(value, journal.dialect.max_value)
         except Exception as error:
             await self._save_unstorable(operation, describe(error), started_at)
         request = journal.send_save(text, name, "step", parent.name if parent else None,
@@ -372,9 +374,10 @@ class Steps:
     async def _save_unstorable(self, step: Operation, cause: str, started_at: float) -> NoReturn:
         """Records that the step has run."""
         cause = cause[:500].encode(errors="replace").decode()
-        error = _unstorable(step.name, cause, self.journal.has_sagas)
+        is_recorded = self.journal.dialect.stores("unstorable")
+        error = _unstorable(step.name, cause, is_recorded)
         self._attempt.halt(Halt("failed", error))
-        if self.journal.has_sagas:
+        if is_recorded:
             with suppress(QueenError):
                 await self.journal.response(self.journal.send_save(
                     to_json({"message": cause}), **_fields(step, "unstorable", started_at)))
@@ -386,7 +389,7 @@ class Steps:
     ) -> int:
         """Returns the milliseconds for which the step must rest."""
         rest = retry_delay(backoff, attempts - 1)
-        if self.journal.is_current:
+        if self.journal.dialect.stores("attempt"):
             request = self.journal.send_save(
                 to_json(to_failure(error)), **_fields(step, "attempt", started_at),
                 attempts=attempts, timeoutMs=rest)
@@ -415,11 +418,8 @@ class Steps:
     async def _create(self, operation: Operation, calls: Any, timeout: Duration | None) -> None:
         """Stores the children, or else gives the operation its entry."""
         journal = self.journal
-        if timeout is not None and not journal.has_sagas:
-            raise StepError(too_old_for("the timeout of children"))
         with self._checking(operation):
-            head = {"name": operation.name} | (
-                {} if timeout is None else {"timeoutMs": to_length(journal, timeout)})
+            head = {"name": operation.name} | journal.dialect.join_timeout(timeout)
 
         async def create() -> int:
             given = calls() if callable(calls) else calls
@@ -435,7 +435,7 @@ class Steps:
             if type(error) is QueenError:  # the list may have won
                 await self._halt(operation, error)
             self._fail(operation, error, started_at)
-        elif not count and journal.is_current:
+        elif not count and journal.dialect.stores("join"):
             journal.pending[operation.name] = operation.names  # its join can finish at once
         elif not count:
             await self._save(operation, _NO_CHILDREN, started_at)

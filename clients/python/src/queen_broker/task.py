@@ -12,7 +12,7 @@ from .arguments import Signature, to_json
 from .background import complete
 from .durations import Duration, Time, is_time, seconds, timestamp, zone_name
 from .job import CURRENT_JOB, Handler
-from .message import Call, Debounce, Id, NewJob, Receipt, check_priority
+from .message import Call, Debounce, Id, Message, NewJob, Receipt, check_priority
 from .notices import FailureHook
 from .options import checked
 from .producer import Producer
@@ -49,7 +49,7 @@ class Task(Generic[P, R, E]):
         self._queues = queues
         self._function = function
         self._signature = signature.inspected
-        self._decode_result = signature.result if handler.stores_result else None
+        self._decode_result = signature.result
         self._handler = handler
         self._key = key
         self._registry = registry
@@ -103,8 +103,14 @@ class Task(Generic[P, R, E]):
         if any(self._options.get(name) for name in ("delay", "at", "debounce", "connection")):
             raise ValueError("a child cannot have a delay, debounce or a connection")
         unused = [self._job(args, kwargs)]  # each further use is another child, with its own id
-        return Call(lambda *options: self._producer.encode_child(
-            unused.pop() if unused else self._job(args, kwargs), *options), self._decode_result)
+
+        async def encode(is_async: bool, encrypted: bool, is_invoked: bool) -> Message:
+            job = unused.pop() if unused else self._job(args, kwargs)
+            if is_invoked:
+                job.payload["invoked"] = True
+            return await self._producer.encode_child(job, is_async, encrypted)
+
+        return Call(encode, self._decode_result)
 
     @overload
     def on_failure(self, hook: OnFailure, *, compensates: bool = ...) -> OnFailure: ...

@@ -90,6 +90,8 @@ class RecordedJob:
         self._delivery: Job | None = None
         self._overrun: str | None = None
         """The error of a step that has not stopped after its timeout, in the current attempt."""
+        self._failure: Any = None
+        """Of an invoked child: its last error, for the parent."""
         self._failed = self
         """Of a notice: the job that has ended."""
         self._compensates = False
@@ -115,7 +117,8 @@ class RecordedJob:
             return None
         self._outcomes[name] = [
             {"index": index, "queue": each.queue, "jobId": each.job_id, "outcome": each.state,
-             "result": each.result, "error": each.last_error if each.state == "dead" else None}
+             "result": each._failure if each.state == "dead" else each.result,
+             "error": each.last_error if each.state == "dead" else None}
             for index, each in enumerate(self.children[name])]
         return dict(zip(COUNTS, counts))
 
@@ -152,6 +155,9 @@ class RecordedJob:
         if self._compensation == "compensating" or self._compensation and not (restart or force):
             raise BrokerError("a failure hook undoes the job's steps; once it has finished, retry "
                               "with restart or force (status 409)", 409, "conflict")
+        if restart and self._notice and self._notice.state in ("running", "scheduled", "retrying"):
+            raise BrokerError("restart the job once its hook has finished (status 409)", 409,
+                              "conflict")
         if restart:
             self._steps = StoredSteps(self._join, self._steps.restarts + 1)
             self.children, self.progress = {}, None
@@ -423,9 +429,10 @@ class Recorder:
         else:
             job.failures += 1
             job.last_error, job._error_type = outcome["error"], outcome["errorType"]
+            job._failure = json.loads(outcome.get("result", "null"))
             job.error = execution.error or JobFailedError(outcome["error"])
             job.state = "dead" if status == "dlq" or execution.job.last_attempt else "retrying"
-            if job.state == "dead" and raise_errors:
+            if job.state == "dead" and raise_errors and not execution.job._is_invoked:
                 self._error = self._error or job.error
 
     def _due(self, skipped: set[RecordedJob]) -> Iterator[RecordedJob]:

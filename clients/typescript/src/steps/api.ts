@@ -5,8 +5,8 @@ import type { Message } from '../message.js';
 
 /** A task with its arguments, for `job.children` and `job.invoke`. */
 export interface Call<Result = unknown> {
-  /** Whether the task stores its result. */
-  readonly isTracked?: boolean;
+  /** Returns the call for a child that stores its result or error, even if its task is not tracked. */
+  invoked?(): Call<Result>;
   /** Only carries the type. */
   readonly '~result'?: Result;
   /** Applies the schema and the middleware. `isEncrypted` is called if the child's queue may have to be created. */
@@ -70,7 +70,10 @@ export interface JobSteps {
   step<Value>(name: string, run: () => Value | PromiseLike<Value>, options?: StepOptions): Promise<Saved<Value>>;
   /** Creates the children once, and waits until all have finished in any way. A function is not called again then. */
   children(name: string, calls: Calls, options?: WaitOptions): Promise<Children>;
-  /** Runs a tracked task as a child, and returns its result. Rejects with a `ChildFailedError` if it does not complete. */
+  /**
+   * Runs a task as a child, and returns its result or rejects with a copy of its error.
+   * Rejects with a `ChildFailedError` if the child has ended in another way, such as a cancellation.
+   */
   invoke<Result>(name: string, call: Call<Result>, options?: WaitOptions): Promise<Result>;
   /** Waits for the oldest unread message of `handle.send`, of one topic or several. */
   receive<Value = unknown, Topic extends string = string>(

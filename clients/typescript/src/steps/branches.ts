@@ -19,6 +19,8 @@ export function isSaved({ state }: Failure): boolean {
 }
 
 export class Branches {
+  /** What `invoke` has thrown, and its name. Every retry would get the same. */
+  readonly childErrors = new Map<unknown, string>();
   readonly #all: Failure[] = [];
   readonly #write: (failure: Failure) => Promise<unknown>;
   #unsaved: Failure[] = [];
@@ -78,11 +80,24 @@ export class Branches {
   /** Returns the failures that are `error` or its causes. If several steps have thrown one value, the last counts. */
   originsOf(error: unknown, causesOf: (error: unknown) => Set<unknown> = chainOf): Failure[] {
     const byError = new Map(this.#all.map((failure) => [failure.error, failure]));
-    try {
-      const direct = [...causesOf(error)].flatMap((each) => byError.get(each) ?? []);
-      return [...new Set(direct.flatMap((failure) => [...failure.origins, failure]))];
-    } catch {
-      return []; // a getter of the error has thrown
-    }
+    const direct = lookUp(byError, error, causesOf);
+    return [...new Set(direct.flatMap((failure) => [...failure.origins, failure]))];
+  }
+
+  /** Returns the name of the `invoke` that has thrown `error` or one of its causes. */
+  childOf(error: unknown): string | undefined {
+    return lookUp(this.childErrors, error, chainOf)[0];
+  }
+}
+
+function lookUp<Value>(
+  byError: Map<unknown, Value>,
+  error: unknown,
+  causesOf: (error: unknown) => Set<unknown>,
+): Value[] {
+  try {
+    return [...causesOf(error)].flatMap((each) => byError.get(each) ?? []);
+  } catch {
+    return []; // a getter of the error has thrown
   }
 }

@@ -4,6 +4,7 @@ import { MAX_CHARACTERS, MAX_ITEMS, takeBatch } from '../batch.js';
 import { ChildFailedError, StepError } from '../errors.js';
 import type { Call, ChildOutcome } from './api.js';
 import { members, type ChildRow, type StepRequest, type StepResponse } from './protocol.js';
+import type { SavedError } from './saved-error.js';
 
 type Send = (...request: StepRequest) => Promise<StepResponse>;
 
@@ -46,11 +47,12 @@ export async function sendChildren(send: Send, head: object, calls: Call[], asLi
   }
 }
 
-/** Returns the error with which `invoke` rejects, if any. */
-export function toError(name: string, { state, jobId, error }: ChildOutcome): Error | undefined {
-  if (state === 'completed') return undefined;
+/** Returns the error with which `invoke` rejects for a child that has not completed. */
+export function toError(name: string, child: ChildOutcome, rebuild: (saved: SavedError) => unknown): unknown {
+  const { state, jobId, error, result } = child;
+  if ('classes' in Object(result)) return rebuild(result as SavedError);
   const text = `the child ${jobId} of step ${name} is ${state}${error ? `: ${error}` : ''}`;
-  return new ChildFailedError(text, state);
+  return new ChildFailedError(text, state as ChildFailedError['state']);
 }
 
 export async function* readOutcomes(send: Send, name: string): AsyncIterable<ChildOutcome> {

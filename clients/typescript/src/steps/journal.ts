@@ -1,6 +1,5 @@
 // What the broker has stored of a job's steps, and the requests that add to it.
-import { tooOldFor } from '../compat.js';
-import { describe, QueenError, StepError } from '../errors.js';
+import { describe, StepError } from '../errors.js';
 import type { Handler } from '../job.js';
 import { toStored } from '../message.js';
 import type { Attempt } from '../worker/attempt.js';
@@ -43,12 +42,12 @@ export class Journal {
     const job = this.#job;
     const replay = this.#replay;
     const { workflow, repeatsFailures } = this.#handler;
-    const listing = await replay.send('read', job.oldBroker ? '/steps' : '/steps?version=2&sagas=true');
+    const listing = await replay.send('read', job.dialect.listingPath);
     if (!listing) return;
     if (listing.status === 'rejected') return replay.halt(new StepError(listing.error));
     if (listing.holderCancelled) return job.interrupt('cancelled');
-    job.oldBroker = listing.pending === undefined; // the brokers may have changed since the worker asked
-    if (job.oldBroker && workflow) return replay.halt(new QueenError(tooOldFor('workflows')));
+    job.dialect.learn(listing);
+    if (workflow && job.dialect.workflowError) return replay.halt(job.dialect.workflowError);
     for (const entry of listing.steps!) {
       // A failure may have been saved before the task had its option.
       const repeats = repeatsFailures && entry.kind === 'failure';
@@ -89,7 +88,7 @@ export class Journal {
 
   /** Stores a failed attempt of a step. Returns how long it must rest. */
   async saveAttempt(step: Operation, error: unknown, attempts: number, timeoutMs: number): Promise<number> {
-    if (this.#job.oldBroker) return timeoutMs;
+    if (!this.#job.dialect.stores('attempt')) return timeoutMs;
     const response = await this.#writeError(step, { kind: 'attempt', attempts, timeoutMs }, toSaved(error));
     return (response ?? (await this.#replay.block(step))).remainingMs ?? timeoutMs;
   }
@@ -102,7 +101,7 @@ export class Journal {
 
   /** Lists a step as uncertain for the failure hooks, until its value is saved. */
   recordCutOff({ name, sort }: Operation): void {
-    if (sort !== 'step' || !this.#job.hasSagas || this.#cutOff.has(name)) return;
+    if (sort !== 'step' || !this.#job.dialect.stores('interrupted') || this.#cutOff.has(name)) return;
     this.#cutOff.set(name, this.#job.link('write', members({ op: 'save', kind: 'interrupted', name })));
   }
 
@@ -112,11 +111,12 @@ export class Journal {
   }
 
   async reportFailure(name: string, forget: boolean): Promise<boolean> {
+    if (!this.#job.dialect.stores('failure')) return false;
     return (await this.#job.link('write', members({ op: 'fail', name, forget }))).status === 'saved';
   }
 
   haltAtUnstorable(name: string, cause: string): void {
-    const advice = this.#job.hasSagas
+    const advice = this.#job.dialect.stores('unstorable')
       ? '; the step has run, and runs again only if the job is retried with `forget`'
       : '';
     this.unstorable ??= name;
@@ -127,7 +127,8 @@ export class Journal {
   async #saveUnstorable(step: Operation, cause: string): Promise<never> {
     const message = Buffer.from(cause.slice(0, 500)).toString();
     this.haltAtUnstorable(step.name, message);
-    if (this.#job.hasSagas) await this.#write(step, { kind: 'unstorable' }, JSON.stringify({ message }));
+    if (this.#job.dialect.stores('unstorable'))
+      await this.#write(step, { kind: 'unstorable' }, JSON.stringify({ message }));
     return this.#replay.block(step);
   }
 
@@ -140,7 +141,7 @@ export class Journal {
   }
 
   #write({ name, parent, durationMs }: Operation, fields: Fields, json: string): Promise<StepResponse | undefined> {
-    const head = this.#job.oldBroker ? { name } : { name, parent: parent?.name, durationMs, ...fields };
+    const head = this.#job.dialect.head({ name, parent: parent?.name, durationMs, ...fields });
     const tail = this.#handler.workflow && fields.kind !== 'attempt' ? RENEW : '';
     return this.#replay.send('write', `"op":"save",${members(head)},"value":${json}${tail}`);
   }

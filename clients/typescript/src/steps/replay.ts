@@ -11,7 +11,7 @@ import { now } from '../time.js';
 import type { Attempt } from '../worker/attempt.js';
 import { RELEASED, UNDECRYPTABLE, type Outcome } from '../worker/outcome.js';
 import type { Branches } from './branches.js';
-import { members, type Entry, type StepRequest, type StepResponse, type Suspension } from './protocol.js';
+import { members, type Entry, type StepRequest, type StepResponse } from './protocol.js';
 import { Operation, PHASES, type Phase, type Sort, type State } from './states.js';
 import { eligible } from './waits.js';
 
@@ -223,7 +223,9 @@ export class Replay {
 
   #unwind(paused: Operation[], busy: boolean): void {
     const { halted, ended } = this;
-    if (ended && this.#job.interruption === 'timeout') return this.enter('closed');
+    // The job's retry must not run beside a step that has outlasted its own timeout.
+    const overruns = (each: Operation) => each.timeoutError && !each.isPaused && !this.#cannotFinish(each);
+    if (ended && this.#job.interruption === 'timeout') return this.#closeUnless([...this.operations].some(overruns));
     // An interrupted handler goes on until it needs an operation.
     if (!halted && paused.length > 0) return this.halt(this.#job.attemptSignal.reason);
     // A task's handler may catch the halt, and its later operations must be rejected too.
@@ -255,16 +257,16 @@ export class Replay {
 
   #advance(paused: Operation[], busy: boolean): void {
     const time = now();
-    const { oldBroker } = this.#job;
+    const { dialect } = this.#job;
     const inState = (wanted: State) => paused.filter(({ state }) => state === wanted);
     const rests = inState('resting');
     const starting = [...inState('queued'), ...rests.filter(({ dueAt, overrun }) => dueAt <= time || overrun)];
-    const staysForRest = rests.some(({ dueAt }) => oldBroker || dueAt <= time + MAX_REST_MS);
+    const staysForRest = rests.some(({ dueAt }) => !dialect.stores('attempt') || dueAt <= time + MAX_REST_MS);
     const idle = !busy && starting.length === 0 && !staysForRest && paused.length > 0;
     if ((idle || starting.length > 0) && this.#branches.hasUnsaved) return this.#saveFailures();
     if (starting.length > 0) return starting.forEach((each) => this.#resume(each, 'active'));
     const waits = eligible(inState('waiting'), [...this.operations], this.receives, this.#turn);
-    const polled = oldBroker ? [] : waits;
+    const polled = dialect.pollable(waits);
     const hasMoved = this.#moves !== this.#movesAtPoll;
     if (polled.some(({ dueAt }) => (idle ? hasMoved : dueAt <= time))) return void this.#poll(waits);
     if (idle) return this.#suspend([...waits, ...rests, ...inState('postponed')], time);
@@ -305,9 +307,8 @@ export class Replay {
     const waits = paused.flatMap(({ wait }) => wait ?? []);
     const times = paused.filter(({ wait }) => !wait).map(({ dueAt }) => Math.ceil(Math.max(dueAt - time, 0)));
     const delayMs = times.length > 0 ? Math.min(...times) : undefined;
-    let wait: Suspension | undefined = { op: 'await', waits, suspend: true, timeoutMs: delayMs };
-    if (paused.every(({ state }) => state === 'postponed')) wait = undefined;
-    else if (this.#job.oldBroker) wait = { op: 'wait', name: waits[0]!.name, timeoutMs: waits[0]!.timeoutMs };
+    const isPostponed = paused.every(({ state }) => state === 'postponed');
+    const wait = isPostponed ? undefined : this.#job.dialect.suspension(waits, delayMs);
     const error = new Suspended(`${this.#job.toString()} waits for ${paused.map(({ name }) => name).join(', ')}`);
     // Only an ack can hold a key, so the waits are checked again after the hold.
     const [throttled] = paused.filter(({ hold }) => hold).sort((a, b) => b.dueAt - a.dueAt);

@@ -32,6 +32,9 @@ const DETAILS = {
   response: ['status', 'statusCode', 'statusText', 'statusMessage', 'ok'],
   $metadata: ['httpStatusCode', 'requestId'],
 };
+/** What those packages have as getters or methods, or hide from `Object.keys`. */
+const HIDDEN = ['headers', 'body', 'url', 'json', 'text', 'request', '$response'];
+const URLS = /(https?:\/\/)(?:[^\s/?]*@)?([^\s?'"]*)(?:\?[^\s'"]*)?/g;
 /** Loggers read these, and the stored stack has their text. */
 const CAUSES = ['cause', 'errors'];
 
@@ -56,7 +59,8 @@ function toAttributes(object: Record<string, unknown>, keys: string[]): Pick<Sav
   const attributes = Object.fromEntries(pairs.filter(([, value]) => value !== undefined));
   const isDropped = (key: string) => !(key in attributes) && !CAUSES.includes(key) && object[key] !== undefined;
   const dropped = Object.keys(object).slice(0, MAX_ATTRIBUTES).filter(isDropped);
-  return { attributes, dropped: [...dropped, ...(droppedFrom.get(object) ?? [])] };
+  const hidden = HIDDEN.filter((key) => key in object && !Object.keys(object).includes(key));
+  return { attributes, dropped: [...new Set([...dropped, ...hidden, ...(droppedFrom.get(object) ?? [])])] };
 }
 
 export function toSaved(error: unknown): SavedError {
@@ -75,7 +79,10 @@ export function toSaved(error: unknown): SavedError {
       if (value && typeof value === 'object') details[key] = toAttributes(value as typeof object, keys);
     }
     const own = toAttributes(object, ['name', 'code', ...Object.keys(object).slice(0, MAX_ATTRIBUTES)]);
-    return { classes, message, ...own, details, stack: library.report(error) };
+    // The message of a failed request has its URL, which loses its user, password and query.
+    const clean = (text: string) => (details.response ? text.replace(URLS, '$1$2') : text);
+    if (typeof own.attributes.message === 'string') own.attributes.message = clean(own.attributes.message);
+    return { classes, message: clean(message), ...own, details, stack: clean(library.report(error)) };
   } catch {
     return { classes, message: 'the step threw an error that cannot be read', attributes };
   }

@@ -65,6 +65,8 @@ export class Operation {
   order = 0;
   durationMs = 0;
   wait?: Wait;
+  /** What a receive has returned to the handler. */
+  promise?: { readonly hasLost: boolean };
   /** Set if its function has thrown `Throttled`. */
   hold?: Hold;
   /** Stands in for the job's signal, in the function of a step with a timeout. */

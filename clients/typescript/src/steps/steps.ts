@@ -1,8 +1,7 @@
 // The operations of one attempt. Each returns its stored entry if there is one, and otherwise runs and is saved.
 import { setImmediate } from 'node:timers/promises';
-import { tooOldFor } from '../compat.js';
 import { toTime, type Time } from '../durations.js';
-import { checkRange, describe, isPermanent, isPostpone, QueenError, StepError, StepTimeoutError } from '../errors.js';
+import { describe, isPermanent, isPostpone, QueenError, StepError, StepTimeoutError } from '../errors.js';
 import { chainOf, withAdvice, wrappedBy } from '../errors.js';
 import { toPolicy, type Handler, type Workflow } from '../job.js';
 import type { Logger } from '../logger.js';
@@ -15,8 +14,9 @@ import { Branches, isSaved, type Failure } from './branches.js';
 import { readOutcomes, sendChildren, toError } from './children.js';
 import { Functions } from './functions.js';
 import { Journal } from './journal.js';
-import { LONGEST_WAIT_MS, MAX_NAMES, MAX_WAIT_MS, START_RECORD } from './protocol.js';
+import { MAX_NAMES, MAX_WAIT_MS, START_RECORD } from './protocol.js';
 import type { Entry, Pending, StepRequest, StepResponse, Wait } from './protocol.js';
+import { WatchedPromise, watchRaces } from './races.js';
 import { Replay } from './replay.js';
 import { rebuild, toSaved, type SavedError } from './saved-error.js';
 import type { Operation } from './states.js';
@@ -61,6 +61,7 @@ export class Steps {
     this.replay = new Replay(job, handler.workflow !== undefined, this.#branches);
     this.#journal = new Journal(job, handler, this.replay);
     this.functions = new Functions(job, this.replay, this.#journal, this.#branches);
+    watchRaces();
     if (job.interruption) this.interrupt();
   }
 
@@ -108,7 +109,7 @@ export class Steps {
     await this.#journal.flush();
     await this.#reported; // the broker would drop progress that arrives after the ack
     if (replay.halted?.outcome) return replay.halted.outcome;
-    if (job.oldBroker || job.jobId === undefined || job.interruption) return ending;
+    if (job.jobId === undefined || job.interruption) return ending;
 
     // A task cannot rebuild its own classes of errors, so its replay may take another branch. The step then runs again.
     const [left] = this.#workflow ? [] : this.#branches.unfollowed;
@@ -165,51 +166,55 @@ export class Steps {
   }
 
   async waitForAny(name: string, signals: readonly string[], timeoutMs = MAX_WAIT_MS): Promise<Signal> {
-    const { kind, signal, value } = await this.#wait(name, 'wait', (isNew) => {
-      const sources = toSources('signal', signals);
-      if (this.#job.oldBroker && sources.some((each) => each !== name)) throw new Error(tooOldFor('waitForAny'));
-      return { signals: sources, timeoutMs: isNew ? this.#toLength(timeoutMs) : undefined };
-    });
+    const { kind, signal, value } = await this.#wait(name, 'wait', (isNew) => ({
+      signals: toSources('signal', signals),
+      ...(isNew && { timeoutMs }),
+    }));
     if (kind !== 'timeout') return { name: signal ?? name, value };
     throw this.#endAt(name, new StepTimeoutError(`the signal ${signals.join(' or ')} has not arrived in time`));
   }
 
-  async receive(name: string, topics: readonly string[], timeoutMs = MAX_WAIT_MS): Promise<ReceivedMessage> {
-    const received = this.#wait(name, 'receive', (isNew) => {
-      if (!this.#job.hasSagas) throw new Error(tooOldFor('receive'));
-      return { topics: toSources('topic', topics), timeoutMs: isNew ? this.#toLength(timeoutMs) : undefined };
+  receive(name: string, topics: readonly string[], timeoutMs = MAX_WAIT_MS): Promise<ReceivedMessage> {
+    const entry = this.#wait(name, 'receive', (isNew) => ({
+      topics: toSources('topic', topics),
+      ...(isNew && { timeoutMs }),
+    }));
+    const message = entry.then(({ kind, topic, value }) => {
+      if (kind !== 'timeout') return { topic: topic!, value };
+      throw this.#endAt(
+        name,
+        new StepTimeoutError(`no message of the topic ${topics.join(' or ')} has arrived in time`),
+      );
     });
-    for (const each of topics) this.replay.receives.set(each, this.#reached.get(name)?.turn ?? 0);
-    const { kind, topic, value } = await received;
-    if (kind !== 'timeout') return { topic: topic!, value };
-    throw this.#endAt(name, new StepTimeoutError(`no message of the topic ${topics.join(' or ')} has arrived in time`));
+    const operation = this.#reached.get(name);
+    const promise = new WatchedPromise(message);
+    if (operation?.sort === 'receive') operation.promise ??= promise;
+    for (const each of topics) this.replay.receives.set(each, operation?.turn ?? 0);
+    return promise;
   }
 
   async sleep(name: string, durationMs: number): Promise<void> {
     await this.#wait(name, 'wait', (isNew) => ({
       signals: [name],
       sleep: true,
-      timeoutMs: isNew ? this.#toLength(durationMs) : undefined,
+      ...(isNew && { timeoutMs: durationMs }),
     }));
   }
 
   async sleepUntil(name: string, time: Time): Promise<void> {
     await this.#wait(name, 'wait', () => {
       const until = new Date(toTime('the time of sleepUntil', time));
-      if (!this.#job.oldBroker) return { signals: [name], sleep: true, until: until.toISOString() };
-      return { timeoutMs: this.#toLength(Math.max(until.getTime() - Date.now(), 0)) };
+      return { signals: [name], sleep: true, until: until.toISOString() };
     });
   }
 
   async invoke(name: string, call: Call, timeoutMs?: number): Promise<unknown> {
-    if (call?.isTracked === false) {
-      throw new StepError(`${name} cannot invoke a task that stores no result; give it \`track\``);
-    }
-    const children = await this.children(name, [call], timeoutMs);
+    const children = await this.children(name, [call?.invoked?.() ?? call], timeoutMs);
     for await (const outcome of children.total === 1 ? children.outcomes() : []) {
-      const error = toError(name, outcome);
-      if (error) throw this.#endAt(name, error);
-      return outcome.result ?? undefined; // as from a handle
+      if (outcome.state === 'completed') return outcome.result ?? undefined; // as from a handle
+      const error = toError(name, outcome, (saved) => this.#rebuild(saved));
+      this.#branches.childErrors.set(error, name);
+      throw this.#endAt(name, error);
     }
     throw new StepError(`${name} invokes one child now, but is saved as a list of children`);
   }
@@ -231,14 +236,13 @@ export class Steps {
   /** Stores the children, or else returns the operation's entry. */
   async #create(operation: Operation, calls: Calls, timeoutMs?: number): Promise<Entry | undefined> {
     const { name, parent } = operation;
-    const { oldBroker, hasSagas } = this.#job;
-    if (timeoutMs !== undefined && !hasSagas) throw new StepError(tooOldFor('the timeout of children'));
-    const length = timeoutMs === undefined ? undefined : checked(() => this.#toLength(timeoutMs));
+    const { dialect } = this.#job;
+    const length = checked(() => dialect.joinTimeout(timeoutMs));
     await this.#admitWait(operation);
     const list = [...(typeof calls === 'function' ? await this.functions.call(operation, calls) : calls)];
-    if (list.length === 0 && oldBroker) return this.#journal.save(operation, NO_CHILDREN);
-    const asList = !oldBroker && !this.#journal.lists.includes(name);
-    const head = { name, parent: oldBroker ? undefined : parent?.name, timeoutMs: length };
+    if (list.length === 0 && !dialect.stores('join')) return this.#journal.save(operation, NO_CHILDREN);
+    const asList = dialect.stores('join') && !this.#journal.lists.includes(name);
+    const head = dialect.head({ name, parent: parent?.name, timeoutMs: length });
     const send = (...request: StepRequest) => this.#send(operation, ...request);
     if (list.length > 0 || asList) await sendChildren(send, head, list, asList);
     return undefined;
@@ -260,12 +264,7 @@ export class Steps {
     return !isPostpone(error) && !isPermanent(error) && !this.#handler.forbidsRetry?.(error);
   }
 
-  #toLength(ms: number): number {
-    checkRange('the milliseconds of a wait', ms, 0, this.#job.hasSagas ? LONGEST_WAIT_MS : MAX_WAIT_MS);
-    return Math.ceil(ms);
-  }
-
-  #endAt(name: string, error: Error): Error {
+  #endAt(name: string, error: unknown): unknown {
     this.#endedAt = name;
     return error;
   }
@@ -275,7 +274,7 @@ export class Steps {
     return this.#perform(name, sort, async (operation, pending) => {
       let wait: Partial<Wait>;
       try {
-        wait = describeWait(!pending);
+        wait = this.#job.dialect.wait(name, describeWait(!pending));
       } catch (error) {
         // A task may try again with another duration, so it keeps neither the name nor the failure.
         if (!this.#workflow) this.#reached.delete(name);
@@ -305,7 +304,7 @@ export class Steps {
       if (replay.halted || this.#job.interruption) await replay.block(operation);
       const stored = this.#journal.entries.get(name);
       const pending = this.#journal.pending.get(name);
-      this.#claimName(name, sort, (stored ?? pending)?.kind);
+      this.#claimName(name, sort, this.#job.dialect.kindOf(stored ?? pending));
       if (stored?.kind === 'unstorable') {
         this.#journal.haltAtUnstorable(name, (stored.value as { message: string }).message);
         await replay.block(operation);
@@ -334,7 +333,7 @@ export class Steps {
 
   #claimName(name: string, sort: keyof typeof KINDS, storedKind?: string): void {
     const { names } = this.#journal;
-    if (storedKind && !KINDS[sort].includes(storedKind) && !this.#job.oldBroker) {
+    if (storedKind && !KINDS[sort].includes(storedKind)) {
       throw new StepError(`${name} is now a ${sort}, but an earlier attempt has stored it with the kind ${storedKind}`);
     }
     if (!names.has(name) && names.size >= MAX_NAMES) {
@@ -424,7 +423,8 @@ export class Steps {
     const origins = this.#branches.originsOf(cause);
     await replay.finish(operation, Infinity);
     value.after = this.#seen;
-    const isFinal = this.#job.oldBroker || (replay.ended && !operation.parent) || operation.parent?.hasEnded;
+    const isFinal =
+      !this.#job.dialect.stores('failure') || (replay.ended && !operation.parent) || operation.parent?.hasEnded;
     const error = workflow ? this.#rebuild(value) : cause;
     return this.#throw({
       operation,
@@ -460,9 +460,10 @@ export class Steps {
     for (const failure of origins)
       await this.#journal.reportFailure(failure.operation.name, !this.#workflow && isSaved(failure));
     if (ending.status === 'postponed') return ending;
-    const endedAt = this.#journal.unstorable ?? this.#endedAt;
+    const child = this.#branches.childOf(error);
+    const endedAt = this.#journal.unstorable ?? child ?? this.#endedAt;
     if (endedAt !== undefined) await this.#journal.reportFailure(endedAt, false);
-    if (kept && !this.#workflow && ending.status === 'failed') {
+    if (kept && !this.#workflow && !child && ending.status === 'failed') {
       const advice = 'with saveFailures: false, a retry runs every failed step again';
       return {
         ...ending,
@@ -470,8 +471,10 @@ export class Steps {
       };
     }
     // Compensation may have run, and a retry would replay the same failure.
-    const isFinal = this.#workflow && origins.some(isSaved);
-    return isFinal ? { status: 'dlq', error: ending.error, errorType: ending.errorType } : ending;
+    const isFinal = child ?? (this.#workflow && origins.some(isSaved));
+    return isFinal
+      ? { status: 'dlq', error: ending.error, errorType: ending.errorType, result: ending.result }
+      : ending;
   }
 
   #warnOfUnreached(): void {
@@ -479,7 +482,7 @@ export class Steps {
     const isSkipped = ({ name, parent }: Pending | Entry) =>
       name !== START_RECORD && !this.#reached.has(name) && !this.#journal.names.has(parent!);
     const names = this.#journal.records.filter(isSkipped).map(({ name }) => name);
-    if (names.length === 0 || this.#job.oldBroker) return;
+    if (names.length === 0 || !this.#job.dialect.stores('parent')) return;
     const listed = names.slice(0, 10).join(', ') + (names.length > 10 ? ` and ${names.length - 10} more` : '');
     this.#log.warn(`${this.#job.toString()} has ended without reaching these saved steps: ${listed}`);
   }

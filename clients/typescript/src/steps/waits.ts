@@ -14,9 +14,12 @@ export function toSources(noun: 'signal' | 'topic', names: readonly string[]): s
 /**
  * Returns the waits that the broker may finish now. `receives` has the turn of each topic's last receive.
  *
- * A receive may have lost a race once the handler has had another completion. It then takes no message while a step is
- * unfinished, because the next receive may follow that step. If later receives have had its topics, it also takes none
- * while the handler has a later wait.
+ * A receive that has lost its races takes no message. If only losers are left, the handler must be waiting for them in
+ * some other way.
+ *
+ * A race is not visible through an async function. Any other receive may therefore have lost once the handler has had
+ * another completion. It then takes no message while a step is unfinished, because the next receive may follow that
+ * step. If later receives have had its topics, it also takes none while the handler has a later wait.
  */
 export function eligible(
   waits: Operation[],
@@ -25,8 +28,10 @@ export function eligible(
   turn: number,
 ): Operation[] {
   const hasWork = operations.some(({ state }) => state !== 'waiting');
-  const latest = waits.at(-1)?.turn ?? 0;
-  return waits.filter((each) => {
+  const awaited = waits.filter(({ promise }) => !promise?.hasLost);
+  const candidates = awaited.length > 0 ? awaited : waits;
+  const latest = candidates.at(-1)?.turn ?? 0;
+  return candidates.filter((each) => {
     if (each.sort !== 'receive' || each.turn === turn || each.parent) return true;
     const isReplaced = each.wait!.topics!.every((topic) => receives.get(topic)! > each.turn);
     return !hasWork && !(isReplaced && latest > each.turn);

@@ -1,4 +1,5 @@
 import type { Saved } from '../arguments.js';
+import { StepDialect, type Features } from '../compat.js';
 import type { Duration, Time } from '../durations.js';
 import { describe, lacksKey } from '../errors.js';
 import { idempotencyKey, type MessageIds, type Resets } from '../identity.js';
@@ -18,6 +19,7 @@ import type {
 } from '../steps/api.js';
 import { RENEW, type StepLink, type StepRequest, type StepResponse } from '../steps/protocol.js';
 import { Steps } from '../steps/steps.js';
+import type { Envelope } from '../task-queue.js';
 
 /** How long an interrupted handler may take to return before the worker stops waiting for it. A guess. */
 export const INTERRUPT_MS = 3000;
@@ -46,10 +48,7 @@ export function isFirstStart({ deliveryAttempt, hasSteps }: PoppedMessage): bool
 
 /** A job as plain data, which another process can receive. */
 export type JobData = Omit<Job, 'signal' | 'enqueuedAt' | 'idempotencyKey' | keyof JobSteps> &
-  Pick<
-    Attempt,
-    'messageId' | 'origin' | 'enqueued' | 'hasSteps' | 'hasRetries' | 'oldBroker' | 'hasSagas' | 'isWorkflow'
-  >;
+  Pick<Attempt, 'messageId' | 'origin' | 'enqueued' | 'hasSteps' | 'hasRetries' | 'features' | 'isWorkflow'>;
 
 /** One attempt to run a job. Handlers see it as a `Job`. */
 export class Attempt implements Job {
@@ -72,10 +71,8 @@ export class Attempt implements Job {
   readonly hasSteps?: true;
   /** Whether a first failure would be retried. */
   readonly hasRetries: boolean;
-  /** Whether the broker lacks the feature `workflows`. */
-  oldBroker: boolean;
-  /** Whether it has the feature `sagas`. */
-  readonly hasSagas: boolean;
+  /** The broker's. */
+  readonly features: Features;
   readonly isWorkflow: boolean;
   stopping?: Interruption;
   interruption?: Interruption;
@@ -88,6 +85,7 @@ export class Attempt implements Job {
   #handler!: Handler;
   #resets?: Resets;
   #steps?: Steps;
+  #dialect?: StepDialect;
   /** Created on first use, because it costs more than the rest of an empty job. */
   #controller?: AbortController;
 
@@ -107,8 +105,7 @@ export class Attempt implements Job {
     this.lastAttempt = data.lastAttempt;
     this.hasSteps = data.hasSteps;
     this.hasRetries = data.hasRetries;
-    this.oldBroker = data.oldBroker;
-    this.hasSagas = data.hasSagas;
+    this.features = data.features;
     this.isWorkflow = data.isWorkflow;
     this.#link = link;
   }
@@ -116,6 +113,15 @@ export class Attempt implements Job {
   /** Undefined until a task's handler uses steps, unless the job has some. */
   get steps(): Steps | undefined {
     return this.#steps;
+  }
+
+  get dialect(): StepDialect {
+    return (this.#dialect ??= new StepDialect(this.features));
+  }
+
+  /** Whether a parent waits for the job's result or error. */
+  get isInvoked(): boolean {
+    return this.jobId !== undefined && this.task !== undefined && (this.payload as Envelope).invoked === true;
   }
 
   get enqueuedAt(): Date {

@@ -11,7 +11,15 @@ import type { Envelope } from '../task-queue.js';
 import { within } from '../time.js';
 import { runAtMostOnce } from './at-most-once.js';
 import { Attempt, INTERRUPT_MS, isFirstStart, type PoppedMessage } from './attempt.js';
-import { COMPLETED, completedWith, outcomeOf, RELEASED, UNDECRYPTABLE, type Outcome } from './outcome.js';
+import {
+  COMPLETED,
+  completedWith,
+  outcomeOf,
+  RELEASED,
+  UNDECRYPTABLE,
+  withSavedError,
+  type Outcome,
+} from './outcome.js';
 
 /** The `errorType` of a job that is postponed because a newer worker may know its task. */
 export const UNKNOWN_TASK = 'UnknownTask';
@@ -63,8 +71,7 @@ export function admit(
     lastAttempt: failures >= (retries ?? settings.retryLimit) || outOfDeliveries,
     hasSteps: message.hasSteps,
     hasRetries: retries === undefined ? settings.retryLimit > 0 && settings.maxDeliveries !== 1 : retries > 0,
-    oldBroker: !features.includes('workflows'),
-    hasSagas: features.includes('sagas'),
+    features,
     isWorkflow: handler?.workflow !== undefined,
   };
   const job = new Attempt(data, link);
@@ -123,9 +130,12 @@ export function callHandler(
     else done(ending, error);
   };
   const succeed = (result: unknown) =>
-    end(handler.storesResult && job.jobId !== undefined ? completedWith(result) : COMPLETED);
-  // A handler that stops because it is interrupted has not failed.
-  const fail = (error: unknown) => end(job.interruption ? RELEASED : outcomeOf(error, handler, job.failures), error);
+    end((handler.storesResult && job.jobId !== undefined) || job.isInvoked ? completedWith(result) : COMPLETED);
+  const fail = (error: unknown) => {
+    if (job.interruption) return end(RELEASED, error); // a handler that stops because it is interrupted has not failed
+    const outcome = outcomeOf(error, handler, job.failures);
+    end(job.isInvoked ? withSavedError(outcome, error) : outcome, error);
+  };
   // Middleware must not take a suspension for a failure.
   const run = async () => {
     try {

@@ -13,6 +13,7 @@ import {
 import type { Handler, Policy } from '../job.js';
 import { toStored } from '../message.js';
 import type { StepResponse, Suspension } from '../steps/protocol.js';
+import { toSaved } from '../steps/saved-error.js';
 
 /** The fields of an ack that say what happened to the job. */
 export interface Outcome {
@@ -23,7 +24,7 @@ export interface Outcome {
   readonly retryLimit?: number;
   /** What else a postponed job holds for its delay. */
   readonly hold?: Hold;
-  /** JSON. */
+  /** JSON. An invoked child that fails has its error here. */
   readonly result?: string;
   /** The write that takes the place of a postponed job's ack. */
   readonly wait?: Suspension;
@@ -40,12 +41,23 @@ export function completedWith(value: unknown): Outcome {
   try {
     return { status: 'completed', result: toStored(value) };
   } catch (error) {
-    return invalidResult(error);
+    return withoutResult(COMPLETED, error);
   }
 }
 
-/** The job's work is done, so it must not run again by itself. */
-export function invalidResult(error: unknown): Outcome {
+/** Adds the error of an invoked child, for its parent. */
+export function withSavedError(outcome: Outcome, error: unknown): Outcome {
+  if (outcome.status === 'postponed') return outcome;
+  try {
+    return { ...outcome, result: toStored(toSaved(isRetry(error) ? (error.cause ?? error) : error)) };
+  } catch {
+    return outcome; // it is too large, so the parent gets only its text
+  }
+}
+
+/** For a result that cannot be stored. A completed job must not run again by itself. */
+export function withoutResult(outcome: Outcome, error: unknown): Outcome {
+  if (outcome.status !== 'completed') return { ...outcome, result: undefined };
   return { status: 'dlq', error: `the result cannot be stored: ${describe(error)}`, errorType: 'InvalidResult' };
 }
 
@@ -81,6 +93,13 @@ export function failure(error: string, errorType: string, { retries, backoffMs }
 /** `overrun` is the error of a step that has not stopped after its own timeout. */
 export function timedOut(policy: Policy, failures: number, overrun?: string): Outcome {
   return failure(overrun ?? `the job timed out after ${policy.timeoutMs / 1000} s`, 'Timeout', policy, failures);
+}
+
+/** Like `timedOut`, for a handler that has also outlasted the grace period. */
+export function stillRunning(policy: Policy, failures: number, overrun?: string): Outcome {
+  if (overrun === undefined) return timedOut(policy, failures);
+  const error = `${overrun}; a retry would run beside it, and only --processes can end it`;
+  return { status: 'dlq', error, errorType: 'Timeout' };
 }
 
 /** In strict mode, a mistake in an error's delay takes the place of that error. */

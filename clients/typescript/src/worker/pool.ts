@@ -14,7 +14,7 @@ import { INTERRUPT_MS, type Attempt } from './attempt.js';
 import { admit, UNKNOWN_TASK, type Runner } from './execution.js';
 import type { JobLog } from './job-log.js';
 import type { Delivery, KeeperClient, Refill } from './keeper/client.js';
-import { COMPLETED, RELEASED, timedOut, type Outcome } from './outcome.js';
+import { COMPLETED, RELEASED, stillRunning, timedOut, type Outcome } from './outcome.js';
 import { Prefetch } from './prefetch.js';
 import type { WorkerState } from './state.js';
 
@@ -151,7 +151,7 @@ export class Pool {
     const execution = this.#find(leaseId, index);
     if (!execution) return;
     const { state } = this.#shared;
-    this.#logFailure(execution.job, timedOut(execution.policy, 0, execution.job.overrun));
+    this.#logFailure(execution.job, stillRunning(execution.policy, 0, execution.job.overrun));
     setTimeout(() => {
       execution.stuck = true;
       if ([...this.#running].filter(({ stuck }) => stuck).length >= this.concurrency) {

@@ -73,6 +73,7 @@ const count = app.task('count', { track: true }, async () => 1);
 export const invoked: Promise<number> = job.invoke('count', count.call({}));
 // @ts-expect-error: the child returns a number
 export const mistyped: Promise<string> = job.invoke('count', count.call({}));
+export const plain: Promise<number> = job.invoke('plain', app.task('plain', {}, () => 1).call({}));
 export const received: Promise<{ topic: 'add' | 'pay' }> = job.receive('event', ['add', 'pay']);
 
 declare const transactions: [NodePgDatabase, Knex.Transaction, Transaction<object>, TransactionSql];

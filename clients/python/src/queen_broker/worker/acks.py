@@ -19,7 +19,7 @@ from ..journal import lacks_key
 from ..outbox import take
 from .delivery import Delivery
 from .gathering import Gathering
-from .outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, failed, invalid_result
+from .outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, failed, without_result
 from .state import LEASE_PAUSE, WorkerState
 
 log = logging.getLogger(__name__)
@@ -118,7 +118,7 @@ class Acks:
                 await self._send(batch[:len(batch) // 2])
                 await self._send(batch[len(batch) // 2:])
             elif is_invalid(error) and "result" in batch[0][1]:
-                await self._send([(batch[0][0], invalid_result(batch[0][0], error))])
+                await self._send([(batch[0][0], without_result(*batch[0], error))])
             else:
                 log.error("%d jobs of queue %s were not acknowledged and will return: %s",
                           len(batch), batch[0][0].queue, error)
@@ -159,5 +159,9 @@ def _encode(job: Delivery, outcome: Outcome) -> str:
     if outcome == COMPLETED:
         return ack + "}"
     if "result" in outcome:
-        return f'{ack},"result":{outcome["result"]}}}'
+        ack += f',"result":{outcome["result"]}'
+        if outcome["status"] == "completed":
+            return ack + "}"
+        outcome = outcome.copy()
+        del outcome["result"]
     return f"{ack},{to_json(outcome)[1:]}"

@@ -109,9 +109,10 @@ class Execution:
     def _completed(self, result: object) -> Outcome:
         if self.job._attempt and (suspension := self.job._attempt.suspension):
             return {"status": "suspended", "wait": suspension}
-        if result is None or not self.handler.stores_result or self.job.job_id is None:
+        if result is None or self.job.job_id is None:
             return COMPLETED
-        return completed_with(self.job, result)
+        is_wanted = self.handler.stores_result or self.job._is_invoked
+        return completed_with(self.job, result) if is_wanted else COMPLETED
 
 
 OnReturn = Callable[[Any, Outcome], None]

@@ -3,12 +3,14 @@ import logging
 import math
 import re
 import traceback
+from contextlib import suppress
 from typing import Any, Literal, TypedDict
 
 from ..arguments import to_stored
 from ..compat import has_holds
 from ..durations import retry_delay
 from ..errors import Postpone, Retry, Throttled, decisive, describe, is_permanent
+from ..failures import to_failure
 from ..job import Handler, Job
 from ..tracing import in_trace_of
 
@@ -26,7 +28,7 @@ class Outcome(TypedDict, total=False):
     hold: Literal["partition", "queue"]
     retryLimit: int
     result: str
-    """JSON."""
+    """JSON. An invoked child that fails has its error here."""
     wait: tuple[str, dict[str, Any]]
     """The name for which a suspended job waits, and the write that is its ack."""
 
@@ -42,11 +44,15 @@ def completed_with(job: Job, result: object) -> Outcome:
     try:
         return {"status": "completed", "result": to_stored(result)}
     except Exception as error:
-        return invalid_result(job, error)
+        return without_result(job, COMPLETED, error)
 
 
-def invalid_result(job: Job, error: Exception) -> Outcome:
-    """The job's work is done, so it must not run again by itself."""
+def without_result(job: Job, outcome: Outcome, error: Exception) -> Outcome:
+    """For a result that cannot be stored. A completed job must not run again by itself."""
+    if outcome["status"] != "completed":
+        outcome = outcome.copy()
+        del outcome["result"]
+        return outcome
     return failed(job, f"the result cannot be stored: {describe(error)}", "InvalidResult",
                   permanent=True)
 
@@ -62,6 +68,9 @@ def raised(job: Job, handler: Handler, error: BaseException) -> Outcome:
     permanent = is_final or is_permanent(cause) or not handler.may_retry(cause)
     origin = cause.__cause__ or cause if isinstance(cause, Retry) else cause
     outcome = failed(job, error, type(origin).__name__, permanent=permanent)
+    if job._is_invoked and isinstance(error, Exception):
+        with suppress(Exception):  # it is too large or unreadable, so the parent gets only its text
+            outcome["result"] = to_stored(to_failure(origin if isinstance(error, Retry) else error))
     if job._steps and not permanent:
         outcome["error"] += job._steps.branches.advice
     if isinstance(cause, Retry) and not permanent:
@@ -80,6 +89,12 @@ def failed(job: Job, cause: BaseException | str, kind: str, *, permanent: bool =
     text = cause if isinstance(cause, str) else _format(cause)
     text = text.encode(errors="replace").decode()  # a lone surrogate is not valid UTF-8
     return {"status": "dlq" if permanent else "failed", "error": text, "errorType": kind}
+
+
+def still_running(job: Job, overrun: str) -> Outcome:
+    """For a job whose step outlasts both its timeout and the grace period."""
+    return failed(job, f"{overrun}; a retry would run beside it, and only --processes can end it",
+                  "Timeout", permanent=True)
 
 
 def with_retry_policy(outcome: Outcome, job: Job, handler: Handler) -> Outcome:

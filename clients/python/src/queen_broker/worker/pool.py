@@ -24,7 +24,15 @@ from .acks import Acks
 from .delivery import Delivery
 from .execution import Execution, Runner
 from .lease import Lease
-from .outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, failed, with_retry_policy
+from .outcome import (
+    COMPLETED,
+    RELEASED,
+    UNDECRYPTABLE,
+    Outcome,
+    failed,
+    still_running,
+    with_retry_policy,
+)
 from .prefetch import MAX_PREFETCH, Prefetch
 from .state import WorkerState
 
@@ -53,6 +61,8 @@ class _Slot(Execution):
         self.deadline = self.created_at + handler.timeout
         self.overdue: Outcome | None = None
         """The outcome after a timeout, unless the handler returns."""
+        self.overrun: str | None = None
+        """The error of a step that has not stopped after its own timeout."""
         self.successor: _Slot | _Refusal | None = None
         self.grace: asyncio.TimerHandle | None = None
         """Interrupts a workflow that has been cancelled or has lost its lease."""
@@ -403,6 +413,7 @@ class Pool:
     def _end_overrun(self, job: Job, error: str) -> None:
         for slot in self.running:
             if slot.job is job and not slot.overdue:
+                slot.overrun = error
                 self._time_out(slot, error)
 
     def _time_out(self, slot: _Slot, error: str) -> None:
@@ -425,6 +436,8 @@ class Pool:
             return
         log.warning("the handler of %s ignores its interruption, and is left behind", slot.job)
         self._stuck += 1
+        if slot.overrun and not self._state.stopped:  # or else the step ends with its process
+            slot.overdue = still_running(slot.job, slot.overrun)
         self._finish(slot, slot.overdue or RELEASED)
         self._state.notify()
         blocks_loop = slot.task and asyncio.current_task(slot.task.get_loop()) is slot.task

@@ -3,13 +3,14 @@
 A lone write goes out at once, and those that arrive during a request share the next one.
 """
 import asyncio
+import logging
 import math
 from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress
 from time import monotonic
-from typing import Any
+from typing import Any, NamedTuple
 from urllib.parse import quote
 
 from ..background import Mailbox
@@ -23,10 +24,19 @@ from .delivery import Delivery
 from .progress import Progress, is_progress
 from .state import LEASE_PAUSE, WorkerState
 
+log = logging.getLogger(__name__)
+
 _UNAVAILABLE = {"status": "unavailable"}
 _OVERDUE = 0.5  # seconds after which a write is probably being resent; a guess
+_RESEND_LEASES = 10  # for how long a workflow's save is resent after an error; a guess
 
-_Write = tuple[str, Future[Any], float]
+
+class _Write(NamedTuple):
+    job: Delivery
+    item: str
+    response: Future[Any]
+    arrived_at: float
+    failing_since: float | None = None
 
 
 class StepRequests:
@@ -41,13 +51,15 @@ class StepRequests:
         self._mailbox = Mailbox(state.loop)
         self._unsent: deque[_Write] = deque()
         self._sending = False
+        self._paused = 0
+        """How many saves wait to be resent after an error."""
         self._open: set[Future[Any]] = set()
         self._closed = False
 
     @property
     def overdue(self) -> bool:
         """Whether writes are waiting for the broker to return."""
-        return monotonic() > self._oldest + _OVERDUE
+        return self._paused > 0 or monotonic() > self._oldest + _OVERDUE
 
     def link(self, job: Job, kind: str, text: str) -> Future[Any]:
         """A `Link`. Any thread may call it."""
@@ -93,29 +105,51 @@ class StepRequests:
             self.progress.add(job, text)
             response.set_result({"status": "saved"})
         else:
-            self._unsent.append((f"{{{job.fence},{text[1:]}", response, monotonic()))
-            if not self._sending:
-                self._sending = True
-                self._state.spawn(self._write_all())
+            self._add(_Write(job, f"{{{job.fence},{text[1:]}", response, monotonic()))
+
+    def _add(self, write: _Write) -> None:
+        self._unsent.append(write)
+        self._oldest = min(self._oldest, write.arrived_at)
+        if not self._sending:
+            self._sending = True
+            self._state.spawn(self._write_all())
 
     async def _write_all(self) -> None:
         """A write outlasts any outage. The broker takes it unless another worker has the job."""
         while self._unsent:
-            self._oldest = self._unsent[0][2]
-            await self._write(take(self._unsent, lambda write: len(write[0])))
+            self._oldest = min(write.arrived_at for write in self._unsent)
+            await self._write(take(self._unsent, lambda write: len(write.item)))
         self._sending, self._oldest = False, math.inf
 
     async def _write(self, batch: list[_Write]) -> None:
-        body = '{"items":[' + ",".join(item for item, _, _ in batch) + "]}"
+        body = '{"items":[' + ",".join(write.item for write in batch) + "]}"
         response = await self._request("steps", body, "results", math.inf)
         # One item can fail a request.
-        if len(batch) > 1 and (response.get("status") == "rejected" or lacks_key(response)):
+        if len(batch) > 1 and ("error" in response or lacks_key(response)):
             await self._write(batch[:len(batch) // 2])
             await self._write(batch[len(batch) // 2:])
             return
         results = response.get("results", [response] * len(batch))
-        for (_, future, _), result in zip(batch, results):
-            future.set_result(result)
+        for write, result in zip(batch, results):
+            if _must_resend(write, result):
+                self._resend(write, result["error"])
+            else:
+                write.response.set_result(result)
+
+    def _resend(self, write: _Write, error: str) -> None:
+        """In the end the value counts as unstorable, so that its step does not run again."""
+        def resume() -> None:
+            self._paused -= 1
+            if not self._closed:
+                self._add(write._replace(failing_since=since))
+
+        since = write.failing_since or monotonic()
+        if monotonic() > since + _RESEND_LEASES * write.job.lease.seconds:
+            return write.response.set_result({"status": "rejected", "error": error})
+        if not write.failing_since:
+            log.warning("a save of %s failed and will be repeated: %s", write.job, error)
+        self._paused += 1
+        self._state.loop.call_later(LEASE_PAUSE, resume)
 
     async def _request(self, path: str, body: str | None, expect: str, deadline: float) -> Any:
         try:
@@ -129,3 +163,9 @@ class StepRequests:
             return {"status": "rejected" if is_invalid(error) else "failed", "error": str(error),
                     "code": error.code, "tooLarge": error.status == 413,
                     "notFound": error.status == 404}
+
+
+def _must_resend(write: _Write, result: Any) -> bool:
+    """Whether an error such as 500 or 403 has hit a workflow's save. Only those have `renew`."""
+    return (result.get("status") == "failed" and not lacks_key(result)
+            and write.item.endswith(',"renew":true}'))

@@ -7,7 +7,7 @@ import { describe, hasStatus } from '../../errors.js';
 import { listOf, objectWith } from '../../http/shapes.js';
 import { members } from '../../steps/protocol.js';
 import { now, pause } from '../../time.js';
-import { afterSuspension, invalidResult, UNDECRYPTABLE, type Outcome } from '../outcome.js';
+import { afterSuspension, withoutResult, UNDECRYPTABLE, type Outcome } from '../outcome.js';
 import { Gathering } from './gathering.js';
 import type { Context, Lease } from './lease.js';
 import type { PopBody, PopRequest } from './protocol.js';
@@ -130,7 +130,7 @@ export class Acks {
         if (batch.length > 1) return sendHalves(batch, (half) => this.#send(half));
         if (first.outcome.result) {
           state.log.error(`the result of ${this.#describe(first)} was rejected: ${describe(error)}`);
-          return this.#send([{ ...first, outcome: invalidResult(error) }]);
+          return this.#send([{ ...first, outcome: withoutResult(first.outcome, error) }]);
         }
       } else if (!signal.aborted && now() < retryUntil) {
         state.log.warn(`the acks of queue ${this.#queue} failed and will be repeated: ${describe(error)}`);
@@ -161,6 +161,6 @@ function allSucceeded(text: string): boolean {
 /** Returns the members of an ack's object. The default status is `completed`. */
 function encode({ lease, index, outcome }: Ack): string {
   const job = lease.ackMembers(index);
-  if (outcome.status !== 'completed') return `${job},${members(outcome)}`;
-  return outcome.result ? `${job},"result":${outcome.result}` : job;
+  const ack = outcome.status === 'completed' ? job : `${job},${members({ ...outcome, result: undefined })}`;
+  return outcome.result ? `${ack},"result":${outcome.result}` : ack;
 }

@@ -101,6 +101,7 @@ export class KeeperClient {
     const cell = cells[index]!;
     const plain = cell !== ENDED && outcome.status === 'completed' && outcome.result === undefined && !refill;
     if (cell !== ENDED && (cell < 0 || Atomics.compareExchange(cells, index, cell, plain ? DONE : ENDED) !== cell)) {
+      this.channel.notify('returnedLate', leaseId, index);
       return false;
     }
     if (refill) {

@@ -5,7 +5,7 @@ import type { Interruption, Policy } from '../../job.js';
 import { now } from '../../time.js';
 import type { PoppedMessage } from '../attempt.js';
 import type { Channel } from '../channel.js';
-import { COMPLETED, RELEASED, timedOut, type Outcome } from '../outcome.js';
+import { COMPLETED, RELEASED, stillRunning, type Outcome } from '../outcome.js';
 import type { WorkerState } from '../state.js';
 import type { Ack, Acks } from './acks.js';
 import type { Progress } from './progress.js';
@@ -236,7 +236,7 @@ export class Lease {
     if (time < deadline + this.#context.holdMs || this.#context.steps.overdue) return;
     if (Atomics.compareExchange(this.cells, index, policyId, WITHDRAWN) !== policyId) return;
     this.times[2 * index + 1] = Math.max(Date.now() - this.times[2 * index]!, 0);
-    this.#endSequence(index, timedOut(policy, this.messages[index]!.failures ?? 0, overrun));
+    this.#endSequence(index, stillRunning(policy, this.messages[index]!.failures ?? 0, overrun));
     this.#context.abandoned(this, index);
   }
 

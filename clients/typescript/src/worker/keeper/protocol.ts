@@ -87,6 +87,8 @@ export interface KeeperApi {
   define(id: number, policy: Policy): void;
   /** Acknowledges the jobs that are `DONE`. */
   collect(): void;
+  /** A handler has returned after the keeper had acknowledged its job. */
+  returnedLate(leaseId: string, index: number): void;
   /** Acknowledges the job `index`, and releases the jobs `rest`. */
   finish(leaseId: string, index: number, outcome: Outcome, rest: number[]): void;
   /** Acknowledges a job and pops in the same request. If acks share a request, the last gets the jobs of all. */

@@ -6,14 +6,17 @@ import { isUnknownRoute, tooOldFor } from '../../compat.js';
 import { BrokerError, describe, hasStatus, lacksKey, UnavailableError } from '../../errors.js';
 import { objectWith } from '../../http/shapes.js';
 import { jobPath } from '../../message.js';
-import type { StepRequest, StepResponse } from '../../steps/protocol.js';
-import { now, within } from '../../time.js';
+import { RENEW, type StepRequest, type StepResponse } from '../../steps/protocol.js';
+import { now, pause, within } from '../../time.js';
 import type { Context, Lease } from './lease.js';
 
 /** How long a write waits for those of a busy host. A guess. */
 const GATHER_MS = 5;
 /** A write is then probably being resent. A guess. */
 const OVERDUE_MS = 500;
+/** How often, and for how many leases, a workflow's save is resent after an error. These are guesses. */
+const RESEND_MS = 1000;
+const RESEND_LEASES = 10;
 
 interface Write {
   readonly arrivedAt: number;
@@ -25,6 +28,8 @@ export class StepRequests {
   readonly #context: Context;
   readonly #unsent: Write[] = [];
   #sending = false;
+  /** How many saves are being resent after an error. */
+  #failing = 0;
   /** When the oldest unconfirmed write arrived. */
   #oldest = Infinity;
 
@@ -34,7 +39,7 @@ export class StepRequests {
 
   /** Whether writes are waiting for the broker to return. */
   get overdue(): boolean {
-    return now() > this.#oldest + OVERDUE_MS;
+    return this.#failing > 0 || now() > this.#oldest + OVERDUE_MS;
   }
 
   /** Never rejects. */
@@ -49,6 +54,27 @@ export class StepRequests {
       return this.#request(deadline, jobPath(lease.queue, jobId!) + text, text ? 'children' : 'state');
     const item = `{"partitionId":"${partitionId}","offset":${offset},"leaseId":"${lease.id}",${text}}`;
     if (kind === 'create') return this.#request(deadline, 'steps/children', 'status', item);
+    const written = this.#add(item);
+    if (!text.endsWith(RENEW)) return written; // only the saves of a workflow have that
+    return written.then((response) => (mayPass(response) ? this.#resend(lease, index, item, response) : response));
+  }
+
+  /** In the end the value counts as unstorable, so that its step does not run again. */
+  async #resend(lease: Lease, index: number, item: string, response: StepResponse): Promise<StepResponse> {
+    const { log, closed } = this.#context.state;
+    const deadline = now() + RESEND_LEASES * lease.lengthMs;
+    const job = `job ${lease.messages[index]!.jobId} of queue ${lease.queue}`;
+    log.warn(`a save of ${job} failed and will be repeated: ${response.error}`);
+    this.#failing++;
+    while (mayPass(response) && now() < deadline) {
+      await pause(RESEND_MS, closed.signal);
+      response = await this.#add(item);
+    }
+    this.#failing--;
+    return mayPass(response) ? { ...response, status: 'rejected' } : response;
+  }
+
+  #add(item: string): Promise<StepResponse> {
     return new Promise((resolve) => {
       this.#unsent.push({ arrivedAt: now(), item, resolve });
       if (!this.#sending) void this.#run();
@@ -73,8 +99,9 @@ export class StepRequests {
   async #write(batch: Write[]): Promise<void> {
     const body = `{"items":[${batch.map(({ item }) => item).join()}]}`;
     const response = await this.#request(Infinity, 'steps', 'results', body);
-    const isCausedByAnItem = response.status === 'rejected' || lacksKey(response);
-    if (isCausedByAnItem && batch.length > 1) return sendHalves(batch, (half) => this.#write(half));
+    // One item can fail a request.
+    if ((response.error !== undefined || lacksKey(response)) && batch.length > 1)
+      return sendHalves(batch, (half) => this.#write(half));
     batch.forEach((write, index) => write.resolve(response.results?.[index] ?? response));
   }
 
@@ -94,4 +121,9 @@ export class StepRequests {
       };
     }
   }
+}
+
+/** Whether a request has had an error such as 500 or 403, which says nothing about its content. */
+function mayPass(response: StepResponse): boolean {
+  return response.status === 'failed' && !lacksKey(response);
 }

@@ -56,6 +56,8 @@ class Keeper implements KeeperApi, Context {
   readonly holdMs: number;
   readonly consumerId: string;
   readonly #options: KeeperOptions;
+  /** The leases of the handlers that are left behind, by `leaseId/index`. Their steps may still finish. */
+  readonly #leftBehind = new Map<string, Lease>();
   readonly #leases = new Map<string, Lease>();
   readonly #reports: Reports = new Reports(this, this.#leases);
   readonly #acks = new Map<string, Acks>();
@@ -171,8 +173,12 @@ class Keeper implements KeeperApi, Context {
     for (const each of rest) lease?.finish(each, RELEASED);
   }
 
+  returnedLate(leaseId: string, index: number): void {
+    this.#leftBehind.delete(`${leaseId}/${index}`);
+  }
+
   async step(leaseId: string, index: number, ...request: StepRequest): Promise<StepResponse> {
-    const lease = this.#leases.get(leaseId);
+    const lease = this.#leases.get(leaseId) ?? this.#leftBehind.get(`${leaseId}/${index}`);
     if (lease && isProgress(request[1])) return this.progress.add({ lease, index }, request[1]);
     return lease ? this.steps.send(lease, index, ...request) : { status: 'lost' };
   }
@@ -204,6 +210,7 @@ class Keeper implements KeeperApi, Context {
   }
 
   abandoned(lease: Lease, index: number): void {
+    this.#leftBehind.set(`${lease.id}/${index}`, lease);
     this.#abandonedAt ??= now();
     void this.host.call('abandoned', lease.id, index).finally(() => (this.#abandonedAt = undefined));
   }

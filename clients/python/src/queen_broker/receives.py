@@ -1,0 +1,64 @@
+"""Chooses the receives that may take a message, so that the loser of a race takes none."""
+import asyncio
+from typing import Any
+
+from .states import Operation
+
+
+class Receives:
+    def __init__(self) -> None:
+        self._turns: dict[str, int] = {}
+        """By topic, the turn in which the handler has reached its last receive."""
+        self._was_awaited: dict[Operation, bool] = {}
+        """For each open receive, whether another task has ever waited for its task."""
+
+    def add(self, receive: Operation, topics: list[str]) -> None:
+        self._turns |= dict.fromkeys(topics, receive.turn)
+        if receive.task:
+            self._was_awaited[receive] = False
+
+    def discard(self, operation: Operation) -> None:
+        self._was_awaited.pop(operation, None)
+
+    def observe(self) -> None:
+        """Call it before each completion, which may decide a race."""
+        for receive in list(self._was_awaited):
+            if _is_awaited(receive.task):
+                self._was_awaited[receive] = True
+
+    def eligible(
+        self, waits: list[Operation], operations: list[Operation], turn: int
+    ) -> list[Operation]:
+        """Returns the waits that the broker may finish now, oldest first.
+
+        A receive has lost if its task was awaited, and no longer is. If only losers are left, the
+        handler must be waiting for them in some other way.
+
+        A race is not visible through nested tasks. Any other receive may therefore have lost once
+        the handler has had another completion. It then takes no message while a step is
+        unfinished, because the next receive may follow that step. If later receives have had its
+        topics, it also takes none while the handler has a later wait.
+        """
+        has_work = any(each.state != "waiting" for each in operations)
+        waits = [each for each in waits if not self._has_lost(each)] or waits
+        latest = max((each.turn for each in waits), default=0)
+
+        def may_finish(wait: Operation) -> bool:
+            if wait.sort != "receive" or wait.turn == turn or wait.parent:
+                return True
+            is_replaced = all(self._turns[topic] > wait.turn for topic in wait.wait["topics"])
+            return not has_work and not (is_replaced and latest > wait.turn)
+
+        return sorted(filter(may_finish, waits), key=lambda each: each.number)
+
+    def _has_lost(self, wait: Operation) -> bool:
+        return self._was_awaited.get(wait, False) and not _is_awaited(wait.task)
+
+
+def _is_awaited(task: Any) -> bool:
+    """`await`, `wait`, `gather` and the like each keep a callback in the task while they wait."""
+    for callback, _ in getattr(task, "_callbacks", None) or ():
+        module = getattr(getattr(callback, "func", callback), "__module__", None) or ""
+        if module.startswith("asyncio.") or asyncio.isfuture(getattr(callback, "__self__", None)):
+            return True
+    return False
