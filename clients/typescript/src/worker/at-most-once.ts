@@ -24,7 +24,7 @@ export async function runAtMostOnce(job: Attempt, log: Logger, run: () => Promis
 
   let version = 0;
   if (job.jobId !== undefined && (job.hasSteps || job.attempt > 1)) {
-    const listing = await job.link('read', '/steps?version=2');
+    const listing = await job.link('read', job.dialect.listingPath);
     if (!listing.pending) return notStarted(job, log, listing);
     const record = listing.pending.find(({ name }) => name === START_RECORD);
     if (record?.value === job.messageId) return INTERRUPTED;

@@ -12,6 +12,7 @@ from typing import Any
 
 from ..arguments import to_json
 from ..background import result_of
+from ..compat import steps_query
 from ..job import Job
 from ..journal import lacks_key
 from ..states import Link
@@ -34,7 +35,7 @@ async def run_at_most_once(
 
     record: Any = {"value": None, "attempts": 0}
     if job.job_id and (job.has_steps or job.attempt > 1):
-        listing = await result_of(link(job, "read", "steps?version=2"), is_async)
+        listing = await result_of(link(job, "read", steps_query(job._settings.features)), is_async)
         if "pending" not in listing:
             return _not_started(job, listing)
         record = next((each for each in listing["pending"] if each["name"] == START_RECORD), record)
