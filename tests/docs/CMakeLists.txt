@@ -8,4 +8,7 @@ if(NOT QUEEN_SANITIZE)
     add_test(NAME docs.${library}_reference COMMAND "${PROJECT_SOURCE_DIR}/tools/update-reference" --check ${library})
     set_tests_properties(docs.${library}_reference PROPERTIES LABELS unit TIMEOUT 600)
   endforeach()
+  add_test(NAME docs.generated COMMAND /usr/bin/python3 -B -m unittest -v generated_test
+    WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
+  set_tests_properties(docs.generated PROPERTIES LABELS unit TIMEOUT 300)
 endif()
