@@ -210,6 +210,20 @@ TEST_P(DefaultShares, AnIdleKeyLendsItsShareAndSavesNoCredit) {
     EXPECT_NEAR(running.share_of("idle", before), 0.5, 0.05);
 }
 
+TEST_P(DefaultShares, AShortBacklogKeepsItsTurnWhenALimitCutsLargePopsShort) {
+    SimulatedQueue& queue = keyed_queue(R"(,"maxRunning":1)");
+    cluster.call(queue.push(0, "busy", 1'000));
+    const auto& running = workers.emplace_back(cluster, queue, SimulatedWorkers::Options{1, 100});
+    for (int round = 1; round <= 3; ++round) {
+        cluster.run_for(3s);
+        cluster.call(queue.push(0, "small", 4));
+        for (const auto end = running.starts().size() + 10; running.starts().size() < end;) {
+            cluster.run_for(50ms);
+        }
+        EXPECT_EQ(std::ranges::count(running.starts(), "small"), 4 * round);
+    }
+}
+
 TEST_P(DefaultShares, AnOperatorsWeightAppliesToRunningWork) {
     SimulatedQueue& queue = keyed_queue("");
     cluster.call(queue.push(0, "gold", 500));

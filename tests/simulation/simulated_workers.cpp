@@ -59,8 +59,8 @@ void SimulatedWorkers::run(std::size_t worker, const std::vector<PoppedJob>& job
         cluster_.after(duration, [this, worker, ack, is_last] {
             cluster_.send(ack, [this, worker, is_last](const http::Reply& reply) {
                 EXPECT_EQ(reply.status, 200) << reply.body;
-                if (is_last) {
-                    pop(worker);
+                if (is_last) { // later than the claim of any pop that this ack has woken
+                    cluster_.after(std::chrono::milliseconds(1), [this, worker] { pop(worker); });
                 }
             });
         });

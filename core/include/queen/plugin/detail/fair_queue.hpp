@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <deque>
+#include <limits>
 #include <set>
 #include <tuple>
 #include <unordered_map>
@@ -36,8 +37,9 @@ public:
     struct Account {
         std::string_view name{};
         double weight = 1;
-        ByLevel service{}; ///< messages or seconds, divided by weight
-        int level = 0;     ///< of its first item
+        ByLevel service{};   ///< messages or seconds, divided by weight
+        double reserved = 0; ///< the part of `service` that claims in progress may yet refund
+        int level = 0;       ///< of its first item
         std::size_t members = 0;
         bool retired = false; ///< listed in `retired_`
         std::set<Item*, ByKey> queued{};
@@ -46,6 +48,7 @@ public:
         UsualDuration duration{};
         std::uint64_t arrival = 0;              ///< orders the shares that have equal service
         std::optional<std::uint64_t> left_at{}; ///< `turns_` when it was last in `active_`
+        std::optional<typename std::set<Account*, ByKey>::iterator> place{}; ///< in `active_`
 
         auto key() const { return std::tuple(-level, service[level], arrival, name); }
     };
@@ -115,6 +118,7 @@ public:
         const double least = first.service[first.level];
         double& time = virtual_time_[first.level];
         time = std::clamp(time + unit / static_cast<double>(active_.size()), least, least + unit);
+        unit_ = unit;
         ++turns_;
     }
     /// Whether shares with equal service go in the order of their arrival, and not of their names.
@@ -122,10 +126,13 @@ public:
 
     /// @param service negative for a refund
     void serve(Account& account, int level, double service) {
-        auto node = active_.extract(&account);
         account.service[level] += service;
-        active_.insert(std::move(node));
+        if (account.place) {
+            account.place = active_.insert(active_.extract(*account.place)).position;
+        }
     }
+    /// Says that a share was not idle while it had no items: a claim had reserved them in vain.
+    void keep_place(Account& account) const { account.left_at = turns_; }
 
     /// Counts against the limits of a share.
     /// @param messages a negative count refunds an estimate
@@ -179,7 +186,8 @@ private:
     void relist(Account& account, std::optional<SteadyTime> resumes_at) {
         if (account.resumes_at) {
             suspended_.erase(&account);
-        } else if (active_.erase(&account) > 0) {
+        } else if (const auto place = std::exchange(account.place, std::nullopt)) {
+            active_.erase(*place);
             account.left_at = turns_;
         }
         account.resumes_at = resumes_at;
@@ -197,14 +205,17 @@ private:
             account.service[level] = std::max(account.service[level], start_for(account));
             account.arrival = by_arrival_ ? ++arrivals_ : 0;
         }
-        active_.insert(&account);
+        account.place = active_.insert(active_.begin(), &account);
     }
-    /// Only a new share may start behind the one that is in front.
+    /// Only a new share may start behind the one that is in front, and by no more than a job.
     double start_for(const Account& account) const {
         const double time = virtual_time_[account.level];
-        return account.left_at && !empty() && (*active_.begin())->level == account.level
-                   ? std::min(time, (*active_.begin())->service[account.level])
-                   : time;
+        const Account* first = empty() ? nullptr : *active_.begin();
+        if (first == nullptr || first->level != account.level) {
+            return time;
+        }
+        const double received = first->service[account.level] - first->reserved;
+        return std::min(time, account.left_at ? received : received + unit_);
     }
     /// @param until nullopt resumes the account
     void suspend(Account& account, std::optional<SteadyTime> until) {
@@ -218,6 +229,7 @@ private:
     std::set<Account*, ByResumeTime> suspended_;
     std::deque<Account*> retired_;
     ByLevel virtual_time_{};
+    double unit_ = std::numeric_limits<double>::infinity(); ///< of the last advance_by_job()
     std::uint64_t turns_ = 0, arrivals_ = 0;
     bool by_arrival_ = false;
 };

@@ -10,6 +10,12 @@
 
 namespace queen::plugin::detail {
 
+struct ByReadyTime {
+    bool operator()(const auto* a, const auto* b) const {
+        return std::pair(a->due(), a->sequence) < std::pair(b->due(), b->sequence);
+    }
+};
+
 /// What RankedPartitions knows about one partition.
 struct RankedEntry {
     enum class State { added, ready, detached, blocked, resting };
@@ -19,6 +25,7 @@ struct RankedEntry {
     Uuid id;
     Account* account = nullptr;
     Reservations<RankedEntry>::Consumer* consumer = nullptr; ///< while it is in `reserved_`
+    std::optional<std::set<RankedEntry*, ByReadyTime>::iterator> unlimited_place;
     State state = State::added;
     Backlog backlog; ///< without `batch`
     Backlog batch;   ///< leased through this source
@@ -26,8 +33,9 @@ struct RankedEntry {
     std::uint32_t running_limit = 0; ///< 0: none is known
     JobLedger ledger;                ///< if the source shares time
     int ledger_level = 0;            ///< at which those jobs were charged
-    Nanoseconds last_duration{0};    ///< of a job, as of `acked_at`; 0: none is known
-    SteadyTime acked_at;             ///< or when it was added
+    Nanoseconds last_duration{0};    ///< of a job, by the latest ack; 0: none is known
+    SteadyTime ended_at;             ///< when a job was last seen to end, or the entry was added
+    std::uint64_t last_claimed = 0;  ///< the jobs of the latest claim
     SteadyTime running_trusted_until;
 
     int claims = 0;             ///< the pops that have it on offer
@@ -65,12 +73,6 @@ struct RankedEntry {
     bool can_be_offered() const { return claims == 0 || (shareable && unreserved() > 0); }
     SteadyTime due() const { return std::max(ready_at, not_before); }
     const Account* metered() const { return account->throttle.limits_rate() ? account : nullptr; }
-};
-
-struct ByReadyTime {
-    bool operator()(const RankedEntry* a, const RankedEntry* b) const {
-        return std::pair(a->due(), a->sequence) < std::pair(b->due(), b->sequence);
-    }
 };
 
 } // namespace queen::plugin::detail

@@ -115,8 +115,10 @@ public:
         }
         const std::uint64_t jobs =
             acked ? entry.running - std::min(entry.running, running.finished) : running.jobs;
+        if (acked || jobs <= entry.last_claimed) {
+            entry.ended_at = now;
+        }
         if (acked) {
-            entry.acked_at = now;
             entry.last_duration = last_duration_ =
                 running.leased_for.value_or(running.duration.value_or(Nanoseconds{0}) /
                                             static_cast<Nanoseconds::rep>(running.finished));
@@ -211,7 +213,7 @@ protected:
         if (found == entries_.end()) {
             auto entry = std::make_unique<Entry>();
             entry->name = name;
-            entry->ready_at = entry->acked_at = now;
+            entry->ready_at = entry->ended_at = now;
             entry->sequence = ++added_;
             entry->next_turn = current_turn_ + 1;
             const Share share = ranking_.share(scope_, name);
@@ -273,14 +275,14 @@ protected:
 
     /// Jobs also end through other brokers, and only a claim would show that. A count that keeps
     /// its partition from being claimed therefore falls by one after the time of a job, and ever
-    /// more slowly while no ack arrives.
+    /// more slowly while its jobs are not seen to end.
     void trust_running(Entry& entry, std::uint64_t jobs, SteadyTime now) {
         trusted_.erase({entry.running_trusted_until, &entry});
         const auto duration =
             entry.last_duration.count() > 0 ? entry.last_duration : last_duration_;
         if (jobs > 0 && ranking_.evens_running_jobs()) {
             entry.running_trusted_until =
-                now + std::max<Nanoseconds>(duration, now - entry.acked_at);
+                now + std::max<Nanoseconds>(duration, now - entry.ended_at);
             trusted_.emplace(entry.running_trusted_until, &entry);
         }
     }
@@ -322,7 +324,9 @@ protected:
                 reserved_.erase(*std::exchange(entry.consumer, nullptr), entry);
             } else if (rechecks_.erase(&entry) == 0) {
                 order_.erase(*entry.account, entry);
-                unlimited_.erase(&entry);
+                if (const auto place = std::exchange(entry.unlimited_place, std::nullopt)) {
+                    unlimited_.erase(*place);
+                }
             }
             --ready_partitions_;
             ready_messages_ -= entry.backlog.messages;
@@ -383,7 +387,7 @@ protected:
         if (entry.consumer == nullptr) {
             order_.insert(*entry.account, entry);
             if (!throttle.limited()) {
-                unlimited_.insert(unlimited_.end(), &entry);
+                entry.unlimited_place = unlimited_.insert(unlimited_.end(), &entry);
             }
         }
     }

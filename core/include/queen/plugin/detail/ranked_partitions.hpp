@@ -20,6 +20,7 @@ public:
         std::uint64_t marked, priority_reports;
         bool unverified;
         std::uint64_t count = 0; ///< the reserved messages
+        double service = 0;      ///< its part of Account::reserved
     };
 
     /// The result of one take().
@@ -152,6 +153,12 @@ private:
             messages -= count;
             partitions -= is_new ? 1 : 0;
             serve(*entry, offer.level, static_cast<double>(count) * offer.job_cost);
+            if (keyed_) {
+                const double service =
+                    static_cast<double>(count) * offer.job_cost / entry->account->weight;
+                offer.service += service;
+                entry->account->reserved += service;
+            }
             charge(*entry, static_cast<double>(count), true, now);
             attach(*entry, now);
         }
@@ -258,7 +265,7 @@ private:
         if (ranking_.shares_time() && longest.running > 0) { // it has its share of the workers
             auto node = unlimited_.extract(unlimited_.begin());
             longest.ready_at = now;
-            unlimited_.insert(std::move(node));
+            longest.unlimited_place = unlimited_.insert(unlimited_.end(), std::move(node));
             return order_.front();
         }
         offers.overdue = offers.counted
@@ -270,10 +277,16 @@ private:
 
     void apply(const Offer& offer, const Verdict& verdict, SteadyTime now) {
         Entry& entry = *offer.entry;
-        detach(entry);
+        // Most spares are not reached, and stay where they are.
+        const bool stays = offer.count == 0 && verdict.kind == VerdictKind::requeue &&
+                           entry.state == State::ready && entry.backlog.messages > 0;
+        if (!stays) {
+            detach(entry);
+        }
         joinable_.erase(&entry);
         --entry.claims;
         entry.reserved -= offer.count;
+        entry.account->reserved -= offer.service;
         identify(entry, verdict.partition_id);
         if (verdict.kind == VerdictKind::requeue) {
             entry.unverified |= offer.unverified || !entry.shareable;
@@ -285,6 +298,7 @@ private:
         charge(entry, more, entry.leased || entry.claims > 0, now);
         if (verdict.frames > 0) {
             count_turns(entry, verdict.frames);
+            entry.last_claimed = verdict.frames;
             entry.running += verdict.shared() ? verdict.frames : 0;
             if (charges_time_ && (entry.leased || verdict.shared())) {
                 entry.ledger.open(verdict.frames, offer.job_cost, now);
@@ -292,7 +306,12 @@ private:
             }
         }
         entry.settled_at = now;
-        attach_or_remove(entry, now);
+        if (keyed_ && more < 0 && entry.backlog.messages > 0) {
+            order_.keep_place(*entry.account);
+        }
+        if (!stays) {
+            attach_or_remove(entry, now);
+        }
     }
 
     /// For a partition that the claim has reached.
