@@ -16,4 +16,3 @@ add_library(queen_conformance STATIC
   timers_conformance.cpp)
 target_compile_definitions(queen_conformance PRIVATE QUEEN_STANDALONE_CHECKS)
 target_link_libraries(queen_conformance PUBLIC queen::pluginhost PRIVATE queen_warnings)
-queen_optimize_less(queen_conformance)

@@ -4,28 +4,26 @@
 #include <queen/plugin/detail/reservations.hpp>
 
 #include <algorithm>
+#include <map>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <utility>
 
 namespace queen::plugin::detail {
 
-struct ByReadyTime {
-    bool operator()(const auto* a, const auto* b) const {
-        return std::pair(a->due(), a->sequence) < std::pair(b->due(), b->sequence);
-    }
-};
-
 /// What RankedPartitions knows about one partition.
 struct RankedEntry {
     enum class State { added, ready, detached, blocked, resting };
     using Account = FairQueue<RankedEntry>::Account;
+    /// By ready_time(). It holds its keys, because a search would otherwise touch many entries.
+    using ByWait = std::map<std::pair<SteadyTime, std::uint64_t>, RankedEntry*>;
 
     std::string name;
     Uuid id;
     Account* account = nullptr;
     Reservations<RankedEntry>::Consumer* consumer = nullptr; ///< while it is in `reserved_`
-    std::optional<std::set<RankedEntry*, ByReadyTime>::iterator> unlimited_place;
+    std::optional<ByWait::iterator> unlimited_place;
     State state = State::added;
     Backlog backlog; ///< without `batch`
     Backlog batch;   ///< leased through this source
@@ -72,7 +70,14 @@ struct RankedEntry {
     }
     bool can_be_offered() const { return claims == 0 || (shareable && unreserved() > 0); }
     SteadyTime due() const { return std::max(ready_at, not_before); }
+    ByWait::key_type ready_time() const { return {due(), sequence}; }
     const Account* metered() const { return account->throttle.limits_rate() ? account : nullptr; }
+};
+
+struct ByReadyTime {
+    bool operator()(const RankedEntry* a, const RankedEntry* b) const {
+        return a->ready_time() < b->ready_time();
+    }
 };
 
 } // namespace queen::plugin::detail

@@ -387,7 +387,7 @@ protected:
         if (entry.consumer == nullptr) {
             order_.insert(*entry.account, entry);
             if (!throttle.limited()) {
-                entry.unlimited_place = unlimited_.insert(unlimited_.end(), &entry);
+                entry.unlimited_place = unlimited_.emplace_hint(unlimited_.end(), entry.ready_time(), &entry);
             }
         }
     }
@@ -469,7 +469,7 @@ protected:
     std::unordered_map<std::string_view, std::unique_ptr<Entry>> entries_;
     std::unordered_map<Uuid, Entry*> by_id_;
     FairQueue<Entry> order_;
-    std::set<Entry*, ByReadyTime> unlimited_; ///< the entries of `order_` that may become overdue
+    Entry::ByWait unlimited_; ///< the entries of `order_` that may become overdue
     Reservations<Entry> reserved_;
     std::set<Entry*, ByReadyTime> rechecks_; ///< leased entries that count against a limit
     std::set<Entry*, ByReadyTime> blocked_;

@@ -54,11 +54,14 @@ public:
                       .counted = take.unordered && (keyed_ || ranking_.evens_running_jobs())};
         reserve_batch(take, offers, now);
         add_spares(take, offers, now);
+        // Backwards, each spare returns to the front of the order without a search.
+        for (std::size_t i = offers.list.size(); i-- > 0;) {
+            attach(*offers.list[i].entry, now);
+        }
         bool has_room = true;
         for (std::size_t i = 0; i < offers.list.size(); ++i) {
             const Offer& offer = offers.list[i];
             Entry& entry = *offer.entry;
-            attach(entry, now);
             if (offers.counted && entry.state == State::detached) {
                 joinable_.insert(&entry);
             }
@@ -258,13 +261,14 @@ private:
         if (!keyed_) {
             order_.advance();
         }
-        if (unlimited_.empty() || now - (*unlimited_.begin())->due() <= max_wait_) {
+        if (unlimited_.empty() || now - unlimited_.begin()->second->due() <= max_wait_) {
             return order_.front();
         }
-        Entry& longest = **unlimited_.begin();
+        Entry& longest = *unlimited_.begin()->second;
         if (ranking_.shares_time() && longest.running > 0) { // it has its share of the workers
             auto node = unlimited_.extract(unlimited_.begin());
             longest.ready_at = now;
+            node.key() = longest.ready_time();
             longest.unlimited_place = unlimited_.insert(unlimited_.end(), std::move(node));
             return order_.front();
         }
