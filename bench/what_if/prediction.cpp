@@ -22,6 +22,21 @@ double highest_quantile(const CustomerWaits& customers, double quantile) {
     return highest;
 }
 
+/// How far a predicted p95 wait is from the recorded one.
+struct Deviation {
+    double tolerances = -1;
+    std::string text;
+};
+
+Deviation deviation_of(std::string_view whose, double real_ms, double predicted_ms,
+                       double tolerance) {
+    constexpr double kToleranceMs = 100;
+    return {std::abs(real_ms - predicted_ms) /
+                std::max(kToleranceMs, tolerance * std::max(real_ms, predicted_ms)),
+            "the p95 wait of " + std::string(whose) + " was " + replay::format_time(real_ms) +
+                ", and the model gives " + replay::format_time(predicted_ms) + "."};
+}
+
 } // namespace
 
 Predictor::Predictor(const replay::Recording& recording, std::optional<Nanoseconds> work_time)
@@ -140,7 +155,7 @@ void Predictor::add_curves(Prediction& prediction, const Times& times) const {
 /// Both sides stop at the end of the recording, so jobs that still waited then count alike.
 SelfCheck Predictor::check(const Times& times) const {
     constexpr std::int64_t kEnoughJobs = 200; // the p95 of fewer is mostly chance
-    constexpr double kToleranceMs = 100, kTolerance = 0.25;
+    constexpr double kTolerance = 0.25, kMedianTolerance = 0.5;
     if (std::ranges::none_of(recording_.arrivals,
                              [](const auto& arrival) { return arrival.wait.has_value(); })) {
         return {.text = "The recording has no waits, so the model cannot be checked against them."};
@@ -149,6 +164,7 @@ SelfCheck Predictor::check(const Times& times) const {
         Waits real, predicted;
     };
     std::map<std::string_view, Pair> pairs;
+    CustomerWaits all_real, all_predicted;
     for (std::size_t job = 0; job < times.size(); ++job) {
         const replay::Arrival& arrival = recording_.arrivals[job];
         if (arrival.wait || arrival.open) {
@@ -156,35 +172,36 @@ SelfCheck Predictor::check(const Times& times) const {
             Pair& pair =
                 pairs[customer.jobs >= kEnoughJobs ? std::string_view(customer.listed_as) : "*"];
             const auto until_the_end = recording_.closes - arrival.time;
-            pair.real.add(std::min(arrival.wait.value_or(until_the_end), until_the_end));
-            pair.predicted.add(std::min<Nanoseconds>(wait_of(job, times), until_the_end));
+            const auto real = std::min(arrival.wait.value_or(until_the_end), until_the_end);
+            const auto predicted = std::min<Nanoseconds>(wait_of(job, times), until_the_end);
+            pair.real.add(real);
+            pair.predicted.add(predicted);
+            all_real[customer.name].add(real);
+            all_predicted[customer.name].add(predicted);
         }
     }
-    double worst = -1; // in tolerances
+    Deviation worst;
     std::size_t misses = 0;
-    std::string example;
     for (const auto& [name, pair] : pairs) {
-        const double real = pair.real.milliseconds(0.95);
-        const double predicted = pair.predicted.milliseconds(0.95);
-        const double error = std::abs(real - predicted) /
-                             std::max(kToleranceMs, kTolerance * std::max(real, predicted));
-        misses += error > 1 ? 1 : 0;
-        if (error > worst) {
-            worst = error;
-            example = "the p95 wait of " +
-                      std::string(pairs.size() == 1 ? "all jobs"
-                                  : name == "*"     ? "the smaller customers"
-                                                    : name) +
-                      " was " + replay::format_time(real) + ", and the model gives " +
-                      replay::format_time(predicted) + ".";
+        const std::string_view pooled = pairs.size() == 1 ? "all jobs" : "the smaller customers";
+        Deviation next = deviation_of(pairs.size() == 1 || name == "*" ? pooled : name,
+                                      pair.real.milliseconds(0.95),
+                                      pair.predicted.milliseconds(0.95), kTolerance);
+        misses += next.tolerances > 1 ? 1 : 0;
+        if (next.tolerances > worst.tolerances) {
+            worst = std::move(next);
         }
     }
-    if (10 * misses <= pairs.size()) {
+    // Verdicts rest on the median customer, whose error a small flood would hide in the pool.
+    const Deviation median = deviation_of("the median customer", typical_wait(all_real),
+                                          typical_wait(all_predicted), kMedianTolerance);
+    const bool most_agree = 10 * misses <= pairs.size();
+    if (most_agree && median.tolerances <= 1) {
         return {SelfCheck::Outcome::agrees,
-                "The model agrees with the recorded waits. At worst, " + example};
+                "The model agrees with the recorded waits. At worst, " + worst.text};
     }
     return {SelfCheck::Outcome::disagrees,
-            "The model does not match the recording: " + example +
+            "The model does not match the recording: " + (most_agree ? median : worst).text +
                 " Check the assumptions below, and correct them with --set."};
 }
 

@@ -121,3 +121,12 @@ class Replay(Case):
         self.enqueue(queue, ["big-1", "big-2", "acme", "globex"])
         report = self.replay(queue, {"a": "hotlist", "b": "fair_prefixes"})
         self.assertCountEqual([row["prefix"] for row in report["prefixes"]], ["big", "acme", "globex"])
+
+    def test_more_slots_than_a_replay_can_connect_are_an_assumption(self):
+        header = {"format": "queen-recording", "version": 3, "queue": "q", "delivery": "unordered",
+                  "workers": {"slots": 50_000}}
+        with tempfile.TemporaryDirectory() as folder:
+            with open(f"{folder}/recording.jsonl", "w") as file:
+                print(json.dumps(header), *(f'[{1000 * n},"a",10]' for n in range(20)), sep="\n", file=file)
+            report = bench("ab", "--replay", file.name, "--report", os.devnull)
+        self.assertIn("more than a replay can connect", report)

@@ -100,6 +100,12 @@ class WhatIf(unittest.TestCase):
             self.assertTrue(self.bench().startswith(start))
             self.assertEqual(self.setups("--try", "slots=40")[1]["outcome"], outcome)
 
+    def test_a_small_flood_does_not_hide_wrong_waits_of_the_others(self):
+        flood = [job for n in range(15) for job in jobs("flood", 10, wait=n * SECOND)]
+        for wait, expected in [(0, "The model agrees"), (3 * SECOND, "recording: the p95 wait of the median customer")]:
+            self.write(flood + jobs("a", 5, at=20, wait=wait) + jobs("b", 5, at=30, wait=wait), closes=100 * SECOND)
+            self.assertIn(expected, self.bench())
+
     def test_unseen_deliveries_need_a_description_and_unfinished_jobs_do_not(self):
         self.write(jobs("a", 80) + [[0, "a", 10]] * 20)
         self.assertIn("80 of 100 deliveries", self.setups("--try", "slots=40")[1]["verdict"])
