@@ -1,13 +1,15 @@
-"""The places of failures, the percentiles of tasks, and the top keys of a queue."""
+"""The places of failures, the percentiles of tasks, the top keys of a queue, and the history of a group."""
 import re
+from concurrent.futures import ThreadPoolExecutor
 
 from clock import Clock
 from harness import DAY, HOUR, Broker, Case, Queue, column, fence
+from support import eventually
 
 
 def setUpModule() -> None:
     global broker, clock
-    broker = Broker("statistics: {interval: 1h}")
+    broker = Broker("statistics: {interval: 1h}\nanalytics: {interval: 1s}")
     clock = Clock(broker)
 
 
@@ -91,6 +93,17 @@ class Percentiles(Case):
                                  r'le="(.*)"} (\d+)', metrics)
             self.assertLessEqual(expected.items(), {float(bound): int(n) for bound, n in buckets}.items())
 
+    def test_a_report_waits_for_counts_that_are_being_stored(self) -> None:
+        queue = Queue(broker)
+        blocked = "select count(*) from pg_locks where relation = 'queen.task_minutes'::regclass and not granted"
+        with ThreadPoolExecutor() as pool, broker.session("begin; lock queen.task_minutes in share mode; select 1;"):
+            finish(queue, [{"durationMs": 10}])
+            pool.submit(broker.get, "/tasks")
+            eventually(lambda: clock.session.run(blocked) != "0")
+            report = pool.submit(broker.get, "/tasks", queue=queue.name)
+            broker.sql("select")  # takes longer than a report that does not wait
+        self.assertEqual(column(report.result()["tasks"], "completed"), [1])
+
     def test_the_broker_and_the_database_agree_on_every_bucket(self) -> None:
         queue, times = Queue(broker), {0, 365 * DAY, *(round(1.15 ** n) for n in range(170))}
         finish(queue, [{"taskName": str(time), "waitMs": time} for time in times])
@@ -134,3 +147,36 @@ class TopKeys(Case):
         call = f"select queen.top_keys_v1(tenant_id, name) from queen.queues where id = {queue.id}"
         plan = clock.session.run(f"{call}; explain (analyze, buffers) {call}")
         self.assertLess(int(re.findall(r"shared hit=(\d+)", plan)[0]), keys / 2)
+
+
+class GroupHistory(Case):
+    def setUp(self) -> None:
+        self.queue = Queue(broker)
+        broker.push(self.queue.name, 9)
+        eventually(lambda: broker.sql("select count(*) from queen.broker_minutes") != "0")
+
+    def consume(self, **counts: int) -> None:
+        for group, count in counts.items():
+            self.queue.pop(consumerGroup=group, batch=count, autoAck="true")
+        self.queue.conditions()  # refreshes the statistics
+        clock.advance(60_000)
+
+    def history(self, **group: str) -> list[int]:
+        return column(broker.get("/analytics/queue-ops", queue=self.queue.name, **group)["backlog"], "messages")
+
+    def test_each_group_has_its_own_changes_until_it_is_deleted(self) -> None:
+        self.consume(fast=4, slow=1)
+        self.consume(fast=4)
+        self.assertEqual([self.history(group="fast"), self.history(group="slow"), self.history()], [[5, 1], [8], [8]])
+        broker.native("DELETE", "/consumer-groups/fast")
+        self.consume()
+        self.assertEqual(self.history(group="fast"), [])
+
+    def test_a_group_keeps_120_changes(self) -> None:
+        self.consume(g=1)
+        rows = f"from queen.group_backlogs where queue_id = {self.queue.id}"
+        broker.sql("insert into queen.group_backlogs "
+                   f"select queue_id, consumer_group, minute - generate_series(1, 200) * interval '1 day', 9 {rows}")
+        self.consume(g=1)
+        self.assertEqual(broker.sql(f"select count(*) {rows}"), "120")
+        self.assertEqual(self.history(group="g"), [9, 8, 7])

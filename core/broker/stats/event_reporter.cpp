@@ -117,6 +117,7 @@ Task<Result<void>> EventReporter::report_tasks() {
 }
 
 Task<Result<void>> EventReporter::report() {
+    QUEEN_AWAIT(const auto turn, turn_.lock());
     QUEEN_CHECK(report_tasks());
     const std::vector<QueueEvent> events = take_due();
     if (events.empty()) {

@@ -1,4 +1,5 @@
 #pragma once
+#include "base/async_mutex.hpp"
 #include "base/result.hpp"
 #include "base/task.hpp"
 #include "base/workers.hpp"
@@ -15,7 +16,7 @@ class Consumers;
 
 /// Stores this broker's queue events and task counts, from which the database derives the
 /// conditions of queues, and logs the events that harm messages.
-/// Locks: `mutex_` is a leaf.
+/// Locks: `turn_`, then `mutex_`, which is a leaf.
 /// @thread any
 class EventReporter {
 public:
@@ -34,11 +35,13 @@ public:
         std::function<void(const std::string&)> warn;
     };
 
-    explicit EventReporter(Dependencies dependencies) : with_(std::move(dependencies)) {}
+    explicit EventReporter(Dependencies dependencies)
+        : with_(std::move(dependencies)), turn_(with_.workers) {}
 
     void add(metrics::QueueEvent event) const { with_.events.add(std::move(event)); }
     Task<> run(std::stop_token stop);
-    /// Reports what has happened since the last call.
+    /// Reports what has happened since the last call. It waits for that call, so that a read
+    /// afterwards finds everything.
     Task<Result<void>> report();
 
 private:
@@ -46,6 +49,7 @@ private:
     Task<Result<void>> report_tasks();
 
     const Dependencies with_;
+    AsyncMutex turn_;
     std::mutex mutex_;
     SteadyTime taken_at_ = SteadyTime::min();
     std::map<metrics::QueueEvent, SteadyTime> reported_;
