@@ -22,6 +22,7 @@ import {
   type MessageAddress,
 } from '../ui/layout';
 import { PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
+import { argumentsOf } from './job';
 import { BROWSING } from './messages';
 
 interface DeadLetter extends MessageAddress {
@@ -158,6 +159,8 @@ function Source({ letter: { queue, partition, consumerGroup }, oneQueue }: { let
   );
 }
 
+const previewOf = ({ taskName, data }: DeadLetter) => (taskName ? argumentsOf(data) : data);
+
 const columns = (oneQueue: boolean): Column<DeadLetter>[] => [
   {
     title: 'Message',
@@ -166,7 +169,7 @@ const columns = (oneQueue: boolean): Column<DeadLetter>[] => [
       <div class="lines">
         {row.taskName && <TaskLink queue={row.queue} taskName={row.taskName} />}
         {row.jobId ? <JobLink queue={row.queue} jobId={row.jobId} /> : <MessageLink to={row} />}
-        {row.payloadAvailable ? <Preview value={row.data} /> : <small>Payload not loaded</small>}
+        {row.payloadAvailable ? <Preview value={previewOf(row)} /> : <small>Payload not loaded</small>}
         <small>Failed {time(row.failedAt)}</small>
       </div>
     ),

@@ -101,7 +101,7 @@ export function taskCall(data: unknown) {
   return typeof task === 'string' && args !== undefined ? { task, args } : undefined;
 }
 
-const argumentsOf = (data: unknown) => taskCall(data)?.args ?? data;
+export const argumentsOf = (data: unknown) => taskCall(data)?.args ?? data;
 
 /** The payload is in the job's message, or in its timer while the job waits for a time. */
 function payloadUrl({ queue, partitionId, transactionId, offset, timerKey }: JobDetail) {
@@ -136,6 +136,16 @@ function Arguments({ job }: { job: JobDetail }) {
   );
 }
 
+function HookState({ queue, state }: { queue: string; state: State }) {
+  const failing = state === 'retrying' || state === 'dead';
+  return (
+    <>
+      <StateBadge job={{ state }} />{' '}
+      {failing && <a href={href('queue', { queue: `${queue}$failures` })}>Show errors</a>}
+    </>
+  );
+}
+
 function Properties({ job }: { job: JobDetail }) {
   const { queue, partition, partitionId, transactionId, offset, taskName, waitsFor, parent, children, worker } = job;
   const stored = partitionId && transactionId && offset !== null && job.state !== 'removed';
@@ -152,7 +162,7 @@ function Properties({ job }: { job: JobDetail }) {
           ...(parent && { Parent: parent.jobId && <JobLink queue={parent.queue} jobId={parent.jobId} /> }),
           ...(children && { Children: describeChildren(children) }),
           ...(job.hookRan && { 'Failure hook': 'Has started' }),
-          ...(job.hookState && { 'Failure hook': STATES[job.hookState].label }),
+          ...(job.hookState && { 'Failure hook': <HookState queue={queue} state={job.hookState} /> }),
           Queue: <QueueLink queue={queue} />,
           Partition: partition && <a href={href('messages', { queue, partition })}>{partition}</a>,
           Message: stored ? <MessageLink to={{ partitionId, transactionId, offset }} /> : transactionId,

@@ -59,7 +59,7 @@ export function Overview() {
       <SuspendedJobs waits={suspended} limit={8} />
       <Traffic />
       <div class="columns wide-first">
-        <Card title="Largest backlogs" note="Time under a limit does not count as waiting">
+        <Card title="Largest backlogs" note="Time under a limit counts only if the queue stalls or falls behind">
           <Loaded from={groups}>
             {({ rows }) => (
               <Table rows={rows} columns={backlogColumns} empty="Nothing has consumed from a queue yet." />

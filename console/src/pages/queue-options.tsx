@@ -193,7 +193,9 @@ function Sources({ queue, options, sources }: { queue: string; options: QueueOpt
     );
   return (
     <Card title="Where values come from">
-      <p>An operator’s value overrides the one that the application declares. Unlisted options have their defaults.</p>
+      <p class="explanation muted">
+        An operator’s value overrides the one that the application declares. Unlisted options have their defaults.
+      </p>
       <Facts items={Object.fromEntries(items)} />
     </Card>
   );
