@@ -6,6 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { dirname } from 'node:path';
 import { after, afterEach, before, describe, it } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
 import { Broker } from '../sdk/broker.mjs';
 import { launch, rejectGarbage, Tab } from './browser.mjs';
 import { Clock, Service, Shop, until } from './stage.mjs';
@@ -40,6 +41,11 @@ let api, browser, clock, page, tab;
 const inBoth = (act) => Promise.all(Object.values(shops).map(act));
 const completed = async (queue) => (await api.totals(queue)).completed;
 
+async function reasons(queue) {
+  const { conditions } = await api.get('resources/conditions');
+  return conditions.filter((condition) => condition.queue === queue).map(({ reason }) => reason);
+}
+
 async function workNormally(shop) {
   shop.worker = shop.start(...SERVED);
   shop.exporter = shop.start('exports');
@@ -51,6 +57,9 @@ async function workNormally(shop) {
   // The usual duration of this task must not include the worker's start.
   await shop.enqueue({ index: 5 });
   await until(async () => (await completed(shop.queue('search'))) >= 5);
+  const usual = async () => (await api.get(`tasks?queue=${shop.queue('search')}`)).tasks[0];
+  await until(async () => (await usual())?.completed === 5);
+  shop.usualIndexMs = (await usual()).durationP95Ms;
 }
 
 async function startIncidents(shop) {
@@ -67,6 +76,9 @@ async function workOneMinute(shop) {
   const { queue } = shop;
   await shop.enqueue({ index: 30, post: 3, geocode: 1 });
   for (const customer of ['gold-acme', 'zenith']) await shop.enqueue({ upload: 2 }, { customer });
+  // Workers measure real time, so the slow service must take several times what the fast one took on this machine.
+  await service.holds(queue('search'), 10);
+  await setTimeout(4 * shop.usualIndexMs);
   for (const name of ['search', 'nightly']) {
     const earlier = await completed(queue(name));
     await service.release(queue(name), 10);
@@ -76,6 +88,7 @@ async function workOneMinute(shop) {
   if (clock.minutes === MINUTES - 1) {
     // The broker repeats this event only every 30 real seconds, so an earlier one would have lapsed.
     await shop.enqueue({ digest: 3 });
+    await until(async () => (await reasons(queue('reports'))).includes('unknown_task'));
     await until(async () => (await api.get(`workers?queue=${queue('sync')}`)).workers[0].jobs.length > 0);
   }
   if (clock.minutes <= 3) await once(shop.start('images'), 'exit');
@@ -124,7 +137,7 @@ describe('incidents with real workers', () => {
 
     browser = await launch();
     page = await browser.newPage({ viewport: { width: 1440, height: 960 } });
-    await page.clock.setSystemTime(clock.now());
+    await page.clock.setFixedTime(clock.now());
     await rejectGarbage(page);
     tab = new Tab(page, api.broker.url);
   });
@@ -173,6 +186,24 @@ describe('incidents with real workers', () => {
       await link('digest', incident('reports')).waitFor();
       await link('thumbnail', incident('images')).waitFor();
       await link('Show their jobs', incident('docs$failures')).click();
+      await tab.sees('TypeError: the document has no status');
+    });
+
+    it(`${language}: counts the wait behind hung jobs, despite their limit`, async () => {
+      await tab.open('queue', { queue: queue('sync') });
+      await tab.sees(/^[789][\d.]* min$/, tab.card('Consumer groups'));
+    });
+
+    it(`${language}: shows the dead letter`, async () => {
+      await tab.open('dead-letters', { queue: queue('docs') });
+      await tab.sees(/the file is damaged/);
+      await tab.sees('{"n":0}');
+    });
+
+    it(`${language}: leads from a dead job to the error of its hook`, async () => {
+      await api.push(queue('docs'), [{ task: 'convert', args: { n: 1 } }], { jobId: 'tracked', taskName: 'convert' });
+      await tab.open('job', { queue: queue('docs'), jobId: 'tracked' });
+      await link('Show errors', tab.fact('Failure hook')).click();
       await tab.sees('TypeError: the document has no status');
     });
 
@@ -225,4 +256,20 @@ describe('incidents with real workers', () => {
       await link(queue('reports'), tab.row('summary')).waitFor();
     });
   }
+
+  // This comes last, because the other queues get no more work.
+  it('stays quiet for the whole run of jobs that take 20 minutes', async () => {
+    const staysQuiet = async (shop) => assert.deepEqual(await reasons(shop.queue('video')), []);
+    while (clock.minutes <= 20) {
+      await nextMinute(SERVED);
+      await inBoth(staysQuiet);
+    }
+    await inBoth(async ({ queue }) => {
+      await service.release(queue('video'), 10);
+      await until(async () => (await completed(queue('video'))) === 10);
+      await service.holds(queue('video'), 5);
+    });
+    await nextMinute(SERVED);
+    await inBoth(staysQuiet);
+  });
 });

@@ -243,6 +243,22 @@ describe('jobs in the console', () => {
     await tab.sees('7', chart);
   });
 
+  it('charts the earlier backlog of one group', async () => {
+    const queue = 'shared';
+    await api.push(queue, range(9));
+    await api.consume(queue, { consumerGroup: 'slow', batch: 1 });
+    await api.consume(queue, { consumerGroup: 'fast', batch: 4 });
+    const recorded = async () => (await api.get(`analytics/queue-ops?queue=${queue}&group=fast`)).backlog.at(-1);
+    while ((await recorded())?.messages !== 5) await api.post('stats/refresh');
+    api.sql(`update queen.group_backlogs set minute = minute - interval '45 minutes'`);
+    await api.consume(queue, { consumerGroup: 'fast', batch: 2 });
+    await tab.open('group', { queue, group: 'fast' });
+    const chart = page.getByRole('figure', { name: 'Backlog' });
+    await tab.sees('3', chart);
+    await chart.locator('.u-over').hover();
+    await tab.sees('5', chart);
+  });
+
   it('keeps long names and errors inside the page, on a laptop and on a phone', async () => {
     await page.reload(); // the notices of earlier tests would cover a phone's page
     const [queue, partition, consumerGroup, jobId] = ['q', 'p', 'g', 'j'].map((letter) => letter.repeat(150));

@@ -438,6 +438,11 @@ describe('the console', () => {
     }
   });
 
+  it('opens the charts of a canary with its earlier traffic', async () => {
+    await page.reload();
+    await page.getByRole('figure', { name: 'Claim time per message' }).locator('.plot:not(.blank)').waitFor();
+  });
+
   it('reports an experiment per group', async () => {
     const config = readFileSync(api.broker.file, 'utf8');
     writeFileSync(api.broker.file, config.replace('percent: 50', 'period: 100ms'));

@@ -82,25 +82,31 @@ export class Shop {
   }
 }
 
+/** Between its jumps, the clock runs this many times slower, so that a slow machine stages the same minutes. */
+const SLOWDOWN = 50;
+
 /**
  * Workers renew their leases and report in real time, so a jump of the clock does both for those that are alive.
  * Reading the clock takes a shared lock, so that no transaction spans a jump.
  */
 export class Clock {
   minutes = 0;
+  #start = Date.now();
 
   constructor(api) {
     this.api = api;
+    const start = `to_timestamp(${this.#start / 1000})`;
     api.sql(`
       create sequence public.minutes minvalue 0;
       select setval('public.minutes', 0);
       create or replace function queen._clock() returns timestamptz language plpgsql as $$ begin
         perform pg_advisory_xact_lock_shared(1, 1);
-        return clock_timestamp() + pg_sequence_last_value('public.minutes') * interval '1 minute';
+        return ${start} + (clock_timestamp() - ${start}) / ${SLOWDOWN}
+          + pg_sequence_last_value('public.minutes') * interval '1 minute';
       end $$`);
   }
 
-  now = () => Date.now() + this.minutes * 60_000;
+  now = () => this.#start + (Date.now() - this.#start) / SLOWDOWN + this.minutes * 60_000;
 
   /** `served` are the queues whose workers are alive. */
   skipMinute(served) {

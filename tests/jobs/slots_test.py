@@ -1,6 +1,7 @@
 """The depth's slotsWanted, on which an autoscaler sizes the workers."""
 from typing import Any
 
+from clock import Clock
 from harness import HOUR, Broker, Case, Queue
 from support import eventually
 
@@ -8,6 +9,7 @@ from support import eventually
 def setUpModule() -> None:
     global broker
     broker = Broker()
+    Clock(broker)  # no rate refills during a test
 
 
 def filled(jobs: int, keys: int = 1, **options: Any) -> Queue:
