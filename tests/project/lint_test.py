@@ -67,7 +67,7 @@ class Checkout(unittest.TestCase):
 class Tidy(Checkout):
     def setUp(self) -> None:
         super().setUp()
-        self.copy(".clang-tidy", "CMakePresets.json", ".ci/run", "tools/lib.sh",
+        self.copy(".clang-tidy", "CMakePresets.json", ".ci/run", ".ci/first-failures", "tools/lib.sh",
                   "tools/tidy", "tools/tidy_files.py", "tools/tidy_units.py")
         self.append("tools/lib.sh", "offers_package() { false; }\n")  # install nothing
         self.append("tools/tidy-exempt.txt", "tests/exempt.cpp\n")
@@ -150,3 +150,29 @@ class Lint(Checkout):
             self.append(name, f"TEXT = '{'x' * 100}'\n")
         self.call(ROOT / "tools/lint", "wide", fails=False)
         self.assertIn("narrow/module.py:1:101: E501", self.call(ROOT / "tools/lint", fails=True))
+
+
+class FirstFailures(Checkout):
+    def summary(self, *command: str) -> str:
+        self.append("log", self.call(*command, fails=True))
+        return self.call(ROOT / ".ci/first-failures", "log", fails=False)
+
+    def test_a_nested_node_test_is_named_without_its_suites(self) -> None:
+        self.append("suite.mjs", "import { describe, it } from 'node:test';\n"
+                    "describe('outer', () => describe('inner', () => {\n"
+                    "  it('passes', () => {});\n"
+                    "  it('breaks', () => Promise.reject(new Error('first\\nsecond')));\n"
+                    "}));\n")
+        self.assertRegex(self.summary("node", "--test-reporter=tap", "suite.mjs"),
+                         r"\Anot ok 2 - breaks\n( +location: .*\n)? +first\n +second\n\Z")
+
+    def test_only_the_first_python_tests_are_named(self) -> None:
+        self.append("suite.py", "import unittest\n"
+                    "class Case(unittest.TestCase):\n"
+                    "  def test_breaks(self):\n"
+                    "    for n in range(12):\n"
+                    "      with self.subTest(n): self.fail(f'reason {n}')\n")
+        summary = self.summary("/usr/bin/python3", "-m", "unittest", "-v", "suite")
+        self.assertRegex(summary,
+                         r"\AFAIL: test_breaks .*\n.*line 5.*\n.*\n.*Error: reason 0\nFAIL")
+        self.assertTrue(summary.endswith("reason 9\nand 2 more\n"), summary)
