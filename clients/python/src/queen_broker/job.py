@@ -128,7 +128,7 @@ class Job:
     @property
     def _steps(self) -> Steps | None:
         """None until the job uses steps."""
-        return vars(self).get("_used_steps")
+        return getattr(self, "_used_steps", None)  # `vars` would give every job a dictionary
 
     @property
     def _mistakes(self) -> Mistakes | None:

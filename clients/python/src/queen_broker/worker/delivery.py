@@ -19,12 +19,12 @@ class Delivery(Job):
     ) -> None:
         attempt = message["deliveryAttempt"]
         chosen_id, origin = first_ids(message)
-        super().__init__(
+        super().__init__(  # by position, which is faster
             chosen_id, queue, message["partition"], message["data"],
             message.get("headers", {}), attempt, message.get("jobId"), None,
             message.get("failures", 0) if settings.counts_failures else attempt - 1,
-            has_steps=message.get("hasSteps", False), _settings=settings,
-            _created_at=message["createdAt"], _origin=origin, _message_id=message["transactionId"],
+            False, message.get("hasSteps", False), settings, message["createdAt"],
+            message["transactionId"], origin,
         )
         self.partition_id: str = message["partitionId"]
         self.offset: int = message["offset"]
@@ -69,6 +69,8 @@ class Delivery(Job):
         """Returns the reason if the job must not start any more."""
         if handler.expires is not None and self.age > handler.expires:
             return f"the job expired, because it did not start within {handler.expires:g} s"
+        if not (self.task and ("expiresAt" in self.payload or "expiresInMs" in self.payload)):
+            return None
         if (at := self._time_in_payload("expiresAt")) is not None and at < time() and self.age >= 0:
             return "the job expired, because it did not start in time"
         within = self._time_in_payload("expiresInMs")

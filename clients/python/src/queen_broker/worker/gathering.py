@@ -21,10 +21,11 @@ class Gathering:
 
     def ended(self, urgent: bool) -> None:
         self._open -= 1
-        self._slow = min(self._slow, self._open)
+        if self._slow > self._open:
+            self._slow = self._open
         self._gathered += 1
         self._urgent |= urgent
-        if self._is_complete:
+        if not self._wait_ended.is_set() and self._is_complete:
             self._wait_ended.set()
 
     async def wait(self) -> None:
