@@ -180,7 +180,7 @@ export class App<Track extends boolean = false> {
 
   /** Adds a function that runs at least once for each job of any task that ends as dead or cancelled. */
   onFailure(hook: FailureHook, options: HookOptions = {}): void {
-    const { compensates } = checkOptions('onFailure', options, HOOK, reject);
+    const { compensates } = checkOptions('onFailure', options, HOOK, this.#parts.producer.warn);
     this.#parts.registry.addHook({ call: hook, compensates });
   }
 

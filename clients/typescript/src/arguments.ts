@@ -91,6 +91,7 @@ export function toJson(value: unknown, queue: string, warn: Warn): string {
 /** Warns of the first argument that JSON changes. A schema can restore what has kept its content, such as a `Date`. */
 export function checkArguments(task: string, args: Record<string, unknown>, hasSchema: boolean, warn: Warn): void {
   if (Symbol.iterator in args) return warn(`the arguments of task ${task} must be a plain object`);
+  if (typeof args.toJSON === 'function') return; // its fields are not what is sent, and may form a cycle
   for (const name of Object.keys(args)) {
     const change = changeOf(args[name], hasSchema, 0);
     if (change) return warn(`in the argument ${name} of task ${task}, ${change}`);

@@ -4,7 +4,6 @@ import { checkRange, StepOverrunError } from './errors.js';
 import type { DeclaredHook, FailureHook, HookOptions } from './failures.js';
 import { JobHandle } from './handle.js';
 import { toPolicy, type Handler, type HandlerOptions, type Job, type Workflow } from './job.js';
-import { reject } from './logger.js';
 import { checkJobId, checkPriority, toName, type PushOptions, type Receipt } from './message.js';
 import { ENQUEUE, HOOK, SCHEDULE } from './option-tables.js';
 import { checkOptions, type Checked } from './options.js';
@@ -146,7 +145,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     if (options.jobId !== undefined) checkJobId(options.jobId);
     const wrapped = this.#wrap(args, { queue: options.queue, partition: options.partition });
     const { name = this.name, expiresInMs } = options;
-    if (expiresInMs !== undefined) {
+    if (expiresInMs != null) {
       checkRange('expiresInMs', expiresInMs, 1, Number.MAX_SAFE_INTEGER);
       wrapped.payload.expiresInMs = expiresInMs;
     }
@@ -156,7 +155,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
 
   /** Adds a function that a worker runs at least once for each job of this task that ends as dead or cancelled. */
   onFailure(hook: FailureHook<Received>, options: HookOptions = {}): void {
-    const { compensates } = checkOptions('onFailure', options, HOOK, reject);
+    const { compensates } = checkOptions('onFailure', options, HOOK, this.#producer.warn);
     if (compensates && !this.#options.track) {
       throw new TypeError(`task ${this.name} must be tracked to have a hook that compensates`);
     }

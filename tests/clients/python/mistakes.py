@@ -109,6 +109,21 @@ class Warnings(unittest.TestCase):
 
 
 class Forms(Case):
+    def test_an_annotation_that_cannot_be_followed_does_not_stop_an_enqueue(self) -> None:
+        class Opaque(tuple):
+            first: int
+            __signature__ = 0
+
+        declare(self.app, Opaque, remote=True).enqueue([1])
+        self.assertEqual(self.jobs.enqueued[0].args, {"value": [1]})
+
+    def test_a_duration_can_be_any_kind_of_number(self) -> None:
+        class Scalar:  # as an array without dimensions
+            def __float__(self) -> float:
+                return 3.0
+
+        self.assertEqual(Throttled(Scalar()).delay, 3)
+
     def test_durations_and_times_can_be_text(self) -> None:
         task = declare(self.app, timeout="1h", backoff=("1s", "5m"))
         delays = {"250ms": 0.25, "30": 30, "30s": 30, "1.5m": 90, "2h": 7200, "1d": 86_400}

@@ -33,6 +33,8 @@ const MISTAKES = [
   [/no option tz; did you mean timezone/, (app) => app.task('t', {}).schedule({}, { cron: '0 0 * * *', tz: 'CET' })],
   [/no option limit; set limit with app.queue/, (app) => app.task('t', { limit: { running: 1 } })],
   [/no option max_retries; did you mean retries/, (app) => app.workflow('t', { max_retries: 1 })],
+  [/options of onFailure must be an object/, (app) => [fail].forEach(app.onFailure, app)],
+  [/no option compensate; did you mean compensates/, (app) => app.task('t', {}).onFailure(fail, { compensate: true })],
   [/no option lifo$/, (app) => app.consumer('q', { lifo: true }, fail)],
   [/no option limiter; did you mean limit\?/, (app) => app.queue('q', { limiter: { max: 1 } })],
   [/waitFor has no option timeout; did you mean timeoutMs/, run((job) => job.waitFor('a', { timeout: 5000 }))],
@@ -77,9 +79,10 @@ export default function () {
     const task = app.task('plain', {});
     await task.enqueue({ a: runInNewContext('({ b: [{}] })'), c: new Fields(), d: undefined, e: Object.create(null) });
     await enqueue({ due: new Date() }, {}, z.object({ due: z.coerce.date() }))(app);
-    assert.equal(jobs.enqueued.length, 2);
     const cycle = {};
     await assert.rejects(task.enqueue(Object.assign(cycle, { a: cycle, b: cycle })), /circular/);
+    await task.enqueue({ cycle, toJSON: () => ({ id: 1 }) }); // as the row of an ORM
+    assert.equal(jobs.enqueued.length, 3);
   });
 
   it('takes durations and times as text', async (t) => {

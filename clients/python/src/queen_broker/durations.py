@@ -6,6 +6,7 @@ from contextlib import suppress
 from datetime import datetime, timedelta, timezone, tzinfo
 from email.utils import parsedate_to_datetime
 from numbers import Number
+from typing import SupportsFloat
 
 Duration = float | timedelta | str
 """Seconds, or text such as "30s". The units are ms, s, m, h and d."""
@@ -33,10 +34,10 @@ def seconds(name: str, duration: Duration, limit: float = math.inf) -> float:
     return value
 
 
-def _to_seconds(name: str, duration: timedelta | str) -> float:
+def _to_seconds(name: str, duration: object) -> float:
     if isinstance(duration, timedelta):
         return duration.total_seconds()
-    if isinstance(duration, Number):  # such as a Decimal
+    if not isinstance(duration, str) and isinstance(duration, SupportsFloat):  # such as a Decimal
         return float(duration)
     if isinstance(duration, str) and (match := _DURATION.fullmatch(duration)):
         return float(match[1]) * _UNIT_MS[match[2] or "s"] / 1000

@@ -29,11 +29,11 @@ class RoundTrip:
         return None
 
     def _change(self, name: str, value: object) -> str | None:
-        if (parameter := self._signature.parameter_of(name)) not in self._shapes:
-            self._shapes[parameter] = _Shape(self._signature.hint(parameter))
         try:
+            if (parameter := self._signature.parameter_of(name)) not in self._shapes:
+                self._shapes[parameter] = _Shape(self._signature.hint(parameter))
             return self._shapes[parameter].change(value)
-        except RecursionError:  # the encoder reports a cycle
+        except Exception:  # this is only advice; the encoder rejects what cannot be sent
             return None
 
 
