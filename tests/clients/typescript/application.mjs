@@ -12,6 +12,7 @@ const kept = [];
 
 const handlers = {
   quick() {},
+  paced: ({ gate }) => existsSync(gate) || sleep(10),
   block({ gate }) {
     while (!existsSync(gate)) Atomics.wait(cell, 0, 0, 20);
   },

@@ -96,8 +96,8 @@ export default function () {
     assert.equal((await request('/users', { email: ADA })).status, 201);
     assert.equal((await request('/users', { email: ADA })).status, 409);
     assert.equal((await request(`/reports/${randomUUID()}`)).status, 404);
-    assert.deepEqual(await (await request(`${await shop.order(10)}/primes`)).json(), [2, 3, 5, 7]);
     await worker.until(async () => (await welcomed()) === 1);
+    assert.deepEqual(await (await request(`${await shop.order(10)}/primes`)).json(), [2, 3, 5, 7]);
 
     await broker.process.stop(); // and with it the embedded database
     await broker.launch();

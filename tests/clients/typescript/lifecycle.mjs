@@ -12,20 +12,7 @@ const NEEDS_NAMESPACE = {
   skip: spawnSync(UNSHARE[0], [...UNSHARE.slice(1), 'true']).status !== 0 && 'it needs unshare',
 };
 
-const TRACED = `
-import { BatchSpanProcessor, NodeTracerProvider } from '@opentelemetry/sdk-trace-node';
-import { App } from 'queen-broker';
-import { emit } from '../emit.mjs';
-
-const exporter = {
-  export(spans, done) {
-    for (const span of spans) emit('span', { trace: span.spanContext().traceId, events: span.events.map(({ name }) => name) });
-    done({ code: 0 });
-  },
-};
-new NodeTracerProvider({ spanProcessors: [new BatchSpanProcessor(exporter, { scheduledDelayMillis: 3_600_000 })] }).register();
-export const app = new App();
-app.task('fail', { queue: process.env.QUEUE, retries: 0 }, () => Promise.reject(new Error('no')));`;
+const TRACED = `${LIBRARY}/tests/library/traced-application.mjs`;
 
 export default function () {
   it('stops its workers when the App is closed, after their running jobs', async (t) => {
@@ -138,12 +125,10 @@ export default function () {
 
   for (const flags of [[], ['--processes', '1']]) {
     it(`exports the span of a failure before it exits, and logs its trace ${flags.join(' ')}`, async (t) => {
-      const folder = createFolder(t, `${LIBRARY}/tests`);
+      const folder = createFolder(t);
       const queue = await broker.queue();
       await broker.enqueue(queue, 'fail');
-      const worker = folder.run([...CLI, 'worker', folder.write('app.mjs', TRACED), '--drain', ...flags], {
-        QUEUE: queue,
-      });
+      const worker = folder.run([...CLI, 'worker', TRACED, '--drain', ...flags], { QUEUE: queue });
       assert.equal(await worker.exit(), 0, worker.output);
       const [{ trace, events }] = worker.find('span');
       assert.deepEqual(events, ['exception']);

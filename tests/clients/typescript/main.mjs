@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs';
 import { after, describe } from 'node:test';
 import { broker, PARALLEL } from './support.mjs';
 
-const OTHERS = ['application', 'main', 'stack', 'support'];
+const OTHERS = ['application', 'main', 'stack', 'support', 'traced-application'];
 const modules = readdirSync(new URL('.', import.meta.url)).flatMap((file) => /^(.+)\.mjs$/.exec(file)?.[1] ?? []);
 const names = process.argv.length > 2 ? process.argv.slice(2) : modules.filter((name) => !OTHERS.includes(name));
 const suites = await Promise.all(names.map((name) => import(`./${name}.mjs`)));

@@ -17,8 +17,11 @@ export default function () {
     const queue = await broker.queue({ retryLimit: 0 });
     const folder = createFolder(t);
     await broker.enqueue(queue, 'block', [{ gate: 'open' }]);
-    for (const task of ['crash', 'allocate', 'quick']) await broker.enqueue(queue, task);
+    for (const task of ['crash', 'allocate']) await broker.enqueue(queue, task);
     const worker = startWorker(folder, { queues: [queue] }, '--processes 2 --max-memory 250');
+    // Any earlier, this job could overtake one that is released while a child starts.
+    await broker.deadLetters(queue, 2);
+    await broker.enqueue(queue, 'quick');
     await worker.wait('end');
     folder.write('open');
     await broker.depthIs(queue, 0, 0);
@@ -93,9 +96,13 @@ export default function () {
 
   it('shares the children between the queues', async (t) => {
     const queues = [await broker.queue(), await broker.queue()];
-    await broker.enqueue(queues[0], 'quick', Array(1000).fill({}));
+    await broker.enqueue(queues[0], 'paced', Array(1000).fill({ gate: 'open' }));
     await broker.enqueue(queues[1], 'quick', Array(5).fill({}));
-    const worker = startWorker(createFolder(t), { queues }, '--processes 1 --drain');
+    const folder = createFolder(t);
+    const worker = startWorker(folder, { queues }, '--processes 1 --drain');
+    // At full speed, the backlog could end before a busy broker has responded to the other queue's pops.
+    await worker.until(() => worker.find('end').filter(({ task }) => task === 'quick').length === 5);
+    folder.write('open');
     assert.equal(await worker.exit(), 0);
     assert.equal(worker.find('end').length, 1005);
     assert.equal(worker.find('end').at(-1).queue, queues[0]);

@@ -94,17 +94,17 @@ export default function () {
 
   it("sends a URL's credentials and extra headers, and never logs the password", async (t) => {
     const proxy = await createProxy(t, (_, response) => proxy.requests.length === 1 && response.writeHead(502).end());
-    const url = proxy.url.replace('//', '//ada:p%40ss+w%rd@');
+    const url = proxy.url.replace('//', '//linus:p%40ss+w%rd@');
     const app = createApp(t, { headers: { 'X-Access': 'yes' } }, url);
     await app.task('step', { queue: randomUUID() }, () => {}).enqueue({});
     app.serve();
     await eventually(() => proxy.to('ack').length > 0);
     for (const { headers } of proxy.requests) {
-      assert.deepEqual([atob(headers.authorization.slice(6)), headers['x-access']], ['ada:p@ss+w%rd', 'yes']);
+      assert.deepEqual([atob(headers.authorization.slice(6)), headers['x-access']], ['linus:p@ss+w%rd', 'yes']);
       assert.match(headers['user-agent'], /^queen-broker-node\//);
     }
     assert.match(`${app.logged}`, /a request to http:\/\/127\S+ failed/);
-    assert.doesNotMatch(`${app.logged}`, /ada/);
+    assert.doesNotMatch(`${app.logged}`, /linus/); // a name such as "ada" occurs in random ids
     assert.throws(
       () => new App('ftp://ada:secret@host'),
       ({ message }) => !message.includes('secret'),
@@ -134,9 +134,11 @@ export default function () {
   });
 
   it('waits for a response that makes progress', async (t) => {
-    const proxy = await createProxy(t, async (request, response) => {
-      const { status, content } = await request.forward();
-      response.writeHead(status);
+    // The broker responds beforehand, because a busy one may itself take longer than an attempt.
+    const items = [{ queue: randomUUID(), payload: 1 }];
+    const content = Buffer.from(JSON.stringify(await broker.call('push', { items })));
+    const proxy = await createProxy(t, async (_, response) => {
+      response.writeHead(201);
       // This takes longer than the shortest timeout of an attempt.
       for (const byte of content.subarray(0, 15)) await sleep(100, response.write(Buffer.of(byte)));
       return response.end(content.subarray(15));
