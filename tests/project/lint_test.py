@@ -67,8 +67,8 @@ class Checkout(unittest.TestCase):
 class Tidy(Checkout):
     def setUp(self) -> None:
         super().setUp()
-        self.copy(".clang-tidy", "CMakePresets.json", ".ci/run", ".ci/first-failures", "tools/lib.sh",
-                  "tools/tidy", "tools/tidy_files.py", "tools/tidy_units.py")
+        self.copy(".clang-tidy", "CMakePresets.json", ".ci/run", ".ci/first-failures",
+                  "tools/lib.sh", "tools/tidy", "tools/tidy_files.py", "tools/tidy_units.py")
         self.append("tools/lib.sh", "offers_package() { false; }\n")  # install nothing
         self.append("tools/tidy-exempt.txt", "tests/exempt.cpp\n")
         self.append("CMakeLists.txt", PROJECT)
