@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <cstdio>
 #include <cstdlib>
 #include <map>
@@ -69,6 +70,19 @@ std::string rate(const std::optional<Look>& before, const Look& now, const std::
     }
     std::array<char, 64> text{};
     std::snprintf(text.data(), text.size(), "%.1f", (is->second - was->second) / seconds);
+    return text.data();
+}
+
+/// A fraction is rounded to four digits, or to its whole part if that is longer.
+std::string statistic_cell(json::Value value) {
+    if (!value.is(json::Kind::number) || value.integer().has_value()) {
+        return to_plain(value);
+    }
+    const double exact = number(value);
+    const bool large = std::abs(exact) >= 1000;
+    std::array<char, 64> text{};
+    std::snprintf(text.data(), text.size(), "%.*g", large ? 17 : 4,
+                  large ? std::round(exact) : exact);
     return text.data();
 }
 
@@ -289,7 +303,7 @@ void print(std::ostream& out, json::Value root, const std::optional<Look>& befor
         "starved partitions", [](json::Value source) { return to_plain(source["starved"]); }, none);
     for (const std::string& name : names_of(sources)) {
         add(
-            name, [&](json::Value source) { return to_plain(source["stats"][name]); },
+            name, [&](json::Value source) { return statistic_cell(source["stats"][name]); },
             [&](json::Value source) { return rate(before, now, to_plain(source["name"]), name); });
     }
     table.print(out);

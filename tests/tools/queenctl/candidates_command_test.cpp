@@ -24,7 +24,7 @@ Reaction sources(int took, int scans) {
             R"("stats":{"rings":2,)"
             R"("ready":1,"claims_took_total":)" +
                 std::to_string(took) +
-                R"(,"ready_age_p50_milliseconds":0.25}},{"name":"scan","id":"queen.sqlscan",)"
+                R"(,"ready_age_p50_milliseconds":0.25000003}},{"name":"scan","id":"queen.sqlscan",)"
                 R"("version":"0.9.0","loaded":true,"paused":true,"verdict":"loaded","faults":)"
                 R"({"slow_call":3,"paused":1},"starved":5,"stats":{"scans_total":)" +
                 std::to_string(scans) + R"(,"claims_took_total":7}}]})",
