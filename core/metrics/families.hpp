@@ -153,7 +153,8 @@ inline constexpr Family kGroupLag{"queen_group_lag_messages", Kind::gauge, "queu
     "Messages that the consumer group has not acknowledged, including leased messages."};
 inline constexpr Family kGroupAge{"queen_group_lag_seconds", Kind::gauge, "queue group",
     "How long the oldest message that the consumer group could run has waited. Running jobs, "
-    "back-off, limits and `delayedProcessing` do not count."};
+    "back-off and `delayedProcessing` do not count. Limits count only while the group is "
+    "stalled or falling behind."};
 inline constexpr Family kQueueCondition{"queen_queue_condition", Kind::gauge, "queue reason tenant? task?",
     "1 while messages of the queue wait, are rejected or are lost for this reason. The default "
     "tenant has no label, and `task` names a crashing, unknown, stalled or slower task. At most "

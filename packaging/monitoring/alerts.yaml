@@ -184,7 +184,7 @@ groups:
           summary: Queue {{ $labels.queue }} has messages that cannot be read ({{ $labels.reason }}).
           description: *why
 
-      # Jobs that run, sleep or are held by a limit do not count as lag. Task queues are left to the conditions
+      # Jobs that run, sleep or are wait for a working limit are not lag. Task queues are left to the conditions
       # stalled and falling_behind, which stay quiet for long jobs and for a batch that drains.
       - alert: QueenConsumerLag
         expr: >-

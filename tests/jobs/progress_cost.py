@@ -6,7 +6,7 @@ from clock import Clock
 from harness import DAY, Broker, Queue, fence
 
 QUEUES, WORKERS, SUSPENDED = 1000, 100, 10_000
-INTERVAL_MS, REFRESHES = 10_000, 25
+INTERVAL_MS, REFRESHES = 10_000, 30  # each state lasts five minutes
 
 
 def measure(clock: Clock, title: str) -> None:
@@ -52,7 +52,7 @@ def main() -> None:
     measure(clock, "No backlog")
     hang(broker, queues)
     measure(clock, "Every queue has a backlog")
-    clock.advance(120_000)
+    measure(clock, "Every queue stalls at once")
     measure(clock, "Every queue is stalled")
     suspend(broker, Queue(broker))
     measure(clock, f"The same, and {SUSPENDED} suspended jobs")
