@@ -187,6 +187,22 @@ TEST_P(DefaultShares, ManyKeysWithVeryShortJobsGetSeveralInATurn) {
     EXPECT_LT(std::unique(turns.begin(), turns.end()) - turns.begin(), 1'000);
 }
 
+TEST_P(DefaultShares, SeveralJobsInATurnGiveAKeyNoMoreOfTheTime) {
+    constexpr int kKeys = 10;
+    SimulatedQueue& queue = keyed_queue("");
+    SimulatedWorkers::Options options{1, 6, 1'200};
+    for (int key = 1; key <= kKeys; ++key) {
+        cluster.call(queue.push(0, key_name(key), 400));
+        options.durations[key_name(key)] = key % 2 == 0 ? 30ms : 60ms;
+    }
+    const auto& done = work(queue, options);
+    for (int key = 1; key <= kKeys; ++key) {
+        EXPECT_NEAR(done.share_of(key_name(key)), 1.0 / kKeys, 0.1 / kKeys) << key_name(key);
+    }
+    auto turns = done.starts();
+    EXPECT_LT(std::unique(turns.begin(), turns.end()) - turns.begin(), 900);
+}
+
 TEST_P(DefaultShares, ARateIsSharedByStarts) {
     SimulatedQueue& queue = keyed_queue(R"(,"rate":"10/s")");
     cluster.call(queue.push(0, "quick", 100));

@@ -387,7 +387,8 @@ protected:
         if (entry.consumer == nullptr) {
             order_.insert(*entry.account, entry);
             if (!throttle.limited()) {
-                entry.unlimited_place = unlimited_.emplace_hint(unlimited_.end(), entry.ready_time(), &entry);
+                entry.unlimited_place =
+                    unlimited_.emplace_hint(unlimited_.end(), entry.ready_time(), &entry);
             }
         }
     }

@@ -168,17 +168,19 @@ private:
     }
 
     /// A claim costs PostgreSQL about the same for each key, however many jobs it takes. While
-    /// there are more keys than a pop can serve, a key with very short jobs therefore gets several
+    /// there are more keys than a pop can serve, a key with short jobs therefore gets several
     /// in a turn.
     std::uint64_t jobs_in_slice(const Offer& offer, const Take& take) const {
-        constexpr double kSlice = 0.005; // seconds
+        constexpr double kSlice = 0.1; // seconds; the libraries prefetch as much
+        constexpr std::uint64_t kMostJobs = 5;
         const Entry& entry = *offer.entry;
         const bool limit_is_known = entry.settled_at != SteadyTime::min();
         if (!charges_time_ || !entry.shareable || !limit_is_known || offer.level > 0 ||
             ready_partitions_ <= take.batch) {
             return 1;
         }
-        return std::min(static_cast<std::uint64_t>(kSlice / offer.job_cost), entry.unreserved());
+        const double jobs = kSlice / entry.account->duration.value_or(kSlice);
+        return std::min({static_cast<std::uint64_t>(jobs), kMostJobs, entry.unreserved()});
     }
 
     /// Spares get a pop past stale entries and limits. Without counts, concurrent pops cannot see
