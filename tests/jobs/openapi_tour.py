@@ -3,6 +3,7 @@ import json
 import re
 import uuid
 
+import support
 from harness import HOUR, Broker, Queue, fence, unique
 from openapi import OPERATIONS
 from support import eventually
@@ -26,6 +27,23 @@ def choices(route: str) -> list[str]:
 
 def address(message: dict[str, str]) -> str:
     return f"{message['partitionId']}/{message['transactionId']}"
+
+
+def read_reports(broker: Broker, queue: Queue) -> None:
+    """Reads every route that needs no more than the name of a queue."""
+    for route in OPERATIONS:
+        method, path = route.replace("{queue}", queue.name).split()
+        if method == "GET" and "{" not in path:
+            broker.http(method, path)
+    for view in choices("GET /api/v1/analytics/{view}"):
+        broker.get(f"/analytics/{view}", queue=queue.name)
+    for name in choices("GET /api/v1/resources/search/{list}"):
+        broker.get(f"/resources/search/{name}", queue=queue.name)
+
+
+def empty_reports(broker: Broker) -> None:
+    """Sums and means are null while there is nothing to count."""
+    read_reports(broker, Queue(broker))
 
 
 def messaging(broker: Broker) -> None:
@@ -142,6 +160,7 @@ def timers(broker: Broker) -> None:
     broker.post("/timers/declare", owner="shop", timers=[{"queue": queue.name, "timerKey": "new"}])
     broker.post(f"/schedules/{queue.name}/pause/daily")
     queue.timers()
+    broker.get("/resources/search/timers")
     broker.get(f"/timers/{queue.name}/once")
     broker.native("DELETE", f"/timers/{queue.name}/once")
 
@@ -174,6 +193,8 @@ def system(broker: Broker) -> None:
     broker.push("canary")
     broker.take("canary")
     eventually(experiment_has_results)
+    for probe in ("/health", "/health/ready"):  # they time out on a busy machine
+        eventually(lambda: broker.http("GET", probe)[0] == 200)
     broker.post("/system/maintenance", enabled=False)
     broker.post("/system/maintenance/pop", enabled=False)
     broker.post("/system/kv-timers", kv=True)
@@ -187,8 +208,14 @@ def system(broker: Broker) -> None:
     tenant.native("DELETE", "/resources/tenant")
 
 
+def mesh(broker: Broker) -> None:
+    path = "/internal/api/inter-instance/stats"
+    peer = support.Broker(support.MESH, beside=broker)
+    eventually(lambda: json.loads(broker.http("GET", path)[1])["peers"])
+    peer.stop()
+
+
 def reports(broker: Broker) -> None:
-    """Reads every route that needs no more than the name of a queue."""
     queue = Queue(broker)
     start = broker.get(queue.path + "/deliveries")["next"]
     report = {"taskName": "mail", "errorType": "Error", "error": "no", "durationMs": 5, "waitMs": 5}
@@ -206,14 +233,7 @@ def reports(broker: Broker) -> None:
     eventually(lambda: broker.get("/tasks", queue=queue.name)["tasks"])
     eventually(lambda: broker.get("/analytics/queue-lag", queue=queue.name))
     broker.post("/stats/refresh")
-    for route in OPERATIONS:
-        method, path = route.replace("{queue}", queue.name).split()
-        if method == "GET" and "{" not in path:
-            broker.http(method, path)
-    for view in choices("GET /api/v1/analytics/{view}"):
-        broker.get(f"/analytics/{view}", queue=queue.name)
-    for name in choices("GET /api/v1/resources/search/{list}"):
-        broker.get(f"/resources/search/{name}", queue=queue.name)
+    read_reports(broker, queue)
 
 
 def errors(broker: Broker) -> None:
@@ -225,5 +245,5 @@ def errors(broker: Broker) -> None:
             broker.http(method, path + "?limit=x", body)
 
 
-STAGES = (messaging, dead_letters, workflows, queues, groups, keys, timers, streams, system,
-          reports, errors)
+STAGES = (empty_reports, messaging, dead_letters, workflows, queues, groups, keys, timers, streams,
+          system, mesh, reports, errors)

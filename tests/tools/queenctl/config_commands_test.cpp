@@ -53,6 +53,18 @@ TEST_F(ConfigCommands, CheckAppliesTheEnvironmentOnRequest) {
     EXPECT_EQ(command_line({"config", "check", "--environment", path_}, "", env).exit, Exit::ok);
 }
 
+TEST_F(ConfigCommands, FusionShardsApplyToTheHotListUnlessTheyAreOutOfRange) {
+    write("database: postgres://localhost/x\n");
+    const auto check = [&](const std::string& shards) {
+        const settings::Environment env{{"HOME", "/"}, {"QUEEN_V2_FUSION_SHARDS", shards}};
+        const Outcome outcome = command_line({"config", "check", "--environment", path_}, "", env);
+        EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
+        return outcome.err;
+    };
+    EXPECT_THAT(check("4"), testing::Not(HasSubstr("QUEEN_V2_FUSION_SHARDS")));
+    EXPECT_THAT(check("1000"), HasSubstr("QUEEN_V2_FUSION_SHARDS: has no effect"));
+}
+
 TEST_F(ConfigCommands, CheckValidatesTheDataDirectoryWithoutChangingIt) {
     write("data: " + path_ + "/data\n");
     EXPECT_EQ(command_line({"config", "check", path_}).err,
