@@ -163,7 +163,7 @@ export class App<Track extends boolean = false> {
     this.#parts.registry.addConsumer({ queue, group: options.group, handlerOf: () => only });
   }
 
-  /** Declares a queue's options. A starting worker applies those that have changed since the last declaration. */
+  /** Declares a queue's options. The newest running version of the code decides them. */
   queue(name: string, options: WithDurations<QueueOptions>): void {
     const checked = checkOptions(`queue ${name}`, options, QUEUE, this.#parts.producer.warn) as QueueOptions;
     this.#parts.registry.addOptions(name, checked);

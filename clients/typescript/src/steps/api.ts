@@ -5,11 +5,20 @@ import type { Message } from '../message.js';
 
 /** A task with its arguments, for `job.children` and `job.invoke`. */
 export interface Call<Result = unknown> {
-  /** Returns the call for a child that stores its result or error, even if its task is not tracked. */
+  /**
+   * Returns the call for a child that stores its result or error, even if its task is not tracked.
+   * @internal
+   */
   invoked?(): Call<Result>;
-  /** Only carries the type. */
+  /**
+   * Only carries the type.
+   * @internal
+   */
   readonly '~result'?: Result;
-  /** Applies the schema and the middleware. `isEncrypted` is called if the child's queue may have to be created. */
+  /**
+   * Applies the schema and the middleware. `isEncrypted` is called if the child's queue may have to be created.
+   * @internal
+   */
   encode(isEncrypted?: () => Promise<boolean>): Promise<Message>;
 }
 
