@@ -1,8 +1,10 @@
 """How options and arguments are checked, and the forms that they can take."""
 import asyncio
+import io
 import re
 import unittest
 from collections.abc import Callable
+from contextlib import redirect_stderr
 from dataclasses import dataclass
 from datetime import date, datetime, timedelta, timezone
 from email.utils import format_datetime
@@ -192,6 +194,14 @@ class WithBroker(WorkerCase):
         self.assertEqual((options["leaseTime"], options["retryDelay"]), (120, 3000))
         timer = self.broker.call(f"timers/{self.escaped_queue}/schedule:seven")
         self.assertEqual(timer["timezone"], "Europe/Rome")
+
+    def test_a_worker_runs_with_a_closed_standard_error(self) -> None:
+        app = self.app()
+        job = app.task(queue=self.queue, name="seven", track=True)(lambda: 7).enqueue()
+        with redirect_stderr(io.StringIO()) as stream:
+            stream.close()
+            app.work(drain=True)
+        self.assertEqual(job.result(), 7)
 
     def test_the_exit_of_a_forked_child_leaves_the_connection_of_its_parent(self) -> None:
         # Python 3.12 warns of every fork in a process with threads.

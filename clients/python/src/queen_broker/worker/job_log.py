@@ -12,8 +12,10 @@ _ENDINGS = {"completed": "completed", "failed": "failed", "dlq": "failed",
 
 
 def is_wanted(log_jobs: bool | None) -> bool:
-    # An application may replace the stream with any object that has `write`.
-    return getattr(sys.stderr, "isatty", bool)() if log_jobs is None else log_jobs
+    try:
+        return sys.stderr.isatty() if log_jobs is None else log_jobs
+    except (AttributeError, ValueError):  # an application may replace or close the stream
+        return False
 
 
 def started(job: Job) -> None:
