@@ -98,7 +98,7 @@ class AllJobs(Case):
 
     def test_pages_neither_skip_nor_repeat_jobs_of_the_same_time(self) -> None:
         queue = Queue(broker)
-        broker.post("/push", items=[queue.item(str(n) if n % 7 == 0 else None, payload=n, partition=str(min(n // 9, 30)))
+        broker.post("/push", items=[queue.item(None if n % 7 else str(n), payload=n, partition=str(min(n // 9, 30)))
                                     for n in range(1500)])
         broker.post("/push", items=[queue.item(None, payload=n, delayMs=HOUR) for n in range(1500, 1700)])
         for limit in 150, 1000:

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { flagsOf, messagesOf } from './compat.js';
 import type { Duration } from './durations.js';
-import { checkRange, JobFailedError, JobNotFoundError, QueenError, WaitTimeoutError } from './errors.js';
+import { checkRange, JobFailedError, JobNotFoundError, WaitTimeoutError } from './errors.js';
 import type { RequestOptions } from './http/transport.js';
 import { reject } from './logger.js';
 import { checkJobId, checkName, toStored, type Receipt } from './message.js';
