@@ -384,6 +384,19 @@ class Compensation(Case):
         self.assertEqual(start_hook(notice, True), "retried")
         self.assertIsNone(queue.job()["compensation"])
 
+    def test_a_retry_drops_a_notice_whose_timer_is_firing(self) -> None:
+        queue, notices = subscribed()
+        message = queue.start()
+        ending = f"{message['partitionId']}:{message['offset']}"
+        notices.push(ending, delayMs=HOUR)  # stands in for the notice, whose timer would fire at once
+        broker.ack(message, "dlq")
+        timer = f"select 1 from queen.log_timers where job_id = '{ending}'"
+        with broker.session(f"begin; {timer} for update;"):
+            self.assertEqual(retry(queue)[0], 200)
+        broker.sql(f"update queen.log_timers set deliver_at = now() where job_id = '{ending}'")
+        eventually(lambda: not broker.sql(timer))
+        self.assertEqual((notices.state(ending), notices.pop()), ("cancelled", []))
+
     def test_exactly_one_of_a_hook_and_a_retry_wins(self) -> None:
         queue, notices = subscribed()
         for n in range(40):

@@ -187,6 +187,8 @@ BEGIN
             SELECT l.ctid FROM queen.log_timers l
             WHERE l.tenant_id = v_at.tenant_id AND l.queue = v_at.queue COLLATE "C" AND l.timer_key = v_job.timer_key
             FOR UPDATE SKIP LOCKED);
+        -- Its timer is firing, and would replace a cancelled job with a new one. _register_jobs cancels it instead.
+        CONTINUE WHEN NOT FOUND AND v_job.partition_id IS NULL;
         UPDATE queen.jobs j SET outcome = 'cancelled', finished_at = queen._clock()
         WHERE j.queue_id = v_job.queue_id AND j.job_id = v_job.job_id AND j.outcome IS NULL;
     END LOOP;

@@ -95,7 +95,9 @@ BEGIN
     ON CONFLICT (queue_id, job_id) DO UPDATE SET
         partition_id = excluded.partition_id, "offset" = excluded."offset", timer_key = excluded.timer_key,
         transaction_id = excluded.transaction_id, priority = excluded.priority, task = coalesce(excluded.task, j.task),
-        outcome = NULL, finished_at = NULL, attempts = 0, waits_for = NULL, awaits = NULL, cancels_children = NULL,
+        outcome = CASE WHEN j.retried AND j.started_at IS NULL THEN 'cancelled' END,  -- see _drop_notices
+        finished_at = CASE WHEN j.retried AND j.started_at IS NULL THEN v_now END,
+        attempts = 0, waits_for = NULL, awaits = NULL, cancels_children = NULL,
         result = NULL, started_at = CASE WHEN j.outcome IS NULL THEN j.started_at END,
         earlier_attempts = CASE WHEN j.outcome IS NULL THEN j.earlier_attempts END,
         earlier_failures = CASE WHEN j.outcome IS NULL THEN j.earlier_failures END
