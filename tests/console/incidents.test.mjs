@@ -41,9 +41,15 @@ let api, browser, clock, page, tab;
 const inBoth = (act) => Promise.all(Object.values(shops).map(act));
 const completed = async (queue) => (await api.totals(queue)).completed;
 
+/** The queue's conditions that need action, from fresh statistics. */
 async function reasons(queue) {
-  const { conditions } = await api.get('resources/conditions');
-  return conditions.filter((condition) => condition.queue === queue).map(({ reason }) => reason);
+  const { conditions } = await api.get(`resources/queues/${queue}/conditions`);
+  return conditions.filter(({ needsAction }) => needsAction).map(({ reason }) => reason);
+}
+
+async function reportsJobOf(queue) {
+  const [worker] = (await api.get(`workers?queue=${queue}`)).workers;
+  return worker.jobs.some((job) => job.queue === queue);
 }
 
 async function workNormally(shop) {
@@ -54,6 +60,7 @@ async function workNormally(shop) {
     await until(async () => (await completed(queue)) >= 5);
     await until(async () => (await api.get(`workers?queue=${queue}`)).total > 0);
   }
+  service.block(shop.queue('cleanup')); // before the jump that makes its schedule due
   // The usual duration of this task must not include the worker's start.
   await shop.enqueue({ index: 5 });
   await until(async () => (await completed(shop.queue('search'))) >= 5);
@@ -64,12 +71,14 @@ async function workNormally(shop) {
 
 async function startIncidents(shop) {
   shop.exporter.kill('SIGKILL');
-  for (const name of ['sync', 'pdf', 'cleanup', 'search', 'video', 'nightly']) service.block(shop.queue(name));
+  for (const name of ['sync', 'pdf', 'search', 'video', 'nightly']) service.block(shop.queue(name));
   await shop.enqueue({ invoice: 9, thumbnail: 3, dump: 14, pull: 60, render: 40, convert: 1, index: 30 });
   await shop.enqueue({ encode: 15, geocode: 50, archive: 150, order: 12, month: 1 });
   await shop.enqueue({ upload: 1 }, { customer: 'gold-acme' });
   await service.holds(shop.queue('sync'), 4);
   await service.holds(shop.queue('pdf'), 10);
+  await service.holds(shop.queue('cleanup'), 1);
+  await until(async () => (await api.get(`resources/queues/${shop.queue('docs$failures')}/depth`)).delayed > 0);
 }
 
 async function workOneMinute(shop) {
@@ -89,7 +98,7 @@ async function workOneMinute(shop) {
     // The broker repeats this event only every 30 real seconds, so an earlier one would have lapsed.
     await shop.enqueue({ digest: 3 });
     await until(async () => (await reasons(queue('reports'))).includes('unknown_task'));
-    await until(async () => (await api.get(`workers?queue=${queue('sync')}`)).workers[0].jobs.length > 0);
+    for (const name of ['sync', 'pdf']) await until(() => reportsJobOf(queue(name)));
   }
   if (clock.minutes <= 3) await once(shop.start('images'), 'exit');
 }
@@ -118,7 +127,7 @@ function shell(command) {
 
 describe('incidents with real workers', () => {
   before(async () => {
-    api = new Api(await Broker.start());
+    api = new Api(await Broker.start({ config: 'statistics: {interval: 1h}' }));
     clock = new Clock(api);
     const env = { QUEEN_URL: api.broker.url, SERVICE_URL: await service.listen() };
     for (const language of LANGUAGES) shops[language] = new Shop(language, env);
