@@ -24,6 +24,10 @@ const REASONS = {
 };
 
 type Override = Limit & { key: string };
+/** For a running limit, the broker reports when a lease expires, and workers renew those. */
+const holdEnd = (reason: keyof typeof REASONS, until: string | null) =>
+  reason === 'running' ? 'a job ends' : time(until);
+
 type HeldKey = { key: string; reason: keyof typeof REASONS; until: string | null; running: number; waiting: number };
 
 interface Report {
@@ -133,7 +137,7 @@ function EndHold({ queue, name }: { queue: string; name?: string }) {
 const heldColumns = ({ queue, overrides }: Report): Column<HeldKey>[] => [
   { title: 'Held key', cell: ({ key }) => <a href={href('messages', { queue, partition: key })}>{key}</a> },
   { title: 'Held by', cell: ({ reason }) => <Badge>{REASONS[reason]}</Badge> },
-  { title: 'Until', cell: ({ until }) => time(until) },
+  { title: 'Until', cell: ({ reason, until }) => holdEnd(reason, until) },
   numeric('Running', 'running'),
   numeric('Waiting', 'waiting'),
   {
@@ -191,7 +195,7 @@ export function Limits({ queue }: { queue: string }) {
                     'Each key': describe(report.limitPerKey),
                     'Running now': count(report.running),
                     ...(heldBy && {
-                      'Queue held by': REASONS[heldBy] + (heldUntil ? `, until ${time(heldUntil)}` : ''),
+                      'Queue held by': REASONS[heldBy] + (heldUntil ? `, until ${holdEnd(heldBy, heldUntil)}` : ''),
                     }),
                   }}
                 />
