@@ -870,6 +870,15 @@ CREATE TABLE function_revision (
     PRIMARY KEY (only_row)
 );
 
+CREATE TABLE group_backlogs (
+    queue_id uuid NOT NULL,
+    consumer_group text NOT NULL,
+    minute timestamp with time zone NOT NULL,
+    backlog bigint NOT NULL,
+    FOREIGN KEY (queue_id, consumer_group) REFERENCES group_stats(queue_id, consumer_group) ON DELETE CASCADE,
+    PRIMARY KEY (queue_id, consumer_group, minute)
+) WITH (vacuum_truncate=false);
+
 CREATE TABLE group_limits (
     queue_id uuid NOT NULL,
     consumer_group text NOT NULL,
@@ -1855,3 +1864,4 @@ CREATE TABLE workers (
     PRIMARY KEY (tenant_id, id)
 ) WITH (fillfactor=50,
         vacuum_truncate=false);
+CREATE INDEX workers_tag ON queen.workers USING btree (tag, tenant_id);
