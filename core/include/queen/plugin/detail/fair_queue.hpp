@@ -20,7 +20,8 @@ struct ByKey {
 };
 
 /// Start-time fair queuing: the share with the least weighted service goes first, and within it the
-/// item with the lowest key(). A share earns no credit while it has no items or is at a limit.
+/// item with the lowest key(). A share earns no credit while it is idle. In a keyed queue, one
+/// that has a backlog makes up for a few turns that it has missed.
 ///
 /// A share whose first item has a higher `level` goes before all others. Service is counted for
 /// each level, so that what a share gets at one level costs it nothing at another.
@@ -41,7 +42,8 @@ public:
         double reserved = 0; ///< the part of `service` that claims in progress may yet refund
         int level = 0;       ///< of its first item
         std::size_t members = 0;
-        bool retired = false; ///< listed in `retired_`
+        bool has_backlog = false; ///< in a keyed queue, by its last claim
+        bool retired = false;     ///< listed in `retired_`
         std::set<Item*, ByKey> queued{};
         Throttle throttle{};
         std::optional<SteadyTime> resumes_at{}; ///< max() while it is at its limit of partitions
@@ -131,8 +133,6 @@ public:
             account.place = active_.insert(active_.extract(*account.place)).position;
         }
     }
-    /// Says that a share was not idle while it had no items: a claim had reserved them in vain.
-    void keep_place(Account& account) const { account.left_at = turns_; }
 
     /// Counts against the limits of a share.
     /// @param messages a negative count refunds an estimate
@@ -175,6 +175,7 @@ public:
 
 private:
     static constexpr std::size_t kMaxRetired = 256; ///< a guess
+    static constexpr double kMaxOwedJobs = 8;       ///< a guess
 
     struct ByResumeTime {
         bool operator()(const Account* a, const Account* b) const {
@@ -195,14 +196,15 @@ private:
             return;
         }
         const int level = (*account.queued.begin())->level;
-        const bool was_away =
-            std::exchange(account.level, level) != level || account.left_at != turns_;
+        const bool same_level = std::exchange(account.level, level) == level;
         if (resumes_at) {
             suspended_.insert(&account);
             return;
         }
-        if (was_away) {
-            account.service[level] = std::max(account.service[level], start_for(account));
+        if (!same_level || account.left_at != turns_) {
+            // With a backlog, it was not idle: a lease or a claim kept it away.
+            const double owed = same_level && account.has_backlog ? kMaxOwedJobs * unit_ : 0;
+            account.service[level] = std::max(account.service[level], start_for(account) - owed);
             account.arrival = by_arrival_ ? ++arrivals_ : 0;
         }
         account.place = active_.insert(active_.begin(), &account);

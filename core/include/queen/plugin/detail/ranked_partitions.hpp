@@ -312,9 +312,7 @@ private:
             }
         }
         entry.settled_at = now;
-        if (keyed_ && more < 0 && entry.backlog.messages > 0) {
-            order_.keep_place(*entry.account);
-        }
+        entry.account->has_backlog = keyed_ && entry.backlog.messages > 0;
         if (!stays) {
             attach_or_remove(entry, now);
         }
