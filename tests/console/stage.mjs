@@ -39,7 +39,10 @@ export class Service {
     for (const response of this.#waiting.get(queue).splice(0, jobs)) response.end();
   }
 
-  close = () => this.#server.close().closeAllConnections();
+  close() {
+    this.#server.close(); // Node.js 18 returns nothing here
+    this.#server.closeAllConnections();
+  }
 }
 
 const PROGRAMS = { py: ['/usr/bin/python3', 'shop.py'], ts: [process.execPath, 'shop.mjs'] };
