@@ -50,9 +50,13 @@ std::vector<std::string> environment(const BrokerOptions& options) {
     return result;
 }
 
+/// Read at startup: in a chroot, the link names an outside path once SmallDisk has unshared the
+/// mounts.
+const std::filesystem::path kOwnProgram = std::filesystem::read_symlink("/proc/self/exe");
+
 /// queen-bench is in bin/ with queend, and the test programs are in a folder beside it.
 std::string default_program() {
-    const auto folder = std::filesystem::read_symlink("/proc/self/exe").parent_path();
+    const auto folder = kOwnProgram.parent_path();
     return std::filesystem::is_regular_file(folder / "queend")
                ? folder / "queend"
                : folder.parent_path() / "bin/queend";
