@@ -10,9 +10,10 @@ function(broken_admin name source from to fails)
 endfunction()
 
 broken_admin(replay_hides_a_lost_response dead_letters/replay.cpp
-  "may_have_committed(error) ?" "false ?"
+  "may_have_committed(moved.error()) ?" "false ?"
   DeadLetters.ALostResponseLeavesTheOutcomeUnknown)
-broken_admin(replay_stores_an_envelope dead_letters/replay.cpp "if (opened.sealed)" "if (false)"
+broken_admin(replay_stores_an_envelope dead_letters/replay.cpp
+  "decrypt(letter.payload, true," "decrypt(letter.payload, false,"
   DeadLetters.APayloadThatCannotBeConvertedStays)
 broken_admin(message_found_by_its_hash messages/message_browser.cpp
   "frame->transaction_id == address.transaction_id" "true" Messages.AHashCollisionFindsNothing)
