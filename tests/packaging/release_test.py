@@ -99,6 +99,8 @@ class Libraries(unittest.TestCase):
         ]:
             self.assertEqual(call(app, *command, "--version"), f"queen-broker {VERSION}\n")
             call(app, *producer, QUEEN_URL=url)
-            output = call(app, *command, "worker", module, "--drain", QUEEN_URL=url)
+            # One job at a time, because two threads' unbuffered prints mix their words.
+            output = call(app, *command, "worker", module, "--drain", "--concurrency", "1",
+                          QUEEN_URL=url)
             self.assertIn(f"sent to {producer[-1]}", output)
             self.assertEqual("sent to ada" in output, module == "tasks:app")
