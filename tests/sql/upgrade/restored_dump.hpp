@@ -11,7 +11,8 @@ inline std::string text_of(const std::string& file) {
     return file_text(QUEEN_SOURCE_DIR "/tests/sql/upgrade/" + file);
 }
 
-/// Everything a broker relies on, but for the order of columns, which follows history.
+/// Everything a broker relies on, but for what follows history: the order of columns, and the names
+/// that PostgreSQL 18 gives to NOT NULL constraints.
 inline std::string schema(SqlSession& session) {
     return describe_schema(session, true) + session.one(R"sql(
         select string_agg(x, e'\n' order by x) from (
@@ -19,7 +20,7 @@ inline std::string schema(SqlSession& session) {
                              pg_get_function_result(p.oid), md5(p.prosrc), p.provolatile, p.proconfig)
             from pg_proc p where p.pronamespace = 'queen'::regnamespace
             union all select k.conname from pg_constraint k
-            where k.connamespace = 'queen'::regnamespace
+            where k.connamespace = 'queen'::regnamespace and k.contype <> 'n'
             union all select obj_description('queen'::regnamespace, 'pg_namespace')) t (x))sql");
 }
 
