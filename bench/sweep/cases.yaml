@@ -196,6 +196,7 @@ cases:
   - {variant: back-off, request: GET /api/v1/resources/queues/work/conditions}
   - {variant: back-off, request: 'GET /api/v1/resources/queues/work/retrying?limit=10'}
   - {variant: back-off, request: 'GET /api/v1/jobs/work?limit=10&state=retrying'}
+  - {variant: with untracked jobs, request: 'GET /api/v1/jobs/work?limit=10&all=true'}
   - {variant: back-off, request: 'POST /api/v1/resources/queues/work/retrying/run {"limit":100,"errorType":"Other"}'}
   - {request: GET /api/v1/resources/queues/main/failures, linear: [partitions, groups, records]}
   - {request: GET /api/v1/resources/queues/main/retrying, linear: [partitions, groups]}

@@ -112,12 +112,19 @@ LANGUAGE sql STABLE AS $$
     WHERE g.queue_id = ANY (p_qids)
 $$;
 
--- The time from which a group's lag counts. The statistics leave out the wait for a limit or a hold, but those excuse
--- nothing in a group that is stalled or falling behind. The planner inlines this.
-CREATE OR REPLACE FUNCTION queen._lagging_since(b queen.group_stats) RETURNS TABLE (at timestamptz)
+-- The groups of a queue, with the time from which their lag counts. The statistics leave out the wait for a limit or a
+-- hold, but those excuse nothing in a group that is stalled or falling behind.
+--
+-- The planner inlines this. It reads one range of each table, where a join would cost a lookup for each group.
+CREATE OR REPLACE FUNCTION queen._group_lags(p_qid uuid)
+RETURNS TABLE (consumer_group text, backlog bigint, since timestamptz)
 LANGUAGE sql STABLE AS $$
-    SELECT least(b.waits_oldest, (
-        SELECT (g.samples[1]).due_since FROM queen.group_progress g
-        WHERE b.backlog > 0 AND g.queue_id = b.queue_id AND g.consumer_group = b.consumer_group
-          AND g.conditions <> '{}'))
+    SELECT u.consumer_group, max(u.backlog),
+           least(min(u.waits_oldest), CASE WHEN max(u.backlog) > 0 THEN min(u.due_since) END)
+    FROM (SELECT s.consumer_group, s.backlog, s.waits_oldest, NULL::timestamptz AS due_since
+          FROM queen.group_stats s WHERE s.queue_id = p_qid
+          UNION ALL
+          SELECT g.consumer_group, NULL, NULL, (g.samples[1]).due_since
+          FROM queen.group_progress g WHERE g.queue_id = p_qid AND g.conditions <> '{}') u
+    GROUP BY u.consumer_group HAVING max(u.backlog) IS NOT NULL
 $$;

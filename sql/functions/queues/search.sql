@@ -17,9 +17,9 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT rtrim(p_name, '0123456789') $$;
 -- The lag of a queue's slowest group. Without groups, it is the age of the oldest message.
 CREATE OR REPLACE FUNCTION queen._lag_seconds(s queen.queue_stats) RETURNS TABLE (seconds bigint)
 LANGUAGE sql STABLE AS $$
-    SELECT queen._seconds_since(CASE WHEN count(*) > 0 THEN min(w.at) ELSE s.waits_oldest END,
+    SELECT queen._seconds_since(CASE WHEN count(*) > 0 THEN min(g.since) ELSE s.waits_oldest END,
                                 coalesce(s.as_of, queen._clock()))
-    FROM queen.group_stats g, queen._lagging_since(g) w WHERE g.queue_id = s.queue_id AND s.backlog > 0
+    FROM queen._group_lags(s.queue_id) g WHERE s.backlog > 0
 $$;
 
 -- Queues with their cached statistics.
@@ -128,8 +128,7 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
                    AS "lagSeconds"
         FROM queen.queues q
         LEFT JOIN queen.queue_stats l ON l.queue_id = q.id AND l.as_of IS NOT NULL
-        CROSS JOIN LATERAL (SELECT s.*, w.at AS since FROM queen.group_stats s, queen._lagging_since(s) w
-                            WHERE s.queue_id = q.id OFFSET 0) s
+        CROSS JOIN queen._group_lags(q.id) s
         WHERE q.tenant_id = p_tenant AND (p_queue IS NULL OR q.name = p_queue)
           AND (p_group IS NULL OR s.consumer_group = p_group)
           AND (queen._contains(s.consumer_group, p_text) OR queen._contains(q.name, p_text)))

@@ -188,9 +188,10 @@ BEGIN
             GROUP BY q.name ORDER BY sum(s.dead) DESC, q.name LIMIT p_most) l),
         'groups', (SELECT coalesce(jsonb_agg(to_jsonb(l)), '[]') FROM (
             SELECT q.name AS queue, g.consumer_group AS "group", sum(g.backlog) AS behind,
-                   greatest(max(extract(epoch FROM coalesce(s.as_of, v_now) - w.at) - q.delayed_processing), 0) AS age
-            FROM queen.group_stats g CROSS JOIN queen._lagging_since(g) w JOIN queen.queues q ON q.id = g.queue_id
-            LEFT JOIN queen.queue_stats s ON s.queue_id = g.queue_id AND s.as_of IS NOT NULL
+                   greatest(max(extract(epoch FROM coalesce(s.as_of, v_now) - g.since) - q.delayed_processing), 0)
+                       AS age
+            FROM queen.queues q CROSS JOIN queen._group_lags(q.id) g
+            LEFT JOIN queen.queue_stats s ON s.queue_id = q.id AND s.as_of IS NOT NULL
             GROUP BY q.name, g.consumer_group
             ORDER BY sum(g.backlog) DESC, q.name, g.consumer_group LIMIT p_most) l),
         'workers', (SELECT coalesce(jsonb_object_agg(w.state, w.count), '{}')
