@@ -87,6 +87,18 @@ class Room(Case):
         self.assertTrue(broker.ack(self.held[0])["success"] and broker.ack(self.held[1], "failed")["success"])
         self.assertEqual(fill(self.queue), [])
 
+    def test_an_expired_job_makes_room_while_the_rest_of_its_lease_is_renewed(self) -> None:
+        for message in self.held[:3]:
+            broker.ack(message)
+        expiring, _, _ = self.queue.pop(batch=3)
+        broker.end_lease(expiring, after_ms=10)
+        clock.advance(1000)
+        self.assertEqual(len(fill(self.queue, "other")), 1)
+        broker.post(f"/lease/{expiring['leaseId']}/extend", seconds=3600)
+        running = broker.sql(f"select o_running from queen.queues q, queen._live_leases(queen._group_limit(q, {GROUP}),"
+                             f" false, queen._clock()) where q.id = {self.queue.id}")
+        self.assertEqual(int(running), LIMIT)
+
     def test_an_ack_that_commits_after_a_later_one_is_not_missed(self) -> None:
         broker.ack(self.held[0])
         [other] = fill(self.queue, "other")

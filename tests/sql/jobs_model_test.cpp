@@ -207,26 +207,30 @@ protected:
         constexpr std::array kStatuses{"completed", "completed", "completed", "failed", "failed",
                                        "retry",     "postponed", "extend",    "dlq"};
         for (std::size_t i = 0; i < messages_.size(); ++i) {
+            if (running(messages_[i]) && !messages_[i].job.empty() && pick(0, 7) == 0) {
+                cancel(messages_[i].job);
+            }
             if (running(messages_[i]) && pick(0, 1) == 0) {
                 save_step(i);
             }
             if (const auto choice = static_cast<std::size_t>(pick(0, 11));
                 running(messages_[i]) && choice < kStatuses.size()) {
                 acknowledge(i, kStatuses.at(choice));
+                if (!messages_[i].job.empty() && pick(0, 3) == 0) {
+                    retry(messages_[i].job);
+                }
             }
         }
     }
 
-    void cancel() {
-        const std::string job = any_job();
+    void cancel(const std::string& job) {
         sql.query("select queen.cancel_job_v1($1, 'q', $2)", {kTenant, job});
         if (unfinished_job(job)) {
             messages_[jobs_[job]].outcome = "cancelled";
         }
     }
 
-    void retry() {
-        const std::string job = any_job();
+    void retry(const std::string& job) {
         EXPECT_EQ(sql.query("select state from queen.retry_job_v1($1, 'q', $2)", {kTenant, job})
                       .column(0),
                   state_of(job));
@@ -254,9 +258,9 @@ protected:
         } else if (action < 48) {
             clock(now_ += kJobStepSeconds);
         } else if (action < 53) {
-            cancel();
+            cancel(any_job());
         } else if (action < 56) {
-            retry();
+            retry(any_job());
         } else if (action < 59) {
             sql.query("select queen.log_retention_step_v1(id, null, queen._clock(), 100), "
                       "queen.forget_step_v1() from queen.log_partitions");
@@ -290,7 +294,7 @@ protected:
 
 void JobsModel::follow_the_model() {
     configure("q", GetParam().options);
-    for (int i = 0; i < 300 && !HasFailure(); ++i) {
+    for (int i = 0; i < 1200 && !HasFailure(); ++i) {
         SCOPED_TRACE(i);
         step();
         expect_states();
@@ -361,7 +365,7 @@ INSTANTIATE_TEST_SUITE_P(
                     broken("_fate", "p_failures < ", "p_failures <= "),
                     broken("_run_outcome", "WHEN p_job.outcome = 'cancelled' THEN 'withdrawn'", ""),
                     broken("_shared_runs", "0), 0, -1)", "0), 0, 1)"),
-                    broken("_deliver", "queen._limits_keys(p_queue)", "false"),
+                    broken("_lock_keys", "queen._limits_keys(q)", "false"),
                     broken("_finish_jobs", "j.outcome = 'cancelled' AND", "false AND"),
                     broken("_register_jobs", "IF queen._is_unfinished(",
                            "IF false AND queen._is_unfinished("),

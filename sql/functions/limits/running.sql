@@ -33,8 +33,8 @@ BEGIN
     IF NOT queen._lock_cursor_now(r.partition_id, r.consumer_group) THEN
         RETURN true;
     END IF;
-    RETURN (SELECT bool_or(queen._run_is_leased(n, p_now)) OR bool_or(n.offsets = r.offsets) IS NOT TRUE
-            FROM queen._runs_of(r.lease, r.partition_id, r.consumer_group) n);
+    RETURN NOT EXISTS (SELECT FROM queen._runs_of(r.lease, r.partition_id, r.consumer_group) n
+                       WHERE n.offsets = r.offsets AND NOT queen._run_is_leased(n, p_now));
 END $$;
 
 -- The listed leases that are live, their messages, and when the first of them ends. With p_exact, it locks the cursors
