@@ -296,7 +296,8 @@ public:
             batch();
             return;
         default:
-            transaction();
+            transaction(script());
+            late_acks();
             return;
         }
     }
@@ -377,8 +378,21 @@ private:
         }
     }
 
-    void transaction() {
-        const auto what = script();
+    /// Sometimes acks a message that a later ack has completed, and then resends that ack.
+    void late_acks() {
+        for (const auto cursors = model_.cursors; const auto& [key, cursor] : cursors) {
+            if (!cursor.implied.empty() && pick(2) == 0) {
+                const auto& messages = model_.messages.at(static_cast<std::size_t>(key.first));
+                const auto& id = messages.at(static_cast<std::size_t>(*cursor.implied.begin()));
+                const Script late{
+                    .acks = {{key.first, key.second, cursor.implied_lease, id, "completed"}}};
+                transaction(late);
+                transaction(late);
+            }
+        }
+    }
+
+    void transaction(const Script& what) {
         TransactionText text;
         for (const auto& [lane, ids] : what.pushes) {
             text.pushes.push_back({kQueues[lane], kPartitions[lane], ids});

@@ -42,10 +42,11 @@ void configure(World& w, std::uint32_t kinds) {
     }
 }
 
-enum class End { leases_run_out, all_is_given_back };
+enum class End { leases_run_out, all_is_given_back, given_back_elsewhere };
 
 std::ostream& operator<<(std::ostream& out, End end) {
-    return out << (end == End::leases_run_out ? "leases run out" : "all is given back");
+    return out << (end == End::leases_run_out ? "leases run out" : "all is given back")
+               << (end == End::given_back_elsewhere ? " at another broker" : "");
 }
 
 /// Everything under way comes to its end.
@@ -58,7 +59,10 @@ void end_all(World& w, End end) {
     w.tell_all();
     while (!w.batches.empty()) {
         const auto batch = w.batches.front();
-        end == End::all_is_given_back ? w.nack(batch) : w.lose(batch);
+        end == End::leases_run_out ? w.lose(batch) : w.nack(batch);
+        if (end == End::given_back_elsewhere) {
+            w.events().clear();
+        }
         w.tell_all();
     }
 }
@@ -111,7 +115,8 @@ void check_sizes(World& w) {
 
 /// Everything is told, nobody leaves without a word: the ring needs no floor.
 void without_floor(bool told_only) {
-    const auto end = *rc::gen::element(End::leases_run_out, End::all_is_given_back);
+    const auto end =
+        *rc::gen::element(End::leases_run_out, End::all_is_given_back, End::given_back_elsewhere);
     // A covered release that comes after the next lease has begun may take that one for done. Its
     // nack repairs it; if it runs out, only the floor does.
     World w({.options = no_floor_options(),
@@ -125,7 +130,7 @@ void without_floor(bool told_only) {
     Rules rules;
     rules.sleepers = told_only;
     rules.queues = *rc::gen::element<std::size_t>(1, 2);
-    if (end == End::all_is_given_back) {
+    if (end != End::leases_run_out) {
         rules.consumers_die = false;
         rules.short_lease = rules.lease = 1h; // nobody may depend on its end
     }

@@ -10,6 +10,7 @@
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
+#include <exception>
 #include <map>
 
 namespace queen::broker {
@@ -80,7 +81,7 @@ class World {
 public:
     World() {
         on_page_ = [this](const ReseedQuery& query, const test::PageReply& done) {
-            sent(query, done);
+            keep_failure([&] { sent(query, done); });
         };
     }
 
@@ -118,6 +119,7 @@ public:
         default:
             RC_FAIL("no such step");
         }
+        report_failure();
         const auto stats = reseeder_.stats();
         RC_ASSERT(stats.walking <= kParallel);
         RC_ASSERT(stats.waiting <= kWaiting);
@@ -139,6 +141,7 @@ public:
                 answer(0, steps % 2 == 0 ? Step::more : Step::last);
             }
         }
+        report_failure();
         std::uint64_t complete = 0, windows = 0;
         for (const auto& [ticket, walk] : asked_) {
             RC_ASSERT(walk.done == 1);
@@ -158,30 +161,50 @@ private:
     struct Source final : test::IdleSource {
         explicit Source(World& world) : world_(world) {}
         void configured(const plugin::Queue& queue, const plugin::QueueConfig& config) override {
-            auto& walk = world_.told(std::stoul(std::string(queue.name)));
-            RC_ASSERT(!walk.configured);
-            RC_ASSERT(config.read_at == walk.sent);
-            walk.configured = true;
+            world_.keep_failure([&] {
+                auto& walk = world_.told(std::stoul(std::string(queue.name)));
+                RC_ASSERT(!walk.configured);
+                RC_ASSERT(config.read_at == walk.sent);
+                walk.configured = true;
+            });
         }
         bool reseed_page(const plugin::Scope&, plugin::Ticket ticket,
                          std::span<const plugin::ReseedRow>) override {
-            auto& walk = world_.told(ticket);
-            RC_ASSERT(walk.configured);
-            walk.configured = false;
-            ++walk.pages;
-            RC_ASSERT(walk.pages <= kPages);
-            return walk.wants_more;
+            world_.keep_failure([&] {
+                auto& walk = world_.told(ticket);
+                RC_ASSERT(walk.configured);
+                walk.configured = false;
+                ++walk.pages;
+                RC_ASSERT(walk.pages <= kPages);
+            });
+            return world_.asked_.at(ticket).wants_more;
         }
         void reseed_done(const plugin::Scope&, plugin::Ticket ticket, bool complete) override {
-            auto& walk = world_.told(ticket);
-            RC_ASSERT(!walk.configured);
-            RC_ASSERT(!walk.under_way);
-            RC_ASSERT(complete == walk.last_seen);
-            ++walk.done;
-            walk.complete = complete;
+            world_.keep_failure([&] {
+                auto& walk = world_.told(ticket);
+                RC_ASSERT(!walk.configured);
+                RC_ASSERT(!walk.under_way);
+                RC_ASSERT(complete == walk.last_seen);
+                ++walk.done;
+                walk.complete = complete;
+            });
         }
         World& world_;
     };
+
+    /// For checks inside a reseed's coroutine, where an exception would terminate the program.
+    void keep_failure(const std::function<void()>& checks) {
+        try {
+            checks();
+        } catch (...) {
+            failure_ = failure_ ? failure_ : std::current_exception();
+        }
+    }
+    void report_failure() const {
+        if (failure_) {
+            std::rethrow_exception(failure_);
+        }
+    }
 
     void ask(std::uint8_t pick) {
         const plugin::Ticket ticket = asked_.size() + 1;
@@ -240,6 +263,7 @@ private:
         return walk;
     }
 
+    std::exception_ptr failure_;
     test::ManualClock clock_;
     test::ManualWorkers workers_;
     std::function<void(broker::ReseedQuery, test::PageReply)> on_page_;
