@@ -28,11 +28,11 @@ queen_fuzz(mesh_fuzz SOURCES plugins/mesh/wire.cpp plugins/shared/hint_json.cpp)
 queen_fuzz(spool_fuzz SOURCES core/model/frame.cpp core/spool/record.cpp DEPENDS PkgConfig::xxhash)
 set(sqs_sources core/base/text/base64.cpp core/base/json/json.cpp core/base/json/json_document.cpp core/base/json/json_writer.cpp
   core/base/text/text.cpp core/base/text/text_time.cpp core/sqs/protocol/characters.cpp core/sqs/protocol/digest.cpp
-  core/sqs/protocol/error.cpp core/sqs/protocol/query_protocol.cpp core/sqs/protocol/value.cpp)
-queen_fuzz(sqs_form_fuzz SOURCES ${sqs_sources} core/sqs/message.cpp core/sqs/protocol/json_protocol.cpp
-  DEPENDS OpenSSL::Crypto)
+  core/sqs/protocol/error.cpp core/sqs/protocol/json_protocol.cpp core/sqs/protocol/query_protocol.cpp core/sqs/protocol/value.cpp)
+queen_fuzz(sqs_form_fuzz SOURCES ${sqs_sources} core/sqs/message.cpp DEPENDS OpenSSL::Crypto)
 queen_fuzz(sqs_handle_fuzz SOURCES ${sqs_sources} core/sqs/receipt_handle.cpp DEPENDS OpenSSL::Crypto)
-queen_fuzz(sqs_signature_fuzz SOURCES ${sqs_sources} core/http/server/message.cpp core/sqs/protocol/signature.cpp
+queen_fuzz(sqs_signature_fuzz
+  SOURCES ${sqs_sources} core/http/server/gate.cpp core/http/server/message.cpp core/sqs/protocol/signature.cpp
   DEPENDS OpenSSL::Crypto)
 queen_fuzz(stamp_fuzz SOURCES core/pluginhost/stamp.cpp)
 target_compile_definitions(stamp_fuzz PRIVATE QUEEN_VERSION="${PROJECT_VERSION}")
