@@ -31,18 +31,16 @@ struct Popped {
     }
 };
 
-/// Raw bytes of a member's value. The tests compare payloads byte for byte.
-inline std::string raw_data(const std::string& body, std::size_t message) {
+/// The raw bytes of the first payload after `at`, which is moved to its start. The tests compare
+/// payloads byte for byte.
+inline std::string next_raw_data(const std::string& body, std::size_t& at) {
     // "data": is followed by the payload and then by ,"producerSub"; payloads of tests hold
     // neither.
-    std::size_t at = 0;
-    for (std::size_t i = 0; i <= message; ++i) {
-        at = body.find("\"data\":", at);
-        if (at == std::string::npos) {
-            throw std::runtime_error("no data in " + body);
-        }
-        at += 7;
+    at = body.find("\"data\":", at);
+    if (at == std::string::npos) {
+        throw std::runtime_error("no data in " + body);
     }
+    at += 7;
     return body.substr(at, body.find(",\"producerSub\"", at) - at);
 }
 
@@ -93,6 +91,7 @@ public:
         const auto root = document->root();
         popped.lease_id = root["leaseId"].string();
         const auto messages = root["messages"];
+        std::size_t at = 0;
         for (std::size_t i = 0; i < messages.size(); ++i) {
             const auto m = messages.at(i);
             popped.messages.push_back(
@@ -100,7 +99,7 @@ public:
                  std::string(m["partition"].string()), std::string(m["partitionId"].string()),
                  std::string(m["leaseId"].string()), std::string(m["createdAt"].string()),
                  m["deliveryAttempt"].integer().value_or(-1), m["offset"].integer().value_or(-1),
-                 raw_data(response.body, i)});
+                 next_raw_data(response.body, at)});
         }
         return popped;
     }
