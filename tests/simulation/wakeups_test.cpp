@@ -111,6 +111,26 @@ TEST_P(Wakeups, RetriesKeepTheirDelayAndAFloodHidesNoPush) {
     }
 }
 
+TEST_P(Wakeups, ARetryAtAnyBrokerEndsALongDelayOfAnOrderedKey) {
+    SimulatedCluster cluster(without_safety_nets());
+    SimulatedQueue queue("ordered");
+    const auto pop_one = [&] {
+        return jobs_in({.body = cluster.call(queue.pop(0, 1)), .headers = {}});
+    };
+    cluster.call(queue.configure(0, R"("ackMode":"individual")"));
+    cluster.call(queue.push(0, "a", 1, R"(,"jobId":"j")"));
+    cluster.call(SimulatedQueue::ack(0, pop_one(), "failed", R"(,"delayMs":60000)"));
+
+    // By then, a source that backs off has just begun its longest pause.
+    const auto retried_at = cluster.now() + 8s;
+    cluster.after(8s, [&] {
+        cluster.send({cluster.brokers() - 1, "POST", "/jobs/ordered/j/retry", "{}"},
+                     [](const http::Reply& reply) { EXPECT_EQ(reply.status, 200); });
+    });
+    EXPECT_EQ(pop_one().size(), 1U);
+    EXPECT_LE(cluster.now() - retried_at, WakeupScenario::kLimit);
+}
+
 std::string deployment_name(const testing::TestParamInfo<Deployment>& info) {
     return std::get<0>(info.param) + "_" + name_of(std::get<1>(info.param));
 }

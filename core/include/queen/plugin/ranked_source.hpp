@@ -101,11 +101,11 @@ public:
         }
     }
 
-    void mark(const Queue& queue, std::string_view group, Origin,
+    void mark(const Queue& queue, std::string_view group, Origin origin,
               std::span<const Mark> marks) final {
         visit({queue, group}, [&](Tracked& tracked, SteadyTime now) {
             for (const Mark& mark : marks) {
-                tracked.partitions.mark(mark, now);
+                tracked.partitions.mark(mark, origin, now);
             }
         });
     }

@@ -72,11 +72,16 @@ public:
         return entry.not_before;
     }
 
-    void mark(const Mark& mark, SteadyTime now) {
+    void mark(const Mark& mark, Origin origin, SteadyTime now) {
         Entry& entry = find_or_add(mark.partition, mark.partition_id, now);
         entry.marked_at = now;
         const auto frames = std::max<std::uint64_t>(mark.frames, 1);
         entry.marked += frames;
+        if (origin == Origin::peer && entry.leased) { // that broker may have ended the wait
+            detach(entry);
+            entry.misses = 0;
+            entry.ready_at = std::min(entry.ready_at, entry.settled_at + kLeaseRecheck);
+        }
         set_backlog(entry, sum(entry.backlog, {frames, now}), now);
     }
 
@@ -200,6 +205,8 @@ public:
 protected:
     /// Keeps one take() within its CPU budget. A guess.
     static constexpr int kMaxUnblocked = 64;
+    /// A lease can end on another broker, so it is rechecked after 1, 2, 4 and then every 8 s.
+    static constexpr Nanoseconds kLeaseRecheck = std::chrono::seconds(1);
 
     static Backlog sum(const Backlog& a, const Backlog& b) {
         if (a.messages == 0 || b.messages == 0) {

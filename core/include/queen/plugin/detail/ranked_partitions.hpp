@@ -111,9 +111,7 @@ public:
 
 private:
     // These limits are guesses.
-    /// A lease can end on another broker, so it is rechecked after 1, 2, 4 and then every 8 s.
-    static constexpr Nanoseconds kLeaseRecheck = std::chrono::seconds(1);
-    /// The same backoff starts here if a claim is empty although messages are pending.
+    /// The backoff of kLeaseRecheck starts here if a claim is empty although messages are pending.
     static constexpr Nanoseconds kEmptyRecheck = std::chrono::milliseconds(100);
     /// Overdue partitions get one pop, or with counts one start, in this many, so that the ranking
     /// survives an overload.
