@@ -173,7 +173,7 @@ END $$;
 -- [{queue, group, behind, age}], conditions, suspended, age}. Counts are as of the last flush of each broker, the
 -- rest as of the last refresh, age seconds ago. One line a name, over all tenants; p_most lines at most.
 CREATE OR REPLACE FUNCTION queen.cluster_figures_v1(p_most integer) RETURNS jsonb
-LANGUAGE plpgsql STABLE AS $$
+LANGUAGE plpgsql STABLE SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     v_now timestamptz := queen._clock();
 BEGIN
