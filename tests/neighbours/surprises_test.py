@@ -59,6 +59,19 @@ class Surprises(unittest.TestCase):
             with self.subTest(path, partitions=partitions), ThreadPoolExecutor(24) as pool:
                 self.assertEqual({status for status, _ in pool.map(broker.call, ["GET"] * 24, [target] * 24)}, {200})
 
+    def test_the_wait_for_a_cursor_includes_its_creation(self):
+        queue = broker.queue(ordering="none")
+        broker.push(queue)
+        partition = f"from queen.log_partitions p join queen.queues q on q.id = p.queue_id where q.name = '{queue}'"
+        wait = f"select queen._await_cursors(array[p.id], array['g']) {partition}"
+        with subprocess.Popen(broker.psql, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as session:
+            print(f"begin; select queen._create_cursor(q.id, p.id, 'g', 'all', null) {partition};",
+                  file=session.stdin, flush=True)
+            self.assertEqual(session.stdout.readline(), "t\n")
+            self.assertEqual(broker.sql(wait), "f")
+            session.communicate("commit;")
+        self.assertEqual(broker.sql(wait), "t")
+
     def test_brokers_find_each_others_messages_without_a_mesh(self):
         """Nothing else could wake the pop: the other ways to find the message are off or an hour away."""
         other = Broker("pop: {starvation_limit: 0s}\n"

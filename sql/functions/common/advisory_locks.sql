@@ -58,6 +58,9 @@ BEGIN
     PERFORM pg_advisory_xact_lock(k.key) FROM (SELECT unnest(p_keys) AS key ORDER BY 1) k;
 END $$;
 
+CREATE OR REPLACE FUNCTION queen._new_cursor_lock(p_pid uuid, p_group text) RETURNS bigint
+LANGUAGE sql IMMUTABLE AS $$ SELECT hashtextextended(p_pid::text || '/' || p_group, 42) $$;
+
 -- Locks the creation of one cursor, or returns false if that would mean waiting. After as many
 -- cursors as a batch of small pops can create, it takes the group's lock exclusively instead.
 CREATE OR REPLACE FUNCTION queen._try_lock_new_cursor(p_qid uuid, p_pid uuid, p_group text)
@@ -71,5 +74,5 @@ BEGIN
     END IF;
     PERFORM set_config('queen.cursor_locks', (v_held + 1)::text, true);
     RETURN pg_try_advisory_xact_lock_shared(queen._group_lock(p_qid, p_group))
-       AND pg_try_advisory_xact_lock(hashtextextended(p_pid || '/' || p_group, 42));
+       AND pg_try_advisory_xact_lock(queen._new_cursor_lock(p_pid, p_group));
 END $$;

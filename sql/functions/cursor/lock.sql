@@ -26,14 +26,16 @@ END $$;
 
 -- Waits briefly for cursors, in the lock order, and returns whether it has locked them all. All consumers
 -- of a queue without ordering lock the same cursor, each for one short statement, so that one is worth
--- waiting for. The timeout also ends any deadlock.
+-- waiting for. For a missing cursor, it waits for whoever is creating it. The timeout also ends any deadlock.
 CREATE OR REPLACE FUNCTION queen._await_cursors(p_pids uuid[], p_groups text[]) RETURNS boolean
 LANGUAGE plpgsql SET lock_timeout = '100ms' AS $$
 BEGIN
-    PERFORM FROM (SELECT DISTINCT * FROM unnest(p_pids, p_groups) AS u (pid, grp) ORDER BY 1, 2) w,
-         LATERAL (SELECT FROM queen.log_consumers c
-                  WHERE c.partition_id = w.pid AND c.consumer_group BETWEEN w.grp AND w.grp
-                  ORDER BY c.consumer_group DESC LIMIT 1 FOR UPDATE) l;
+    PERFORM pg_advisory_xact_lock(queen._new_cursor_lock(w.pid, w.grp))
+    FROM (SELECT DISTINCT * FROM unnest(p_pids, p_groups) AS u (pid, grp) ORDER BY 1, 2) w
+    LEFT JOIN LATERAL (SELECT true AS locked FROM queen.log_consumers c
+                       WHERE c.partition_id = w.pid AND c.consumer_group BETWEEN w.grp AND w.grp
+                       ORDER BY c.consumer_group DESC LIMIT 1 FOR UPDATE) l ON true
+    WHERE l.locked IS NULL;
     RETURN true;
 EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
     RETURN false;
