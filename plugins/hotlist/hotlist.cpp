@@ -29,6 +29,13 @@ std::size_t names_for(const plugin::Take& take) {
     return take.round == 0 ? std::min<std::size_t>(take.limit, enough) : take.limit;
 }
 
+/// A later round shows that the counts are stale, for example after another broker's marks for
+/// drained partitions. Each round therefore covers eight times as many messages.
+std::uint64_t messages_for(const plugin::Take& take) {
+    const std::uint32_t shift = 3 * std::min(take.round, 3U);
+    return std::min(take.messages, UINT64_MAX >> shift) << shift;
+}
+
 /// The slots of one take. Token n refers to slots[n - 1], and 0 to a partition found by a scan.
 struct CheckedOutNames final : plugin::Cookie {
     ~CheckedOutNames() override {
@@ -110,7 +117,7 @@ plugin::Selection HotList::take(const plugin::Take& take, plugin::Names& out) {
                           ring.names_in_a_row.load(std::memory_order_relaxed) >= kNamesInARow;
     if (!starving) {
         const Rules rules = impl_->rules_of(*ring.queue(), now);
-        auto taken = ring.take(names_for(take), take.messages, now, rules, impl_->ages);
+        auto taken = ring.take(names_for(take), messages_for(take), now, rules, impl_->ages);
         cookie->slots = std::move(taken.slots);
         selection.holds_window = taken.held;
         selection.window = taken.held ? rules.window : Nanoseconds(0);

@@ -131,6 +131,30 @@ TEST_P(Wakeups, ARetryAtAnyBrokerEndsALongDelayOfAnOrderedKey) {
     EXPECT_LE(cluster.now() - retried_at, WakeupScenario::kLimit);
 }
 
+TEST_P(Wakeups, ManyPartitionsThatAnotherBrokerHasDrainedDelayNoJob) {
+    constexpr int kDrained = 1'500;
+    SimulatedCluster cluster(without_safety_nets());
+    SimulatedQueue queue("stale");
+    const auto pop_one = [&] {
+        return jobs_in({.body = cluster.call(queue.pop(0, 1)), .headers = {}});
+    };
+    cluster.call(queue.push(0, "first"));
+    cluster.call(SimulatedQueue::ack(0, pop_one()));
+    std::string items;
+    for (int i = 0; i < kDrained; ++i) {
+        items += R"(,{"queue":"stale","payload":1,"partition":"p)" + std::to_string(i) + R"("})";
+    }
+    cluster.call({0, "POST", "/push", R"({"items":[)" + items.substr(1) + "]}"});
+    cluster.sql("INSERT INTO queen.log_consumers (partition_id, consumer_group, committed) "
+                "SELECT id, '__QUEUE_MODE__', 0 FROM queen.log_partitions "
+                "ON CONFLICT (partition_id, consumer_group) DO UPDATE SET committed = 0");
+
+    cluster.call(queue.push(0, "wanted"));
+    const auto pushed_at = cluster.now();
+    EXPECT_EQ(pop_one().size(), 1U);
+    EXPECT_LE(cluster.now() - pushed_at, WakeupScenario::kLimit);
+}
+
 std::string deployment_name(const testing::TestParamInfo<Deployment>& info) {
     return std::get<0>(info.param) + "_" + name_of(std::get<1>(info.param));
 }
