@@ -21,6 +21,10 @@ std::uint32_t number_from(const char* variable, std::uint32_t fallback) {
     return text != nullptr ? static_cast<std::uint32_t>(std::stoul(text)) : fallback;
 }
 
+auto pop_one(SimulatedCluster& cluster, const SimulatedQueue& queue) {
+    return jobs_in({.body = cluster.call(queue.pop(0, 1)), .headers = {}});
+}
+
 using Deployment = std::tuple<std::string, Topology>;
 
 class Wakeups : public testing::TestWithParam<Deployment> {
@@ -76,18 +80,15 @@ TEST_P(Wakeups, AWaitingPopReceivesEveryDeliverableJobInTime) {
 
 TEST_P(Wakeups, RetriesKeepTheirDelayAndAFloodHidesNoPush) {
     SimulatedCluster cluster(without_safety_nets());
-    const auto pop_one = [&](const SimulatedQueue& queue) {
-        return jobs_in({.body = cluster.call(queue.pop(0, 1)), .headers = {}});
-    };
 
     SimulatedQueue quiet("quiet");
     cluster.call(quiet.configure(0, R"("ordering":"none","leaseTime":20,"retryLimit":9)"));
     cluster.call(quiet.push(0, "a"));
-    auto jobs = pop_one(quiet);
+    auto jobs = pop_one(cluster, quiet);
     for (int retry = 1; retry <= 5; ++retry) {
         cluster.call(SimulatedQueue::ack(0, jobs, "failed", R"(,"delayMs":1000)"));
         const auto failed_at = cluster.now();
-        jobs = pop_one(quiet);
+        jobs = pop_one(cluster, quiet);
         EXPECT_NEAR(static_cast<double>((cluster.now() - failed_at).count()), 1'050, 50) << retry;
     }
 
@@ -96,7 +97,7 @@ TEST_P(Wakeups, RetriesKeepTheirDelayAndAFloodHidesNoPush) {
     cluster.call(flooded.configure(0, R"("ordering":"none","keyed":true)"));
     cluster.call(flooded.push(0, "flood", 200));
     const auto work = [&] {
-        jobs = pop_one(flooded);
+        jobs = pop_one(cluster, flooded);
         cluster.run_for(200ms);
         cluster.call(SimulatedQueue::ack(0, jobs));
         return jobs.at(0).key;
@@ -114,12 +115,9 @@ TEST_P(Wakeups, RetriesKeepTheirDelayAndAFloodHidesNoPush) {
 TEST_P(Wakeups, ARetryAtAnyBrokerEndsALongDelayOfAnOrderedKey) {
     SimulatedCluster cluster(without_safety_nets());
     SimulatedQueue queue("ordered");
-    const auto pop_one = [&] {
-        return jobs_in({.body = cluster.call(queue.pop(0, 1)), .headers = {}});
-    };
     cluster.call(queue.configure(0, R"("ackMode":"individual")"));
     cluster.call(queue.push(0, "a", 1, R"(,"jobId":"j")"));
-    cluster.call(SimulatedQueue::ack(0, pop_one(), "failed", R"(,"delayMs":60000)"));
+    cluster.call(SimulatedQueue::ack(0, pop_one(cluster, queue), "failed", R"(,"delayMs":60000)"));
 
     // By then, a source that backs off has just begun its longest pause.
     const auto retried_at = cluster.now() + 8s;
@@ -127,7 +125,7 @@ TEST_P(Wakeups, ARetryAtAnyBrokerEndsALongDelayOfAnOrderedKey) {
         cluster.send({cluster.brokers() - 1, "POST", "/jobs/ordered/j/retry", "{}"},
                      [](const http::Reply& reply) { EXPECT_EQ(reply.status, 200); });
     });
-    EXPECT_EQ(pop_one().size(), 1U);
+    EXPECT_EQ(pop_one(cluster, queue).size(), 1U);
     EXPECT_LE(cluster.now() - retried_at, WakeupScenario::kLimit);
 }
 
@@ -135,11 +133,8 @@ TEST_P(Wakeups, ManyPartitionsThatAnotherBrokerHasDrainedDelayNoJob) {
     constexpr int kDrained = 1'500;
     SimulatedCluster cluster(without_safety_nets());
     SimulatedQueue queue("stale");
-    const auto pop_one = [&] {
-        return jobs_in({.body = cluster.call(queue.pop(0, 1)), .headers = {}});
-    };
     cluster.call(queue.push(0, "first"));
-    cluster.call(SimulatedQueue::ack(0, pop_one()));
+    cluster.call(SimulatedQueue::ack(0, pop_one(cluster, queue)));
     std::string items;
     for (int i = 0; i < kDrained; ++i) {
         items += R"(,{"queue":"stale","payload":1,"partition":"p)" + std::to_string(i) + R"("})";
@@ -151,7 +146,7 @@ TEST_P(Wakeups, ManyPartitionsThatAnotherBrokerHasDrainedDelayNoJob) {
 
     cluster.call(queue.push(0, "wanted"));
     const auto pushed_at = cluster.now();
-    EXPECT_EQ(pop_one().size(), 1U);
+    EXPECT_EQ(pop_one(cluster, queue).size(), 1U);
     EXPECT_LE(cluster.now() - pushed_at, WakeupScenario::kLimit);
 }
 
