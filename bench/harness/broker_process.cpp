@@ -52,10 +52,16 @@ std::vector<std::string> environment(const BrokerOptions& options) {
 
 /// Read at startup: in a chroot, the link names an outside path once SmallDisk has unshared the
 /// mounts.
-const std::filesystem::path kOwnProgram = std::filesystem::read_symlink("/proc/self/exe");
+const std::filesystem::path kOwnProgram = [] {
+    std::error_code ignored; // commands that start no broker do not need it
+    return std::filesystem::read_symlink("/proc/self/exe", ignored);
+}();
 
 /// queen-bench is in bin/ with queend, and the test programs are in a folder beside it.
 std::string default_program() {
+    if (kOwnProgram.empty()) {
+        throw std::runtime_error("cannot read /proc/self/exe to find queend");
+    }
     const auto folder = kOwnProgram.parent_path();
     return std::filesystem::is_regular_file(folder / "queend")
                ? folder / "queend"
