@@ -5,6 +5,7 @@ and a start after the broker has delivered it, so a delay can only make a rate l
 """
 from collections import Counter
 from dataclasses import dataclass, field
+from math import inf
 from typing import Any
 
 CHILDREN = 3
@@ -62,13 +63,14 @@ class Ledger:
         self.most_running = {"queue": 0, "key": 0}
         self.violations: list[str] = []
         self._rate = rate
-        self._began = 0.0
+        self._began = inf
         self._running: Counter[str | None] = Counter()
 
     def record(self, event: dict[str, Any]) -> None:
         match event:
             case {"event": "enqueue", "n": n, "kind": kind, "time": time}:
-                self._began = self._began or time
+                # Any job can be enqueued after it is due, also the first, but none before.
+                self._began = min(self._began, time - n / self._rate)
                 self.enqueued += 1
                 self.unfinished[n] = _Enqueued(kind, time, set(EFFECTS[kind]))
             case {"event": "effect", "n": n, "name": name, "time": time}:
