@@ -1,4 +1,12 @@
 queen_test_objects(queen_source_tree SOURCES pattern.cpp tree.cpp DEPENDS Poco::Foundation)
+if(QUEEN_SANITIZE STREQUAL "thread")
+  add_executable(data_race fixtures/data_race.cxx)
+  add_dependencies(tests_unit data_race)
+  add_test(NAME project.a_race_in_a_child_fails_the_run
+    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/report_races_test.sh" "${PROJECT_SOURCE_DIR}/tools/report-races"
+            $<TARGET_FILE:data_race>)
+  set_tests_properties(project.a_race_in_a_child_fails_the_run PROPERTIES LABELS unit)
+endif()
 if(QUEEN_SANITIZE) # the rest checks files and scripts, and does not run the product
   return()
 endif()
