@@ -210,13 +210,15 @@ Result<void> EmbeddedPostgres::remove_leftovers() {
 
 Result<bool> EmbeddedPostgres::write_configuration() const {
     const std::string path = cluster_ + "/queen.conf";
-    const std::uint64_t memory = usable_memory();
-    const std::string text = postgres_configuration(
-        options_.max_connections, options_.durable, memory,
-        Volume(data_, account_).limit_buffers(options_.settings, shared_buffers(memory)));
     std::ifstream file(path, std::ios::binary);
     std::ostringstream old;
     old << file.rdbuf();
+    const std::uint64_t memory = usable_memory();
+    const Volume volume(data_, account_);
+    const std::string text =
+        postgres_configuration(options_.max_connections, options_.durable, memory,
+                               volume.limit_buffers(options_.settings, shared_buffers(memory),
+                                                    shared_buffers_in(old.str())));
     if (file && old.str() == text) {
         return false;
     }

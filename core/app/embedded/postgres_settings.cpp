@@ -6,6 +6,7 @@
 #include <Poco/RegularExpression.h>
 
 #include <algorithm>
+#include <vector>
 
 namespace queen::app {
 
@@ -22,6 +23,13 @@ std::string megabytes(std::uint64_t bytes) {
 std::uint64_t shared_buffers(std::uint64_t memory) {
     // An eighth: the broker and the page cache want the rest. Segments are read once and soon.
     return std::clamp<std::uint64_t>(memory / 8, 64 * kMiB, 4'096 * kMiB);
+}
+
+std::int64_t shared_buffers_in(const std::string& configuration) {
+    static const Poco::RegularExpression kBuffers("^shared_buffers = '([0-9]{1,9})MB'",
+                                                  Poco::RegularExpression::RE_MULTILINE);
+    std::vector<std::string> groups;
+    return kBuffers.split(configuration, groups) == 2 ? std::stoll(groups[1]) * kMiB : 0;
 }
 
 std::string postgres_configuration(int max_connections, bool durable, std::uint64_t memory,

@@ -10,6 +10,9 @@ namespace queen::app {
 /// The bytes of shared buffers for a machine with `memory` bytes.
 std::uint64_t shared_buffers(std::uint64_t memory);
 
+/// The bytes of shared buffers in the text of a queen.conf, or 0 if it has no value in megabytes.
+std::int64_t shared_buffers_in(const std::string& configuration);
+
 /// The text of queen.conf: settings for a broker's load (small transactions, tables that churn).
 /// @param memory bytes, see usable_memory()
 /// @param extra by PostgreSQL's names; they win over ours

@@ -77,9 +77,14 @@ std::int64_t disk_reserve(std::int64_t room, std::int64_t configured) {
     return configured > 0 ? configured : std::clamp(room / 20, least, 12'288 * kMiB);
 }
 
-std::int64_t buffer_limit(std::int64_t room) {
-    // Rounded, because a changed setting restarts a server that a new broker could have adopted.
-    return floor_to_power_of_two(std::clamp(room / 60, 16 * kMiB, 4096 * kMiB));
+std::int64_t buffer_limit(std::int64_t room, std::int64_t current) {
+    const auto limit_for = [](std::int64_t bytes) {
+        return floor_to_power_of_two(std::clamp(bytes / 60, 16 * kMiB, 4096 * kMiB));
+    };
+    // A changed setting restarts a server that a new broker could have adopted. A new value
+    // therefore stays valid until the room has changed by at least a tenth in either direction.
+    const bool valid = limit_for(room - room / 5) <= current && current <= limit_for(room);
+    return valid ? current : limit_for(room - room / 10);
 }
 
 std::int64_t wal_limit(std::int64_t room, std::int64_t current) {
@@ -134,8 +139,9 @@ bool Volume::contains(const std::string& path) const {
     return stat(cluster_.c_str(), &own) == 0 && own.st_dev == other.st_dev;
 }
 
-Volume::Settings Volume::limit_buffers(Settings settings, std::uint64_t buffers) const {
-    if (const std::int64_t limit = buffer_limit(room()); std::cmp_less(limit, buffers)) {
+Volume::Settings Volume::limit_buffers(Settings settings, std::uint64_t buffers,
+                                       std::int64_t current) const {
+    if (const std::int64_t limit = buffer_limit(room(), current); std::cmp_less(limit, buffers)) {
         settings.try_emplace("shared_buffers", std::to_string(limit / kMiB) + "MB");
     }
     return settings;

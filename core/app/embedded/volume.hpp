@@ -15,7 +15,8 @@ std::int64_t disk_reserve(std::int64_t room, std::int64_t configured);
 /// The most shared buffers that the default reserve allows. Deleting messages writes each of their
 /// pages to the WAL, faster than a checkpoint writes the buffers. The WAL then exceeds its limit by
 /// up to three times the buffers, and the reserve has to hold that.
-std::int64_t buffer_limit(std::int64_t room);
+/// @param current the value in effect, or 0
+std::int64_t buffer_limit(std::int64_t room, std::int64_t current);
 
 /// The max_wal_size for a volume with `room` bytes that are free or already hold WAL.
 /// @param current the value in effect, or 0
@@ -44,7 +45,8 @@ public:
     /// Whether `path`, which need not exist yet, is on this volume.
     bool contains(const std::string& path) const;
     /// Adds the limit on shared_buffers, unless `settings` has a value or `buffers` are within it.
-    Settings limit_buffers(Settings settings, std::uint64_t buffers) const;
+    /// @param current see buffer_limit()
+    Settings limit_buffers(Settings settings, std::uint64_t buffers, std::int64_t current) const;
 
     /// Frees enough of the ballast for the server to start, and writes volume.conf.
     void prepare_start();

@@ -20,6 +20,12 @@ TEST(PostgresSettings, SharedBuffersAreAnEighthOfMemoryWithinBounds) {
                 HasSubstr("shared_buffers = '4096MB'\n"));
 }
 
+TEST(PostgresSettings, TheSharedBuffersOfTheLastStartCanBeRead) {
+    EXPECT_EQ(shared_buffers_in(postgres_configuration(10, true, 8 * kGiB, {})), 1 << 30);
+    EXPECT_EQ(shared_buffers_in(""), 0);
+    EXPECT_EQ(shared_buffers_in("shared_buffers = '99999999999999999999MB'\n"), 0);
+}
+
 TEST(PostgresSettings, ABrokersServerKeepsWhatItAcknowledged) {
     const std::string text = postgres_configuration(10, true, kGiB, {});
     EXPECT_THAT(text, Not(HasSubstr("fsync")));

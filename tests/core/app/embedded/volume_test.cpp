@@ -18,9 +18,19 @@ TEST(Volume, TheReserveIsFivePercentAndMoreOfASmallVolume) {
 }
 
 TEST(Volume, TheSharedBuffersAreAtMostAThirdOfTheReserve) {
-    EXPECT_EQ(buffer_limit(250 * kMiB), 16 * kMiB);
-    EXPECT_EQ(buffer_limit(100 * kGiB), kGiB);
-    EXPECT_EQ(buffer_limit(1000 * kGiB), 4 * kGiB);
+    EXPECT_EQ(buffer_limit(250 * kMiB, 0), 16 * kMiB);
+    EXPECT_EQ(buffer_limit(100 * kGiB, 0), kGiB);
+    EXPECT_EQ(buffer_limit(1000 * kGiB, 0), 4 * kGiB);
+    EXPECT_EQ(buffer_limit(30 * kGiB - kMiB, 512 * kMiB), 256 * kMiB);
+}
+
+TEST(Volume, TheSharedBuffersFollowOnlyALargeChangeOfTheRoom) {
+    for (std::int64_t room = 250 * kMiB; room < 1000 * kGiB; room += room / 100) {
+        const std::int64_t first = buffer_limit(room, 0);
+        ASSERT_EQ(buffer_limit(room - room / 10, first), first) << room;
+        ASSERT_EQ(buffer_limit(room + room / 10, first), first) << room;
+    }
+    EXPECT_EQ(buffer_limit(100 * kGiB, 512 * kMiB), kGiB);
 }
 
 TEST(Volume, TheWalGetsAtMostAQuarterOfTheRoom) {
