@@ -389,6 +389,14 @@ class Branches(FlowScenario):
             self.assertEqual(flow.result()[0], [[1, ["quick#1"]], ["second#1"]])
             self.assertEqual(flow.effects(), ["slow", "quick", "second"])
 
+    def test_a_race_inside_a_step_keeps_a_winner_that_reports_progress(self):
+        for task in BOTH:
+            winner = choose(race([step("slow", gate="second")], [step("quick"), progress(3)]),
+                            {0: [step("first")], 1: [step("second")]})
+            flow = self.submit(step("outer", body=[winner, bug("once")]), task=task)
+            self.assertEqual(flow.result()[0][0], [[1, ["quick#1", None]], ["second#1"]])
+            self.assertNotIn("first", flow.effects())
+
     def test_a_wait_ends_while_a_step_runs_beside_it(self):
         flow = self.submit(race([step("slow", gate="after")], [wait("stop", DAY)]), step("after"))
         flow.signal("stop", 1)

@@ -103,6 +103,24 @@ export default function () {
     assert.deepEqual([runs, jobs.enqueued[0].result], [1, 'yes']);
   });
 
+  it('ends a step beside a loop that only reports progress', async (t) => {
+    const app = createApp(t);
+    const jobs = capture(app);
+    const watch = async (job, name) => {
+      let isDone = false;
+      job.step(name, () => 1).then(() => (isDone = true));
+      for (let n = 0; !isDone && n < 10_000; n++) await job.progress(n);
+      return isDone;
+    };
+    const flow = app.workflow('flow', {}, async (_, job) => [
+      await watch(job, 'first'),
+      await job.step('outer', () => watch(job, 'inner')),
+    ]);
+    await flow.enqueue({});
+    await jobs.run();
+    assert.deepEqual(jobs.enqueued[0].result, [true, true]);
+  });
+
   it('gives a failure hook the arguments that the handler gets, or their JSON if they are invalid', async (t) => {
     const app = createApp(t);
     const jobs = capture(app);

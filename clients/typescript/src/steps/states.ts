@@ -106,6 +106,11 @@ export class Operation {
     return this.parent?.hasEnded === false;
   }
 
+  /** Whether its step's function has nothing else open, with which it could race. */
+  get isAloneInStep(): boolean {
+    return this.isInStep && !this.parent!.inner?.some((each) => each !== this && !each.hasEnded);
+  }
+
   /** Whether the attempt has ended at it or in its function. Its outcome is then not its own, and is not saved. */
   get containsStop(): boolean {
     return this.#state === 'stopped' || (this.inner?.some((each) => each.containsStop) ?? false);

@@ -23,6 +23,8 @@ import type { Operation } from './states.js';
 import { toSources } from './waits.js';
 
 const DEFAULT_BACKOFF_MS = [1000, 60_000] as const;
+/** How many reports of progress may overtake a completion. Without a bound, a loop of them would never see it. */
+const MAX_REPORTS_IN_TURN = 100;
 const NO_CHILDREN: ChildCounts = { total: 0, completed: 0, dead: 0, cancelled: 0, removed: 0 };
 
 /** The stored kinds that each operation accepts. An older library has saved an empty list of children as a step. */
@@ -52,6 +54,8 @@ export class Steps {
   #failureBeforeWait?: Failure;
   /** Resolves when the last progress has been written. A handler need not await it. */
   #reported?: Promise<unknown>;
+  /** The reports of progress since the last completion. */
+  #reports = 0;
 
   constructor(job: Attempt, log: Logger, handler: Handler) {
     this.#job = job;
@@ -156,10 +160,11 @@ export class Steps {
     };
     check();
     const json = checked(() => toStored(value), 'the value of progress cannot be stored: ');
-    const { status, error } = await this.#request(async () => {
+    const write = async (): Promise<StepResponse> => {
       if (this.#journal.ahead.size > 0) return { status: 'saved' };
       return (this.#reported = replay.link('write', `"op":"progress","value":${json}`));
-    });
+    };
+    const { status, error } = await this.#request(write, ++this.#reports <= MAX_REPORTS_IN_TURN);
     if (status === 'rejected') throw new StepError(error);
     if (status === 'failed') throw new QueenError(error);
     if (status !== 'saved') check();
@@ -249,11 +254,11 @@ export class Steps {
   }
 
   /** Gives the handler a response in its turn, so that the time that it takes cannot decide a race. */
-  async #request(send: (operation: Operation) => Promise<StepResponse>): Promise<StepResponse> {
+  async #request(send: (operation: Operation) => Promise<StepResponse>, inTurn = true): Promise<StepResponse> {
     const operation = this.replay.open('a request', 'request', this.functions.scope?.step);
     try {
       const response = await send(operation);
-      await (operation.isInStep ? setImmediate() : this.replay.finish(operation, operation.order));
+      await (inTurn && !operation.isAloneInStep ? this.replay.finish(operation, operation.order) : setImmediate());
       return response;
     } finally {
       this.replay.close(operation);
@@ -327,6 +332,7 @@ export class Steps {
       return this.#throw({ operation, value: failure, error, origins: [], state: 'stored' });
     } finally {
       this.#journal.ahead.delete(name);
+      this.#reports = 0;
       replay.close(operation);
     }
   }
