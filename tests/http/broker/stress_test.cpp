@@ -157,7 +157,7 @@ protected:
 
     /// Runs `client` on a thread of its own until it returns. Whatever it throws fails the test.
     void run(std::function<void(Dice)> client) {
-        threads_.emplace_back([this, client = std::move(client), id = ++clients_] {
+        threads_.emplace_back([client = std::move(client), id = ++clients_] {
             try {
                 client(Dice(id));
             } catch (const std::exception& failed) {

@@ -31,7 +31,6 @@ using testing::HasSubstr;
 using testing::UnorderedElementsAre;
 
 // What is in the dump.
-constexpr const char* kPartitionA = "357ff118-0340-43dd-afb8-49aa3833e9c0"; ///< orders: a1 a2 a3
 constexpr const char* kPartitionB = "d95985f5-c35e-4cca-aabe-056ec2fe5afb"; ///< orders: b1
 constexpr const char* kAuditLease = "01a22a08-e17a-7152-b5d4-0837970db95c"; ///< of b, by audit
 
