@@ -200,6 +200,16 @@ configure() {
     touch -r "$QUEEN_ROOT/build/$preset/build.ninja" "$cache"
 }
 
+# label_targets LABEL... : prints what the tests with these labels need built, one target on each line.
+# Unit and property tests need only their own programs. The others also run the broker and its plugins.
+label_targets() {
+    local label
+    for label in "$@"; do
+        echo "tests_$label"
+        [[ $label == unit || $label == property ]] || printf '%s\n' "${QUEEN_PRODUCT_TARGETS[@]}"
+    done
+}
+
 # build PRESET TARGET... : silent when nothing is to do.
 build() {
     local preset=$1 status=0

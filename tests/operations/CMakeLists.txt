@@ -12,6 +12,7 @@ set_tests_properties(operations.alerts PROPERTIES LABELS unit TIMEOUT 60)
 # the broker's malloc_conf.
 if(NOT QUEEN_SANITIZE)
   add_test(NAME operations.allocator COMMAND queend --version)
+  queen_label_program(queend unit)
   set_tests_properties(operations.allocator PROPERTIES LABELS unit
     ENVIRONMENT MALLOC_CONF=stats_print:true
     PASS_REGULAR_EXPRESSION "opt.narenas: 4\n.*opt.background_thread: true")

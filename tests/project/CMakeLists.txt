@@ -39,11 +39,12 @@ add_test(NAME project.python_types
           tests/neighbours/openapi.py tests/project/lint_test.py tests/released/run tools/reference/python
   WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
 set_tests_properties(project.python_types PROPERTIES LABELS unit TIMEOUT 300)
-foreach(name IN ITEMS lint version)
+foreach(name IN ITEMS labels lint version)
   add_test(NAME project.${name} COMMAND /usr/bin/python3 -B -m unittest -v ${name}_test
     WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
   set_tests_properties(project.${name} PROPERTIES LABELS unit TIMEOUT 300)
 endforeach()
+set_tests_properties(project.labels PROPERTIES ENVIRONMENT "QUEEN_BUILD_DIR=${PROJECT_BINARY_DIR}")
 
 if(EXISTS "${PROJECT_SOURCE_DIR}/.git") # git lists the files
   add_test(NAME project.lint_finds_nothing COMMAND "${PROJECT_SOURCE_DIR}/tools/lint"

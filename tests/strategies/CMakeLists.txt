@@ -4,7 +4,6 @@ queen_label_program(unfair sdk)
 set_target_properties(unfair PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${CMAKE_CURRENT_BINARY_DIR}")
 
 set(environment
-  "QUEEN_UNFAIR_PLUGIN=$<TARGET_FILE:unfair>"
   "QUEEND=$<TARGET_FILE:queend>" "QUEEN_BENCH=$<TARGET_FILE:queen-bench>"
   "QUEEN_CLIENTS_WORK=${PROJECT_BINARY_DIR}/tests/clients/work" PYTHONDONTWRITEBYTECODE=1
   "PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/clients:${PROJECT_SOURCE_DIR}/clients/python/src")
@@ -13,6 +12,7 @@ foreach(name IN ITEMS priorities libraries guide recording replay what_if)
     WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
   set_tests_properties(strategies.${name} PROPERTIES LABELS sdk TIMEOUT 300 ENVIRONMENT "${environment}")
 endforeach()
+set_property(TEST strategies.what_if APPEND PROPERTY ENVIRONMENT "QUEEN_UNFAIR_PLUGIN=$<TARGET_FILE:unfair>")
 set_tests_properties(strategies.libraries PROPERTIES FIXTURES_REQUIRED clients_build)
 set_tests_properties(strategies.replay PROPERTIES LABELS slow TIMEOUT 900 RUN_SERIAL TRUE)
 
