@@ -10,6 +10,7 @@
 #include "broker/timers/active_driver.hpp"
 #include "pluginhost/plugin_check.hpp"
 #include "pluginhost/plugin_host.hpp"
+#include "pluginhost/stamp.hpp"
 #include "store/pool/database_address.hpp"
 #include "store/pool/disk_guard.hpp"
 #include "store/pool/executor.hpp"
@@ -26,6 +27,17 @@ std::string joined(const settings::Problems& problems) {
         text += (text.empty() ? "" : "\n") + problem;
     }
     return text;
+}
+
+/// A sanitizer slows a correct plugin enough to get it paused, and cannot check a paused plugin.
+pluginhost::GuardLimits guard_limits() {
+    constexpr int kSanitizerSlowdown = 30; // a guess, with room to spare
+    pluginhost::GuardLimits limits;
+    if ((pluginhost::this_build().build & (QUEEN_BUILD_ASAN | QUEEN_BUILD_TSAN)) != 0) {
+        limits.budget *= kSanitizerSlowdown;
+        limits.wait_budget *= kSanitizerSlowdown;
+    }
+    return limits;
 }
 
 } // namespace
@@ -60,7 +72,7 @@ Result<void> BrokerApp::Parts::load_plugins(const std::stop_token&) {
         pluginhost::PluginHost::Config{.folders = settings.plugin_folders,
                                        .environment = settings::process_environment(),
                                        .inherited = inherited(effective),
-                                       .limits = {}},
+                                       .limits = guard_limits()},
         std::move(services));
     const auto problems = plugins->load(settings.plugins);
     if (!problems.empty()) {
