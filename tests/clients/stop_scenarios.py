@@ -1,7 +1,7 @@
 """How a cancellation, a shutdown, an outage or a timeout stops a workflow's steps."""
 import itertools
 
-from support.flows import FlowScenario, also
+from support.flows import Flow, FlowScenario, also
 from support.programs import (
     HOUR, attempt, hold, mark, nap, nest, race, step, together,
 )
@@ -70,6 +70,64 @@ class Stopping(FlowScenario):
         proxy.inject("steps", itertools.repeat((503, {}, {"error": "starting"}), 4))
         proxy.is_down = False
         self.assertEqual(flow.result(), ["a#1", "b#1"])
+
+
+class InterruptibleScenario(FlowScenario):
+    def setUp(self) -> None:
+        self.own_app().settings["sagas"] = {"workflow": {}}
+        self.app.tasks["workflow"]["interruptible"] = True
+
+    def assert_hook_sees(self, flow: Flow, steps: list[str], uncertain: list[str]) -> None:
+        hook = flow.wait("compensated")[0]
+        self.assertEqual((hook["steps"], sorted(hook["uncertain"])), (steps, uncertain))
+
+
+@also(plain=True, captured=True)
+class Interruptible(InterruptibleScenario):
+    def test_a_cancellation_interrupts_the_running_steps(self) -> None:
+        if not self.captured:
+            self.app.work(graceMs=HOUR)
+        flow = self.submit(step("a"), nest("mail", step("b", "withdraw")), step("c"))
+        self.assert_hook_sees(flow, ["a"], ["b", "mail"])
+        self.assertEqual(flow.effects(), ["a", "b"])
+
+        flow = self.submit(nest("mail", step("a", "cancel"), hold("never")))
+        self.assertIn("mail", flow.wait("compensated")[0]["uncertain"])
+
+        if not self.plain:
+            flow = self.submit(together([step("a", "halt")], [step("b", "withdraw", gate="a")]))
+            self.assert_hook_sees(flow, [], ["a", "b"])
+
+
+@also(plain=True)
+class InterruptibleInWorkers(InterruptibleScenario):
+    def test_a_shutdown_still_lets_the_running_step_finish(self) -> None:
+        flow = self.submit(step("a", gate="go"), step("b"))
+        worker = self.app.work(graceMs=HOUR)
+        flow.wait("ran")
+        worker.process.terminate()
+        self.app.events.wait_for_log("stopping;")
+        flow.open("go")
+        self.assertEqual(worker.exit_status(), 0)
+        saved = self.app.broker.steps(flow.queue, flow.id)["steps"]
+        self.assertEqual([each["name"] for each in saved], ["a"])
+
+    @slow
+    def test_a_cancellation_interrupts_a_step_in_a_child_process(self) -> None:
+        flow = self.submit(step("a"), step("b", "withdraw"))
+        self.app.work(processes=1, concurrency=1, graceMs=HOUR)
+        self.assert_hook_sees(flow, ["a"], ["b"])
+
+    @slow
+    def test_a_lost_lease_interrupts_the_running_step(self) -> None:
+        self.app.broker.configure(self.app.queue, ordering="none", leaseTime=1)
+        flow = self.submit(step("a", "halt"))
+        self.app.work(proxy := self.app.proxy(), graceMs=HOUR)
+        flow.wait("ran")
+        proxy.is_down = True
+        self.app.events.wait_for_log("lost its lease")
+        proxy.is_down = False
+        self.assertEqual(flow.wait("ended")[0]["interruption"], "lease_lost")
 
 
 class FailingSaves(FlowScenario):

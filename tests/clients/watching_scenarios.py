@@ -4,9 +4,10 @@ import os
 import re
 from subprocess import DEVNULL
 
-from support.programs import progress
+from support.flows import FlowScenario, also
+from support.programs import hold, progress
 from support.proxy import Proxy
-from support.scenario import Driver, Scenario
+from support.scenario import Driver, Scenario, slow
 
 
 class JobLog(Scenario):
@@ -55,3 +56,36 @@ class Progress(Scenario):
         worker, _ = self.submit(itertools.repeat((500, {}, {"error": "no", "code": "internal"})))
         self.assertIn("value", worker.job("result", "a", queue=self.queue))
         self.events.wait_for_log("cannot write the progress of job a")
+
+
+@also(plain=True)
+class AwaitedProgress(FlowScenario):
+    def check_crash(self, **work: int) -> None:
+        self.own_app().start()
+        worker = self.app.work(proxy := self.app.proxy(), **work)
+        proxy.inject("steps", [(503, {}, {"error": "starting"})] * 2)
+        flow = self.submit(progress(50, last={"wait": True}), hold("never"))
+        flow.wait("held")
+        worker.kill()
+        self.assertEqual(flow.status()["progress"], 50)
+
+    def test_the_value_survives_a_crash_and_no_earlier_one_overwrites_it(self) -> None:
+        self.check_crash()
+
+    @slow
+    def test_a_child_process_waits_too(self) -> None:
+        self.check_crash(processes=1, concurrency=1)
+
+    def test_the_handler_receives_the_error_of_the_write(self) -> None:
+        self.own_app().work(proxy := self.app.proxy())
+        proxy.inject("steps", itertools.repeat((500, {}, {"error": "broken", "code": "internal"})))
+        self.assertIn("broken", self.submit(progress(2, last={"wait": True})).error())
+
+
+class CapturedProgress(FlowScenario):
+    captured = True
+
+    def test_the_test_mode_stores_progress_with_and_without_waiting(self) -> None:
+        for wait in (False, True):
+            flow = self.submit(progress(2, last={"wait": wait}))
+            self.assertEqual(flow.finished("completed")["progress"], 2)

@@ -43,6 +43,7 @@ export type {
   ChildOutcome,
   Children,
   JobSteps,
+  ProgressOptions,
   ReceivedMessage,
   Signal,
   StepOptions,

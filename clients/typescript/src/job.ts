@@ -42,7 +42,7 @@ export interface Job<Payload = unknown> extends JobSteps {
   readonly signal: AbortSignal;
   /**
    * Why the job has been asked to stop. A workflow then starts no further top-level step, and its running steps have
-   * the grace period before `signal` aborts.
+   * the grace period before `signal` aborts, unless it is `interruptible`.
    */
   readonly stopping?: Interruption;
   /**
@@ -68,6 +68,7 @@ export interface HandlerOptions {
 export interface Policy extends Readonly<Checked<HandlerOptions>> {
   readonly timeoutMs: number;
   readonly isWorkflow?: boolean;
+  readonly interruptible?: boolean;
 }
 
 export interface Workflow {

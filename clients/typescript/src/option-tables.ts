@@ -8,7 +8,7 @@ import type { Table } from './options.js';
 import type { JobQuery } from './queue.js';
 import type { Limit } from './queues.js';
 import type { ScheduleOptions } from './schedules.js';
-import type { StepOptions, WaitOptions } from './steps/api.js';
+import type { ProgressOptions, StepOptions, WaitOptions } from './steps/api.js';
 import type { EnqueueOptions, TaskDefaults, TaskOptionsWithSchema, WorkflowOptions } from './task.js';
 import type { CaptureOptions, RunOptions } from './testing.js';
 import type { WorkOptions } from './worker/worker.js';
@@ -35,7 +35,7 @@ export const TASK: Table<TaskOptionsWithSchema> = {
   atMostOnce: 'boolean',
 };
 
-export const WORKFLOW: Table<WorkflowOptions> = { ...ANY_TASK, errors: 'list' };
+export const WORKFLOW: Table<WorkflowOptions> = { ...ANY_TASK, errors: 'list', interruptible: 'boolean' };
 
 export const APP: Table<AppOptions> = {
   token: 'token',
@@ -108,6 +108,8 @@ export const JOB_FILTER: Table<JobQuery> = { ...FAILED_FILTER, state: 'string', 
 export const STEP: Table<StepOptions> = { retries: 'number', backoffMs: 'msPair', timeoutMs: 'ms' };
 
 export const WAIT: Table<WaitOptions> = { timeoutMs: 'ms' };
+
+export const PROGRESS: Table<ProgressOptions> = { wait: 'boolean' };
 
 export const CAPTURE: Table<CaptureOptions> = { eager: 'boolean' };
 

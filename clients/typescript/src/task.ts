@@ -47,6 +47,8 @@ export interface WorkflowOptions<Args = object> extends Omit<
 > {
   /** The classes for which `instanceof` works on a step's error, apart from the built-in ones and the library's. */
   errors?: readonly ErrorClass[];
+  /** A cancellation or a lost lease interrupts the running steps at once, instead of giving them the grace period. */
+  interruptible?: boolean;
 }
 
 /** The options of tasks and workflows for which an App can have its own defaults. */
@@ -54,6 +56,8 @@ export type TaskDefaults = Pick<TaskOptions, keyof HandlerOptions | 'queue' | 'r
 
 /** The schema checks the JSON form of the arguments in the producer, and converts it for the handler. */
 export type TaskOptionsWithSchema = TaskOptions<never> & { schema?: Schema };
+
+type DeclaredOptions = Checked<TaskOptionsWithSchema> & Pick<WorkflowOptions, 'interruptible'>;
 
 /** The options of `Task.enqueue`. */
 export interface EnqueueOptions extends PushOptions {
@@ -83,7 +87,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
   /** @internal */
   constructor(
     readonly name: string,
-    options: Checked<TaskOptionsWithSchema>,
+    options: DeclaredOptions,
     registry: Registry,
     producer: Producer,
     handle?: (args: never, job: Job) => unknown,
@@ -211,7 +215,7 @@ function checkLists(lists: Record<string, unknown>, type: 'string' | 'function')
 function toHandler(
   name: string,
   handle: (args: never, job: Job) => unknown,
-  options: Checked<TaskOptionsWithSchema>,
+  options: DeclaredOptions,
   workflow?: Workflow,
 ): Omit<Handler, 'warn'> {
   const { schema, track, retryOn, noRetryOn } = options;
@@ -223,7 +227,7 @@ function toHandler(
   const forbidsRetry = (error: unknown) => noRetryOn?.some((each) => error instanceof each) ?? false;
   const retries = (error: unknown) =>
     !forbidsRetry(error) && (!retryOn || [...retryOn, StepOverrunError].some((each) => error instanceof each));
-  const policy = { ...toPolicy(options), isWorkflow: workflow !== undefined };
+  const policy = { ...toPolicy(options), isWorkflow: workflow !== undefined, interruptible: options.interruptible };
   const repeatsFailures = !workflow && options.saveFailures === false;
   const atMostOnce = !workflow && options.atMostOnce;
   return { run, policy, storesResult: track, workflow, repeatsFailures, atMostOnce, retries, forbidsRetry };

@@ -246,9 +246,9 @@ class Interpreter {
     return TASKS[task].call(args, childOptions?.[n]);
   }
 
-  async progress({ count, awaited = true }) {
+  async progress({ count, awaited = true, last }) {
     for (let value = 1; value <= count; value++) {
-      const written = this.job.progress(value);
+      const written = this.job.progress(value, value === count ? last : undefined);
       if (awaited) await written;
     }
   }

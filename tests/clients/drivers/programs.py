@@ -310,7 +310,8 @@ class Interpreter:
 
     async def op_progress(self, node, *_):
         for value in range(1, node["count"] + 1):
-            await self.call("progress", value)
+            options = node.get("last", {}) if value == node["count"] else {}
+            await self.call("progress", value, **options)
 
     async def op_attempt(self, node, _, suffix):
         kind = {"declined": Declined, "errors": Exception, "everything": BaseException}

@@ -127,9 +127,9 @@ def hold(gate):
     return op("hold", name=gate)
 
 
-def progress(count, awaited=None):
-    """Reports the numbers from 1 to `count`."""
-    return op("progress", count=count, awaited=awaited)
+def progress(count, awaited=None, last=None):
+    """Reports the numbers from 1 to `count`. `last` has the options of the last report."""
+    return op("progress", count=count, awaited=awaited, last=last)
 
 
 def version(old, new, gate="deployed"):

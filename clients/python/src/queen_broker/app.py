@@ -188,7 +188,7 @@ class App(_Parts):
         retries: int | None = ..., backoff: Backoff | None = ..., expires: Duration | None = ...,
         key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
         other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
-        remote: bool = ...,
+        remote: bool = ..., interruptible: bool = ...,
     ) -> Callable[[Callable[P, R]], Task[P, R, JobHandle[R]]]: ...
 
     def workflow(
@@ -198,15 +198,19 @@ class App(_Parts):
         expires: Duration | None = _DEFAULT, remote: bool = False,
         key: Key | None = None, aliases: Names = (), former_queues: Names = (),
         other_queues: Names = (), retry_on: Errors = _DEFAULT, no_retry_on: Errors = _DEFAULT,
+        interruptible: bool = False,
     ) -> Any:
-        """Declares a tracked task with steps. `task` describes the options.
+        """Declares a tracked task with steps. `task` describes the other options.
 
         However often it waits, crashes or is retried, it has the effects that its code would have
         if it ran straight through, provided that its side effects and I/O are in steps.
+
+        interruptible: A cancellation or a lost lease interrupts the running steps at once, instead
+            of giving them the grace period.
         """
         declare = self._declarer(
             name, remote, key, aliases, former_queues, other_queues,
-            track=True, is_workflow=True,
+            track=True, is_workflow=True, interruptible=interruptible,
             **self._with_defaults(queue=queue, timeout=timeout, retries=retries, backoff=backoff,
                                   expires=expires, retry_on=retry_on, no_retry_on=no_retry_on))
         return declare if function is None else declare(function)
@@ -218,8 +222,9 @@ class App(_Parts):
     def _declarer(
         self, name: str | None, remote: bool, key: Key | None, aliases: Names, former_queues: Names,
         other_queues: Names, track: bool, save_failures: bool = True, at_most_once: bool = False,
-        is_workflow: bool = False, *, queue: str, timeout: Duration | None, retries: int | None,
-        backoff: Backoff | None, expires: Duration | None, retry_on: Errors, no_retry_on: Errors,
+        is_workflow: bool = False, interruptible: bool = False, *, queue: str,
+        timeout: Duration | None, retries: int | None, backoff: Backoff | None,
+        expires: Duration | None, retry_on: Errors, no_retry_on: Errors,
     ) -> Callable[[Callable[P, R]], Task[P, R, Any]]:
         check_retries(None, backoff)
         if any(isinstance(each, str) for each in (aliases, former_queues, other_queues)):
@@ -242,7 +247,7 @@ class App(_Parts):
                 retries, backoff, None if expires is None else limit("expires", expires),
                 is_workflow=is_workflow, decode=signature.arguments, retry_on=retried,
                 no_retry_on=fatal, saves_failures=save_failures, at_most_once=at_most_once,
-                mistakes=self._mistakes, find_job=self.job)
+                interruptible=interruptible, mistakes=self._mistakes, find_job=self.job)
             queues = [queue, *other_queues]
             task = Task(task_name, queues, function, signature, handler, key, self._registry,
                         self._producer, enqueued)

@@ -82,7 +82,8 @@ class Job:
     """Why the handler should stop."""
     stopping: Interruption | None = field(default=None, init=False)
     """Why the job has been asked to stop. A workflow then starts no further top-level step, and its
-    running steps have the grace period before they are interrupted."""
+    running steps have the grace period before they are interrupted, unless it is `interruptible`.
+    """
     result: Any = field(default=None, init=False, repr=False)
     """What the handler has returned, for middleware."""
     _attempt: Attempt | None = field(default=None, init=False, repr=False)
@@ -228,12 +229,15 @@ class Job:
     ) -> Children:
         return await self._tracked().children(name, calls, timeout)
 
-    def progress(self, value: object) -> None:
-        """Overwrites the `progress` in the job's status."""
-        blocking(self._tracked().progress(value))
+    def progress(self, value: object, *, wait: bool = False) -> None:
+        """Overwrites the `progress` in the job's status. The worker writes it in the background.
 
-    async def progress_async(self, value: object) -> None:
-        await self._tracked().progress(value)
+        wait: Returns only when the broker has stored the value, and raises if the write fails.
+        """
+        blocking(self._tracked().progress(value, wait))
+
+    async def progress_async(self, value: object, *, wait: bool = False) -> None:
+        await self._tracked().progress(value, wait)
 
     def wait_for(self, name: str, timeout: Duration = MAX_WAIT) -> Any:
         """Suspends until `JobHandle.signal`, and returns its value. Raises StepTimeoutError."""
@@ -369,6 +373,7 @@ class Handler:
     expires: float | None = None
     group: str | None = None
     is_workflow: bool = False
+    interruptible: bool = False
     saves_failures: bool = True
     is_hook: bool = False
     at_most_once: bool = False

@@ -196,6 +196,8 @@ class Journal:
             self._interrupt("cancelled" if status == "cancelled" else "lease_lost")
         if status in ("rejected", "failed", "cancelled") and response.get("error"):
             raise (QueenError if status == "failed" else StepError)(response["error"])
+        if status == "cancelled" and self._handler.interruptible:
+            self._interrupt("cancelled")
         return response
 
     def wait_for_key(self) -> NoReturn:

@@ -13,7 +13,8 @@ from typing import Any, Literal, NamedTuple, get_args
 Link = Callable[[Any, str, str], Future[Any]]
 """Makes a request for a job from any thread: "write" or "create" with a JSON object, or "read" with
 the end of a path; "notice" reads the steps for a failure hook; "overrun" makes the worker time the
-attempt out with this error. A failure is a response too, with a `status` and an `error`."""
+attempt out with this error; "progress" is a write whose response does not wait for the broker.
+A failure is a response too, with a `status` and an `error`."""
 
 Phase = Literal[
     "open",  # anything may start

@@ -150,7 +150,7 @@ class Steps:
         return children.Children(total, completed, dead, cancelled, removed,
                                  lambda after: self._request("read", f"{path}{after}"))
 
-    async def progress(self, value: object) -> None:
+    async def progress(self, value: object, wait: bool) -> None:
         is_in_step = self._is_workflow and self.replay.enclosing()
         if self._job.interruption or (self._attempt.suspension and not is_in_step):
             raise Unwind(f"{self._job} must stop")
@@ -158,7 +158,7 @@ class Steps:
             text = f'{{"op":"progress","value":{to_stored(value)}}}'
         except Exception as error:
             raise StepError(f"the value of progress cannot be stored: {describe(error)}") from None
-        await self._request("write", None if self.journal.ahead else text)
+        await self._request("write" if wait else "progress", None if self.journal.ahead else text)
 
     async def _request(self, kind: str, text: str | None) -> Any:
         """Without `text`, it only takes the turn that the request took in an earlier attempt."""

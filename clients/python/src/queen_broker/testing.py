@@ -38,7 +38,7 @@ from .middleware import run_hooks
 from .notices import NO_HOOK, SUFFIX
 from .producer import resolved
 from .queues import QueueSettings
-from .testing_calls import call_as_job
+from .testing_calls import call_as_job, cancel_running
 from .testing_queue import RecordedQueue
 from .worker.execution import Execution
 from .worker.outcome import RELEASED, Outcome, failed
@@ -140,7 +140,7 @@ class RecordedJob:
         if self.state in _UNFINISHED:
             self.state, self.waits_for = "cancelled", None
         if was_running and self._delivery:
-            self._delivery._stop("cancelled")
+            cancel_running(self._delivery)
         for child in self._all_children() if self.state != "completed" else ():
             child._cancel()
 

@@ -1,4 +1,4 @@
-"""Lets a test call a task directly although it uses `current_job()`."""
+"""Lets a test call a task directly although it uses `current_job()`, and cancel a running job."""
 import inspect
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
@@ -20,6 +20,15 @@ def call_as_job(job: Job, handler: Handler, link: Link, function: Callable[[], A
     with _current(job):
         result = function()
     return finish(result) if inspect.iscoroutine(result) else result
+
+
+def cancel_running(job: Job) -> None:
+    """Any thread may call this."""
+    job._stop("cancelled")
+    if (attempt := job._attempt) and attempt.handler.interruptible:
+        job._interrupt("cancelled")
+        if (task := attempt.task) and not task.done():
+            task.get_loop().call_soon_threadsafe(task.cancel)
 
 
 @contextmanager

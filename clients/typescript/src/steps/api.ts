@@ -24,6 +24,12 @@ export interface Call<Result = unknown> {
 
 export type Calls = Iterable<Call> | (() => Iterable<Call> | PromiseLike<Iterable<Call>>);
 
+/** The options of `job.progress`. */
+export interface ProgressOptions {
+  /** Resolves only when the broker has stored the value, and rejects if the write fails. */
+  wait?: boolean;
+}
+
 /** How a child had finished when the last of its siblings did. */
 export interface ChildOutcome {
   readonly index: number;
@@ -90,8 +96,8 @@ export interface JobSteps {
     topics: Topic | readonly Topic[],
     options?: WaitOptions,
   ): Promise<ReceivedMessage<Topic, Value>>;
-  /** Overwrites the `progress` in the job's status. */
-  progress(value: unknown): Promise<void>;
+  /** Overwrites the `progress` in the job's status. The worker writes it in the background. */
+  progress(value: unknown, options?: ProgressOptions): Promise<void>;
   /** Waits for the value of `handle.signal(name, value)`. */
   waitFor<Value = unknown>(name: string, options?: WaitOptions): Promise<Value>;
   /** Waits for the first of several signals. */

@@ -83,8 +83,9 @@ export type ChildRow = Omit<ChildOutcome, 'state'> & { outcome: ChildOutcome['st
 /**
  * `write` and `create` have the members of a JSON object, and `read` has what follows the job's path.
  * `overrun` makes the worker time the attempt out with this error.
+ * `progress` is a write whose response does not wait for the broker.
  */
-export type StepRequest = [kind: 'write' | 'create' | 'read' | 'overrun', text: string];
+export type StepRequest = [kind: 'write' | 'progress' | 'create' | 'read' | 'overrun', text: string];
 /** Makes a request for one job. A failure is a response too. */
 export type StepLink = (...request: StepRequest) => Promise<StepResponse>;
 

@@ -148,7 +148,7 @@ export class Steps {
     return entry.value;
   }
 
-  async progress(value: unknown): Promise<void> {
+  async progress(value: unknown, wait: boolean): Promise<void> {
     const job = this.#job;
     const { replay } = this;
     this.#checkTracked();
@@ -162,7 +162,7 @@ export class Steps {
     const json = checked(() => toStored(value), 'the value of progress cannot be stored: ');
     const write = async (): Promise<StepResponse> => {
       if (this.#journal.ahead.size > 0) return { status: 'saved' };
-      return (this.#reported = replay.link('write', `"op":"progress","value":${json}`));
+      return (this.#reported = replay.link(wait ? 'write' : 'progress', `"op":"progress","value":${json}`));
     };
     const { status, error } = await this.#request(write, ++this.#reports <= MAX_REPORTS_IN_TURN);
     if (status === 'rejected') throw new StepError(error);

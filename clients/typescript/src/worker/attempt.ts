@@ -5,13 +5,14 @@ import { describe, lacksKey } from '../errors.js';
 import { idempotencyKey, type MessageIds, type Resets } from '../identity.js';
 import { Interrupted, type Handler, type Interruption, type Job } from '../job.js';
 import type { Logger } from '../logger.js';
-import { STEP, WAIT } from '../option-tables.js';
+import { PROGRESS, STEP, WAIT } from '../option-tables.js';
 import { checkOptions, toMs } from '../options.js';
 import type {
   Call,
   Calls,
   Children,
   JobSteps,
+  ProgressOptions,
   ReceivedMessage,
   Signal,
   StepOptions,
@@ -48,7 +49,10 @@ export function isFirstStart({ deliveryAttempt, hasSteps }: PoppedMessage): bool
 
 /** A job as plain data, which another process can receive. */
 export type JobData = Omit<Job, 'signal' | 'enqueuedAt' | 'idempotencyKey' | keyof JobSteps> &
-  Pick<Attempt, 'messageId' | 'origin' | 'enqueued' | 'hasSteps' | 'hasRetries' | 'features' | 'isWorkflow'>;
+  Pick<
+    Attempt,
+    'messageId' | 'origin' | 'enqueued' | 'hasSteps' | 'hasRetries' | 'features' | 'isWorkflow' | 'finishesSteps'
+  >;
 
 /** One attempt to run a job. Handlers see it as a `Job`. */
 export class Attempt implements Job {
@@ -74,6 +78,8 @@ export class Attempt implements Job {
   /** The broker's. */
   readonly features: Features;
   readonly isWorkflow: boolean;
+  /** Whether running steps have the grace period after a cancellation or a lost lease. */
+  readonly finishesSteps: boolean;
   stopping?: Interruption;
   interruption?: Interruption;
   /** The error of a step that has not stopped after its timeout. */
@@ -107,6 +113,7 @@ export class Attempt implements Job {
     this.hasRetries = data.hasRetries;
     this.features = data.features;
     this.isWorkflow = data.isWorkflow;
+    this.finishesSteps = data.finishesSteps;
     this.#link = link;
   }
 
@@ -191,8 +198,9 @@ export class Attempt implements Job {
     );
   }
 
-  progress(value: unknown): Promise<void> {
-    const written = this.#withSteps((steps) => steps.progress(value));
+  progress(value: unknown, options?: ProgressOptions): Promise<void> {
+    const wait = checkOptions('progress', options, PROGRESS, this.#handler.warn)?.wait ?? false;
+    const written = this.#withSteps((steps) => steps.progress(value, wait));
     // A handler need not await it.
     written.catch((error: unknown) => {
       if (this.interruption || this.#steps!.replay.halted) return;
@@ -228,9 +236,9 @@ export class Attempt implements Job {
     if (this.isWorkflow) this.#steps?.replay.enter('stopping');
   }
 
-  /** Stops a workflow between its steps, and interrupts any other handler. */
+  /** Stops a workflow between its steps unless it is interruptible, and interrupts any other handler. */
   withdraw(reason: Interruption): void {
-    if (this.isWorkflow) this.askToStop(reason);
+    if (this.finishesSteps) this.askToStop(reason);
     else this.interrupt(reason);
   }
 

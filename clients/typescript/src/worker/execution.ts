@@ -73,6 +73,7 @@ export function admit(
     hasRetries: retries === undefined ? settings.retryLimit > 0 && settings.maxDeliveries !== 1 : retries > 0,
     features,
     isWorkflow: handler?.workflow !== undefined,
+    finishesSteps: handler?.workflow !== undefined && !handler.policy.interruptible,
   };
   const job = new Attempt(data, link);
   if (message.undecryptable) return { job, outcome: UNDECRYPTABLE };

@@ -141,7 +141,7 @@ export class Pool {
       const cause = job.overrun ? `must end: ${job.overrun}` : `timed out after ${policy.timeoutMs / 1000} s`;
       state.log.warn(`${job.toString()} ${cause}${runner.kills ? '' : kept}`);
     }
-    if (!job.isWorkflow || interruption === 'timeout') return runner.interrupt(job, interruption);
+    if (!job.finishesSteps || interruption === 'timeout') return runner.interrupt(job, interruption);
     runner.askToStop(job, interruption);
     execution.grace ??= setTimeout(() => this.#endGrace(job, interruption), Math.min(graceMs, MAX_TIMER_MS));
   }

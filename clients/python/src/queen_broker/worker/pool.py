@@ -260,7 +260,7 @@ class Pool:
         return min(self.concurrency - len(self.running) - self._stuck, self.turns.free_for(self))
 
     def _withdraw(self, slot: _Slot, reason: Interruption) -> None:
-        if not slot.handler.is_workflow:
+        if not slot.handler.is_workflow or slot.handler.interruptible:
             return self.turns.runner.interrupt(slot, reason)
         self.turns.runner.ask_to_stop(slot, reason)
         slot.grace = self._state.loop.call_later(

@@ -1,9 +1,11 @@
-"""Writes the progress of jobs in the background, so that no handler waits for the broker."""
+"""Writes the progress of jobs in the background, so that no handler has to wait for the broker."""
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Callable, Iterable
+from concurrent.futures import Future
 from typing import Any
 
+from ..journal import new_response
 from .delivery import Delivery
 from .state import WorkerState
 
@@ -19,15 +21,21 @@ def is_progress(write: str) -> bool:
 class Progress:
     """A job has one write in flight. Of the values that follow meanwhile, only the last is sent."""
 
-    def __init__(self, state: WorkerState, send: Callable[[Delivery, str], Awaitable[Any]]) -> None:
+    def __init__(
+        self, state: WorkerState, send: Callable[[Delivery, str, Future[Any]], None]
+    ) -> None:
         self._state = state
         self._send = send
         self._unsent: dict[Delivery, str] = {}
+        self._waiters: dict[Delivery, list[Future[Any]]] = {}
         self._writers: dict[Delivery, asyncio.Task[None]] = {}
         self._last_error: str | None = None
 
-    def add(self, job: Delivery, write: str) -> None:
+    def add(self, job: Delivery, write: str, waiter: Future[Any] | None = None) -> None:
+        """`waiter` receives the response to this write, or to a later one that replaces it."""
         self._unsent[job] = write
+        if waiter:
+            self._waiters.setdefault(job, []).append(waiter)
         if job not in self._writers:
             self._writers[job] = self._state.spawn(self._write_all(job))
 
@@ -38,8 +46,12 @@ class Progress:
 
     async def _write_all(self, job: Delivery) -> None:
         while write := self._unsent.pop(job, None):
-            error = (await self._send(job, write)).get("error")
-            if error and error != self._last_error:
+            waiters = self._waiters.pop(job, [])
+            self._send(job, write, request := new_response())
+            response = await asyncio.wrap_future(request)
+            for waiter in waiters:
+                waiter.set_result(response)
+            if not waiters and (error := response.get("error")) and error != self._last_error:
                 self._last_error = error
                 log.warning("cannot write the progress of %s: %s", job, error)
         del self._writers[job]

@@ -41,8 +41,7 @@ class _Write(NamedTuple):
 
 class StepRequests:
     def __init__(self, state: WorkerState) -> None:
-        self.progress = Progress(
-            state, lambda job, text: asyncio.wrap_future(self.link(job, "progress", text)))
+        self.progress = Progress(state, self._submit)
         self.on_overrun: list[Callable[[Job, str], None]] = []
         """Each receives a job whose step does not stop, and its error."""
         self._state = state
@@ -101,11 +100,16 @@ class StepRequests:
             response.set_result({})
         elif kind == "create":
             self._state.spawn(send("steps/children", f"{{{job.fence},{text[1:]}", "status"))
-        elif kind == "write" and is_progress(text):  # it returns with the kind "progress"
+        elif kind == "progress":
             self.progress.add(job, text)
             response.set_result({"status": "saved"})
+        elif is_progress(text):
+            self.progress.add(job, text, response)
         else:
-            self._add(_Write(job, f"{{{job.fence},{text[1:]}", response, monotonic()))
+            self._submit(job, text, response)
+
+    def _submit(self, job: Delivery, text: str, response: Future[Any]) -> None:
+        self._add(_Write(job, f"{{{job.fence},{text[1:]}", response, monotonic()))
 
     def _add(self, write: _Write) -> None:
         self._unsent.append(write)

@@ -1,5 +1,5 @@
-// Writes the progress of jobs in the background, so that no handler waits for the broker.
-import type { StepResponse } from '../../steps/protocol.js';
+// Writes the progress of jobs in the background, so that no handler has to wait for the broker.
+import type { StepRequest, StepResponse } from '../../steps/protocol.js';
 import { within } from '../../time.js';
 import type { Context, Lease } from './lease.js';
 
@@ -11,6 +11,11 @@ interface Held {
   readonly index: number;
 }
 
+interface Unsent {
+  readonly write: string;
+  readonly waiters: ((response: StepResponse) => void)[];
+}
+
 export function isProgress(write: string): boolean {
   return write.startsWith('"op":"progress"');
 }
@@ -18,7 +23,7 @@ export function isProgress(write: string): boolean {
 /** A job has one write in flight. Of the values that follow meanwhile, only the last is sent. */
 export class Progress {
   readonly #context: Context;
-  readonly #unsent = new Map<string, string>();
+  readonly #unsent = new Map<string, Unsent>();
   readonly #writers = new Map<string, Promise<void>>();
   #lastError?: string;
 
@@ -26,11 +31,13 @@ export class Progress {
     this.#context = context;
   }
 
-  add(job: Held, write: string): StepResponse {
+  /** The kind `write` waits for the response to this value, or to a later one that replaces it. */
+  add(job: Held, ...[kind, write]: StepRequest): Promise<StepResponse> {
     const key = keyOf(job);
-    this.#unsent.set(key, write);
+    const waiters = this.#unsent.get(key)?.waiters ?? [];
+    this.#unsent.set(key, { write, waiters });
     if (!this.#writers.has(key)) this.#writers.set(key, this.#writeAll(job, key));
-    return { status: 'saved' };
+    return new Promise((resolve) => (kind === 'write' ? waiters.push(resolve) : resolve({ status: 'saved' })));
   }
 
   /** The broker drops progress that arrives after its job's ack. */
@@ -41,10 +48,12 @@ export class Progress {
 
   async #writeAll({ lease, index }: Held, key: string): Promise<void> {
     const { steps, state } = this.#context;
-    for (let write = this.#unsent.get(key); write !== undefined; write = this.#unsent.get(key)) {
+    for (let next = this.#unsent.get(key); next; next = this.#unsent.get(key)) {
       this.#unsent.delete(key);
-      const { error } = await steps.send(lease, index, 'write', write);
-      if (!error || error === this.#lastError) continue;
+      const response = await steps.send(lease, index, 'write', next.write);
+      for (const resolve of next.waiters) resolve(response);
+      const { error } = response;
+      if (next.waiters.length > 0 || !error || error === this.#lastError) continue;
       this.#lastError = error;
       state.log.warn(
         `cannot write the progress of job ${lease.messages[index]!.jobId} of queue ${lease.queue}: ${error}`,

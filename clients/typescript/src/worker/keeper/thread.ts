@@ -179,7 +179,7 @@ class Keeper implements KeeperApi, Context {
 
   async step(leaseId: string, index: number, ...request: StepRequest): Promise<StepResponse> {
     const lease = this.#leases.get(leaseId) ?? this.#leftBehind.get(`${leaseId}/${index}`);
-    if (lease && isProgress(request[1])) return this.progress.add({ lease, index }, request[1]);
+    if (lease && isProgress(request[1])) return this.progress.add({ lease, index }, ...request);
     return lease ? this.steps.send(lease, index, ...request) : { status: 'lost' };
   }
 
