@@ -17,8 +17,13 @@ import { Producer, type ProducerOptions } from './producer.js';
 import { Queue } from './queue.js';
 import type { QueueOptions } from './queues.js';
 import { Registry, type Hook } from './registry.js';
-import type { ErrorClass } from './steps/saved-error.js';
-import { Task, type TaskDefaults, type TaskOptions, type TaskOptionsWithSchema, type WorkflowOptions } from './task.js';
+import {
+  Task,
+  type TaskDefaults,
+  type TaskOptions,
+  type TaskOptionsWithSchema,
+  type WorkflowDeclaration,
+} from './task.js';
 import { isChild, serveSupervisor } from './worker/child.js';
 import { Worker, type WorkOptions } from './worker/worker.js';
 
@@ -138,15 +143,15 @@ export class App<Track extends boolean = false> {
    */
   workflow<Input extends object, Output, Result = unknown>(
     name: string,
-    options: WorkflowOptions<Input> & { schema: Schema<Input, Output> },
+    options: WorkflowDeclaration<Input> & { schema: Schema<Input, Output> },
     handler?: Handle<Output, Result>,
   ): Task<Input, Tracked<Result>, Output>;
   workflow<Args extends object, Result = unknown>(
     name: string,
-    options: WithoutSchema<WorkflowOptions<Args>>,
+    options: WithoutSchema<WorkflowDeclaration<Args>>,
     handler?: Handle<Args, Result>,
   ): Task<AsJson<Args>, Tracked<Result>, Args>;
-  workflow(name: string, options: WorkflowOptions<never>, handler?: Handle<never>): Task<object, unknown> {
+  workflow(name: string, options: WorkflowDeclaration<never>, handler?: Handle<never>): Task<object, unknown> {
     const { errors = [], ...checked } = checkOptions(`workflow ${name}`, options, WORKFLOW, this.#parts.producer.warn);
     return this.#declare(name, { ...checked, track: true }, handler, errors);
   }
@@ -248,7 +253,12 @@ export class App<Track extends boolean = false> {
     await producer.close();
   }
 
-  #declare(name: string, own: Checked<TaskOptionsWithSchema>, handler?: Handle<never>, errors?: readonly ErrorClass[]) {
+  #declare(
+    name: string,
+    own: Checked<TaskOptionsWithSchema>,
+    handler?: Handle<never>,
+    errors?: WorkflowDeclaration['errors'],
+  ) {
     const given = Object.entries(own).filter(([, value]) => value !== undefined);
     const options = { ...this.#taskDefaults, ...Object.fromEntries(given) };
     return new Task<object, unknown>(name, options, this.#parts.registry, this.#parts.producer, handler, errors);

@@ -1,4 +1,5 @@
 import { parseRetryAfter, type Duration } from './durations.js';
+import { fixNames, nameOf } from './error-names.js';
 import { toMs } from './options.js';
 
 /** The base class of the errors that the library throws. */
@@ -203,6 +204,27 @@ export class WaitsForKey extends Suspended {
   }
 }
 
+fixNames({
+  ArgumentError,
+  BrokerError,
+  BufferFullError,
+  ChildFailedError,
+  JobFailedError,
+  JobNotFoundError,
+  PermanentError,
+  Postpone,
+  QueenError,
+  Retry,
+  StepError,
+  StepOverrunError,
+  StepTimeoutError,
+  Suspended,
+  Throttled,
+  UnavailableError,
+  WaitTimeoutError,
+  WaitsForKey,
+});
+
 /** Whether an error or a response says that the broker lacks a key, which only an operator can change. */
 export function lacksKey(result: unknown): boolean {
   return (Object(result) as { code?: unknown }).code === 'undecryptable';
@@ -251,7 +273,8 @@ export function describe(error: unknown): string {
 /** The kind of an error, for metrics. A subclass often leaves its `name` alone, and a bundler may rename a class. */
 export function typeOf(error: unknown): string {
   const { name, constructor } = Object(error) as Error;
-  const type = typeof name === 'string' && name !== 'Error' ? name : constructor?.name;
+  const isChosen = typeof name === 'string' && name !== 'Error' && name !== constructor?.name;
+  const type = isChosen ? name : constructor && nameOf(constructor);
   return Buffer.from(type || 'Error').toString();
 }
 

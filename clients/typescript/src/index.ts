@@ -49,5 +49,13 @@ export type {
   StepOptions,
   WaitOptions,
 } from './steps/api.js';
-export type { CallOptions, EnqueueOptions, Task, TaskDefaults, TaskOptions, WorkflowOptions } from './task.js';
+export type {
+  CallOptions,
+  EnqueueOptions,
+  Task,
+  TaskDefaults,
+  TaskOptions,
+  WorkflowDeclaration,
+  WorkflowOptions,
+} from './task.js';
 export type { WorkOptions } from './worker/worker.js';

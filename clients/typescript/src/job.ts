@@ -1,9 +1,9 @@
 import type { Duration } from './durations.js';
+import { fixNames, type ErrorClasses } from './error-names.js';
 import { checkInteger, checkRange, MAX_DELAY_MS } from './errors.js';
 import type { Warn } from './logger.js';
 import type { Checked } from './options.js';
 import type { JobSteps } from './steps/api.js';
-import type { ErrorClass } from './steps/saved-error.js';
 import { MAX_TIMER_MS } from './time.js';
 
 /** Why a running handler should stop. */
@@ -17,6 +17,8 @@ export class Interrupted extends Error {
     super(`the job was interrupted: ${interruption}`);
   }
 }
+
+fixNames({ Interrupted });
 
 /** One delivery of a message. */
 export interface Job<Payload = unknown> extends JobSteps {
@@ -72,7 +74,7 @@ export interface Policy extends Readonly<Checked<HandlerOptions>> {
 }
 
 export interface Workflow {
-  readonly errors: readonly ErrorClass[];
+  readonly errors: ErrorClasses;
 }
 
 export interface Handler {

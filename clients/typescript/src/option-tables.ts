@@ -9,7 +9,7 @@ import type { JobQuery } from './queue.js';
 import type { Limit } from './queues.js';
 import type { ScheduleOptions } from './schedules.js';
 import type { ProgressOptions, StepOptions, WaitOptions } from './steps/api.js';
-import type { EnqueueOptions, TaskDefaults, TaskOptionsWithSchema, WorkflowOptions } from './task.js';
+import type { EnqueueOptions, TaskDefaults, TaskOptionsWithSchema, WorkflowDeclaration } from './task.js';
 import type { CaptureOptions, RunOptions } from './testing.js';
 import type { WorkOptions } from './worker/worker.js';
 
@@ -35,7 +35,7 @@ export const TASK: Table<TaskOptionsWithSchema> = {
   atMostOnce: 'boolean',
 };
 
-export const WORKFLOW: Table<WorkflowOptions> = { ...ANY_TASK, errors: 'list', interruptible: 'boolean' };
+export const WORKFLOW: Table<WorkflowDeclaration> = { ...ANY_TASK, errors: 'other', interruptible: 'boolean' };
 
 export const APP: Table<AppOptions> = {
   token: 'token',

@@ -42,7 +42,7 @@ export class Producer {
   interceptor?: Interceptor;
   readonly queues: Queues;
   readonly #registry: Registry;
-  readonly #log: Logger;
+  readonly log: Logger;
   readonly #timeoutMs: number;
   readonly #maxBytes: number;
   readonly #tenant: Tenant;
@@ -62,7 +62,7 @@ export class Producer {
   ) {
     this.queues = new Queues(transport, log);
     this.#registry = registry;
-    this.#log = log;
+    this.log = log;
     this.#timeoutMs = options.pushTimeoutMs ?? 30_000;
     this.#maxBytes = options.maxBufferBytes ?? 64 * 2 ** 20;
     this.#tenant = new Tenant(transport);
@@ -175,7 +175,7 @@ export class Producer {
     } catch (error) {
       // A write-only token may push, but may not read or create a queue.
       if (!lacksRoute(error)) throw error;
-      this.#log.info(`cannot check that queue ${queue} exists: ${describe(error)}`);
+      this.log.info(`cannot check that queue ${queue} exists: ${describe(error)}`);
     }
     this.#checked.add(queue);
   }
@@ -221,7 +221,7 @@ export class Producer {
       // The caller's transaction needs neither a broker nor a token.
       if (!(error instanceof QueenError) || hasStatus(error, 400)) throw error;
       this.#checked.add(message.queue);
-      this.#log.warn(`cannot check that queue ${message.queue} exists: ${describe(error)}`);
+      this.log.warn(`cannot check that queue ${message.queue} exists: ${describe(error)}`);
     }
     return { id: message.id, duplicate: false, jobId: message.jobId, stagedAt: await stage(run, message, tenant) };
   }

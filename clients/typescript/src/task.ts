@@ -1,5 +1,6 @@
 import { checkArguments, convert, toJson, type Schema } from './arguments.js';
 import { toTime, type Duration, type Time } from './durations.js';
+import { ErrorClasses, type ErrorClass } from './error-names.js';
 import { checkRange, StepOverrunError } from './errors.js';
 import type { DeclaredHook, FailureHook, HookOptions } from './failures.js';
 import { JobHandle } from './handle.js';
@@ -11,7 +12,6 @@ import type { Producer } from './producer.js';
 import type { Registry } from './registry.js';
 import { toCron, type ScheduleOptions } from './schedules.js';
 import type { Call } from './steps/api.js';
-import type { ErrorClass } from './steps/saved-error.js';
 import { isObject, type Envelope } from './task-queue.js';
 import { argumentsOf } from './waking.js';
 import type { Attempt } from './worker/attempt.js';
@@ -49,6 +49,12 @@ export interface WorkflowOptions<Args = object> extends Omit<
   errors?: readonly ErrorClass[];
   /** A cancellation or a lost lease interrupts the running steps at once, instead of giving them the grace period. */
   interruptible?: boolean;
+}
+
+/** The options that `App.workflow` accepts: `WorkflowOptions`, whose `errors` may also be an object. */
+export interface WorkflowDeclaration<Args = object> extends Omit<WorkflowOptions<Args>, 'errors'> {
+  /** With an object such as `{ CardDeclined }`, the keys are stored, so a minifier may rename the classes. */
+  errors?: readonly ErrorClass[] | Readonly<Record<string, ErrorClass>>;
 }
 
 /** The options of tasks and workflows for which an App can have its own defaults. */
@@ -91,11 +97,11 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     registry: Registry,
     producer: Producer,
     handle?: (args: never, job: Job) => unknown,
-    errors?: readonly ErrorClass[],
+    errors?: WorkflowDeclaration['errors'],
   ) {
     const { queue = 'default', key, aliases = [], otherQueues = [], formerQueues = [], retryOn, noRetryOn } = options;
     checkLists({ aliases, otherQueues, formerQueues }, 'string');
-    checkLists({ errors, retryOn, noRetryOn }, 'function');
+    checkLists({ retryOn, noRetryOn }, 'function');
     if (key !== undefined && typeof key !== 'function') throw new TypeError('key must be a function of the arguments');
     if (options.schema && !options.schema['~standard'])
       producer.warn(`the option schema of task ${name} must be a Standard Schema`);
@@ -107,7 +113,14 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     this.#registry = registry;
     this.#producer = producer;
     this.#queues = [...new Set([queue, ...otherQueues, ...formerQueues])];
-    const workflow = errors && { errors: [...errors, ...(retryOn ?? []), ...(noRetryOn ?? [])] };
+    const classes = errors === undefined ? errors : new ErrorClasses(errors, [retryOn ?? [], noRetryOn ?? []].flat());
+    for (const short of (handle && classes?.minified) ?? []) {
+      producer.log.warn(
+        `workflow ${name} lists the error class "${short}", whose name looks minified, so another build may not ` +
+          'recognize its saved errors; name the class in an object, as in errors: { CardDeclined }',
+      );
+    }
+    const workflow = classes && { errors: classes };
     const handler = handle && { ...toHandler(name, handle, options, workflow), warn: producer.warn };
     const declared = { name, aliases, handler, schema: options.schema, hooks: this.#hooks };
     registry.addTask(declared, this.#queues, key ? [queue, ...otherQueues] : []);

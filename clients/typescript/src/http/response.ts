@@ -1,6 +1,7 @@
 // Tells the broker's responses from those of a proxy, whose status says nothing about the request.
 import { errorCode } from '../compat.js';
 import { parseRetryAfter } from '../durations.js';
+import { fixNames } from '../error-names.js';
 import { BrokerError } from '../errors.js';
 import type { Response } from './link.js';
 import type { Shape } from './shapes.js';
@@ -15,6 +16,8 @@ export class ForeignResponse extends Error {
     super(`the response is not a broker's (status ${status}): ${excerpt.trim().slice(0, 100)}`);
   }
 }
+
+fixNames({ ForeignResponse });
 
 /** @throws BrokerError, ForeignResponse */
 export function parse(response: Response, expect: Shape): unknown {

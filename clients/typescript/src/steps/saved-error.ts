@@ -1,9 +1,8 @@
 // The stored form of a step's error, which the Python library shares.
+import { looksMinified, nameOf, type ErrorClass } from '../error-names.js';
 import * as library from '../errors.js';
 import type { Workflow } from '../job.js';
 import type { Warn } from '../logger.js';
-
-export type ErrorClass = abstract new (...args: never[]) => Error;
 
 export interface SavedError {
   /** The error's class, and then its base classes. */
@@ -63,7 +62,7 @@ function toAttributes(object: Record<string, unknown>, keys: string[]): Pick<Sav
   return { attributes, dropped: [...new Set([...dropped, ...hidden, ...(droppedFrom.get(object) ?? [])])] };
 }
 
-export function toSaved(error: unknown): SavedError {
+export function toSaved(error: unknown, workflow?: Workflow): SavedError {
   const classes: string[] = [];
   const attributes: Record<string, unknown> = {};
   try {
@@ -71,7 +70,7 @@ export function toSaved(error: unknown): SavedError {
     const message = toScalar(object.message === '' ? '' : library.describe(error)) as string;
     if (object !== error) return { classes, message, attributes, thrown: { value: toScalar(error) } };
     for (let each: unknown = object; (each = Object.getPrototypeOf(each)) && each !== Object.prototype;) {
-      classes.push(each.constructor.name);
+      classes.push(workflow?.errors.nameOf(each.constructor) ?? nameOf(each.constructor));
     }
     const details: SavedError['details'] = {};
     for (const [key, keys] of Object.entries(DETAILS)) {
@@ -79,6 +78,8 @@ export function toSaved(error: unknown): SavedError {
       if (value && typeof value === 'object') details[key] = toAttributes(value as typeof object, keys);
     }
     const own = toAttributes(object, ['name', 'code', ...Object.keys(object).slice(0, MAX_ATTRIBUTES)]);
+    // Many constructors copy the name of their class.
+    if (classes[0] && own.attributes.name === object.constructor?.name) own.attributes.name = classes[0];
     // The message of a failed request has its URL, which loses its user, password and query.
     const clean = (text: string) => (details.response ? text.replace(URLS, '$1$2') : text);
     if (typeof own.attributes.message === 'string') own.attributes.message = clean(own.attributes.message);
@@ -92,8 +93,9 @@ export function toSaved(error: unknown): SavedError {
 export function rebuild(saved: SavedError, workflow: Workflow | undefined, warn: Warn): unknown {
   const { classes, message, attributes, details = {}, dropped, stack, thrown } = saved;
   if (thrown) return thrown.value;
-  const known = [...(workflow?.errors ?? []), ...KNOWN];
-  const [nearest = Error] = classes.flatMap((name) => known.find((each) => each.name === name) ?? []);
+  const find = (name: string) => workflow?.errors.find(name) ?? KNOWN.find((each) => each.name === name);
+  const [nearest = Error] = namesOf(saved).flatMap((name) => find(name) ?? []);
+  const isListed = classes[0] === 'Error' || classes.slice(0, 1).some(find);
   const error = Reflect.construct(Error, [message], nearest) as Error;
   const define = (key: string, value: unknown, enumerable: boolean) =>
     Object.defineProperty(error, key, { value, enumerable, writable: true, configurable: true });
@@ -101,12 +103,19 @@ export function rebuild(saved: SavedError, workflow: Workflow | undefined, warn:
   if (error instanceof AggregateError) define('errors', [], false);
   for (const [key, value] of Object.entries(attributes)) define(key, value, key !== 'name');
   // Logs and metrics would otherwise lose the name of a class that is not listed.
-  if (nearest.name !== classes[0] && error.name === 'Error') define('name', classes[0] ?? 'Error', false);
+  if (!isListed && error.name === 'Error') define('name', classes[0] ?? 'Error', false);
   for (const [key, each] of Object.entries(details)) {
     define(key, guard({ ...each.attributes }, `${key}.`, warn, each.dropped), true);
   }
-  if (workflow && classes[0] && nearest.name !== classes[0]) warnOfUnlisted(workflow, classes[0], warn);
+  if (workflow && classes[0] && !isListed) warnOfUnlisted(workflow, classes[0], warn);
   return guard(error, '', warn, dropped);
+}
+
+/** If the stored names were minified, the error's own `name` may still identify its class. */
+function namesOf({ classes, attributes: { name } }: SavedError): string[] {
+  const firstReal = classes.findIndex((each) => !looksMinified(each));
+  if (firstReal < 1 || typeof name !== 'string' || classes.includes(name)) return classes;
+  return [...classes.slice(0, firstReal), name, ...classes.slice(firstReal)];
 }
 
 /** Makes the dropped properties warn when they are read. */

@@ -425,7 +425,7 @@ export class Steps {
       operation.hold = cause.hold;
       await replay.pause(operation, 'postponed', cause.delayMs);
     }
-    const value = toSaved(cause);
+    const value = toSaved(cause, workflow);
     const origins = this.#branches.originsOf(cause);
     await replay.finish(operation, Infinity);
     value.after = this.#seen;

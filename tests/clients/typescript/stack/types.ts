@@ -45,6 +45,7 @@ class CardDeclined extends Error {
     super(reason);
   }
 }
+app.workflow('keyed', { errors: { CardDeclined }, key: ({ id }) => id }, ({ id }: { id: number }) => id);
 const order = app.workflow('order', { errors: [CardDeclined] }, async ({ id }: { id: number }, job) => {
   const { name } = await job.waitForAny('decision', ['approved', 'rejected'], { timeoutMs: 1000 });
   const decision: 'approved' | 'rejected' = name;
