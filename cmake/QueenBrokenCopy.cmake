@@ -1,3 +1,9 @@
+include("${CMAKE_CURRENT_LIST_DIR}/QueenBrokenText.cmake")
+
+# A script for `cmake -P`, to which each broken copy adds the check of its text.
+set(QUEEN_BROKEN_COPY_CHECKS "${PROJECT_BINARY_DIR}/check_broken_copies.cmake")
+file(WRITE "${QUEEN_BROKEN_COPY_CHECKS}" "include([==[${CMAKE_CURRENT_LIST_DIR}/QueenBrokenText.cmake]==])\n")
+
 # queen_test_objects(<name> SOURCES ... DEPENDS ...)
 # Tests that a program of theirs and broken copies are linked with.
 function(queen_test_objects name)
@@ -32,22 +38,22 @@ endfunction()
 # the original is left out.
 #
 # Broken copies check the tests and not the product, so only `./test mutation` builds and runs them.
+# An ordinary build only looks for FROM, in the test project.broken_copies_follow_the_code.
 function(queen_broken_copy name)
-  if(NOT QUEEN_BUILD_MUTATIONS)
-    return()
-  endif()
   cmake_parse_arguments(PARSE_ARGV 1 ARG "" "TEST_OBJECTS;SOURCE;FROM;TO" "FAILS;DEPENDS;ENVIRONMENT")
   if(ARG_SOURCE MATCHES "^(plugins|tests)/")
     set(original "${PROJECT_SOURCE_DIR}/${ARG_SOURCE}")
   else()
     set(original "${PROJECT_SOURCE_DIR}/core/${ARG_SOURCE}")
   endif()
+  # CMake drops a newline after an opening bracket, so this one protects a newline that begins FROM.
+  file(APPEND "${QUEEN_BROKEN_COPY_CHECKS}" "queen_expect_text(${name} [==[${original}]==] [====[\n${ARG_FROM}]====])\n")
+  if(NOT QUEEN_BUILD_MUTATIONS)
+    return()
+  endif()
+  queen_expect_text(${name} "${original}" "${ARG_FROM}")
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${original}")
   file(READ "${original}" text)
-  string(FIND "${text}" "${ARG_FROM}" at)
-  if(at EQUAL -1)
-    message(SEND_ERROR "broken copy ${name}: '${ARG_FROM}' is not in ${ARG_SOURCE} any more")
-  endif()
   string(REPLACE "${ARG_FROM}" "${ARG_TO}" text "${text}")
   get_filename_component(file "${ARG_SOURCE}" NAME)
   get_filename_component(folder "${original}" DIRECTORY)

@@ -33,13 +33,17 @@ add_test(NAME project.run_knows_its_targets
 set_tests_properties(project.tree_is_formatted project.format_sees_a_fault project.tidy_sees_a_fault
   project.scripts_install_what_is_missing project.run_knows_its_targets PROPERTIES LABELS unit)
 
+add_test(NAME project.broken_copies_follow_the_code COMMAND "${CMAKE_COMMAND}" -P "${QUEEN_BROKEN_COPY_CHECKS}")
+set_tests_properties(project.broken_copies_follow_the_code PROPERTIES LABELS unit)
+
 add_test(NAME project.python_types
   COMMAND /usr/bin/python3 -m mypy --strict --scripts-are-modules --cache-dir "${CMAKE_CURRENT_BINARY_DIR}/mypy"
           .ci/first-failures tools tools/lint tools/update-reference tools/version tests/docs/generated_test.py
           tests/neighbours/openapi.py tests/project/lint_test.py tests/released/run tools/reference/python
+          tests/project/stale_test.py
   WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
 set_tests_properties(project.python_types PROPERTIES LABELS unit TIMEOUT 300)
-foreach(name IN ITEMS labels lint version)
+foreach(name IN ITEMS labels lint stale version)
   add_test(NAME project.${name} COMMAND /usr/bin/python3 -B -m unittest -v ${name}_test
     WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
   set_tests_properties(project.${name} PROPERTIES LABELS unit TIMEOUT 300)

@@ -1,0 +1,13 @@
+# queen_expect_text(<name> <file> <text>)
+# Reports an error unless the file has the text that the broken copy <name> replaces.
+function(queen_expect_text name file from)
+  if(NOT EXISTS "${file}")
+    message(SEND_ERROR "broken copy ${name}: ${file} does not exist")
+    return()
+  endif()
+  file(READ "${file}" text)
+  string(FIND "${text}" "${from}" at)
+  if(at EQUAL -1)
+    message(SEND_ERROR "broken copy ${name}: '${from}' is not in ${file} any more")
+  endif()
+endfunction()
