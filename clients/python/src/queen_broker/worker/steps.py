@@ -2,7 +2,6 @@
 
 A lone write goes out at once, and those that arrive during a request share the next one.
 """
-import asyncio
 import logging
 import math
 from collections import deque
