@@ -16,4 +16,17 @@ endfunction()
 set(steps python python_library python_latest python_tracing typescript typescript_library typescript_stack
   packages django strategies)
 queen_released_tests(0.1.0 ${steps})
-queen_released_tests(0.2.0 ${steps} python_steps python_workflows typescript_steps typescript_workflows)
+list(APPEND steps python_steps python_workflows typescript_steps typescript_workflows)
+queen_released_tests(0.2.0 ${steps})
+queen_released_tests(0.3.0 ${steps})
+
+# queen_types_test(<name> <label> <class of types_test.py>). clients.build installs the TypeScript compiler.
+function(queen_types_test name label class)
+  add_test(NAME released.${name} COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/types_test.py" ${class})
+  set_tests_properties(released.${name} PROPERTIES
+    LABELS ${label} FIXTURES_REQUIRED clients_build SKIP_RETURN_CODE 77 TIMEOUT 900
+    ENVIRONMENT "QUEEN_CLIENTS_WORK=${PROJECT_BINARY_DIR}/tests/clients/work")
+endfunction()
+
+queen_types_test(types sdk CurrentLibraries)
+queen_types_test(consumers slow ReleasedLibraries)
