@@ -11,10 +11,11 @@ QUEEN_BUILD_PACKAGES=(
     libzstd-dev zlib1g-dev libxxhash-dev libexpected-dev rapidjson-dev libpq-dev prometheus-cpp-dev
     libcsv-dev libjemalloc-dev postgresql
 )
+QUEEN_MANUAL_PACKAGES=(mkdocs mkdocs-material python3-markdown-it python3-mdit-py-plugins python3-pygments)
 QUEEN_TEST_PACKAGES=(
     libgtest-dev libgmock-dev librapidcheck-dev
     clang libclang-rt-dev clang-tidy
-    chromium
+    chromium "${QUEEN_MANUAL_PACKAGES[@]}"
     curl git jq libfaketime openssl pgbouncer
     flake8 mypy shellcheck python3-griffe
     python3-psycopg python3-aiohttp python3-django python3-psycopg2 python3-pydantic gunicorn

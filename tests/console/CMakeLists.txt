@@ -1,5 +1,5 @@
 # The web console and the routes behind it, tested from Node against a real broker.
-foreach(step packages types lint format api pages jobs tasks steps axis conditions incidents controls security million)
+foreach(step packages types lint format api pages jobs tasks steps axis conditions incidents controls security million manual)
   add_test(NAME console.${step} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run" "${CMAKE_CURRENT_BINARY_DIR}/work" ${step})
   if(step STREQUAL "packages")
     set(fixture FIXTURES_SETUP)
@@ -13,6 +13,6 @@ set_property(TEST console.incidents APPEND PROPERTY FIXTURES_REQUIRED clients_bu
 set_property(TEST console.incidents APPEND PROPERTY ENVIRONMENT
   "QUEENCTL=$<TARGET_FILE:queenctl>" "QUEEN_CLIENTS_WORK=${PROJECT_BINARY_DIR}/tests/clients/work")
 set_tests_properties(console.incidents PROPERTIES TIMEOUT 600)
-set_tests_properties(console.million PROPERTIES LABELS slow TIMEOUT 600)
+set_tests_properties(console.million console.manual PROPERTIES LABELS slow TIMEOUT 600)
 queen_label_program(queend console)
 queen_label_program(queenctl console)

@@ -11,4 +11,7 @@ if(NOT QUEEN_SANITIZE)
   add_test(NAME docs.generated COMMAND /usr/bin/python3 -B -m unittest -v generated_test
     WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
   set_tests_properties(docs.generated PROPERTIES LABELS unit TIMEOUT 300)
+  add_test(NAME docs.site COMMAND /usr/bin/python3 -B -m unittest -v site_test
+    WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
+  set_tests_properties(docs.site PROPERTIES LABELS unit TIMEOUT 300 ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/tools")
 endif()
