@@ -40,7 +40,7 @@ add_test(NAME project.python_types
   COMMAND /usr/bin/python3 -m mypy --strict --scripts-are-modules --cache-dir "${CMAKE_CURRENT_BINARY_DIR}/mypy"
           .ci/first-failures tools tools/lint tools/update-reference tools/version tests/docs/generated_test.py
           tests/neighbours/openapi.py tests/project/lint_test.py tests/released/run tools/reference/python
-          tests/project/stale_test.py tests/docs/site_test.py
+          tests/project/stale_test.py tests/docs/site_test.py tests/released/releases.py
   WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
 set_tests_properties(project.python_types PROPERTIES LABELS unit TIMEOUT 300)
 foreach(name IN ITEMS labels lint stale version)
