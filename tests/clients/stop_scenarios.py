@@ -102,7 +102,7 @@ class Interruptible(InterruptibleScenario):
 @also(plain=True)
 class InterruptibleInWorkers(InterruptibleScenario):
     def test_a_shutdown_still_lets_the_running_step_finish(self) -> None:
-        flow = self.submit(step("a", gate="go"), step("b"))
+        flow = self.submit(nest("mail", step("a", gate="go"), step("b")), step("c"))
         worker = self.app.work(graceMs=HOUR)
         flow.wait("ran")
         worker.process.terminate()
@@ -110,7 +110,7 @@ class InterruptibleInWorkers(InterruptibleScenario):
         flow.open("go")
         self.assertEqual(worker.exit_status(), 0)
         saved = self.app.broker.steps(flow.queue, flow.id)["steps"]
-        self.assertEqual([each["name"] for each in saved], ["a"])
+        self.assertEqual([each["name"] for each in saved], ["a", "b", "mail"])
 
     @slow
     def test_a_cancellation_interrupts_a_step_in_a_child_process(self) -> None:
