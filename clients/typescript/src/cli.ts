@@ -97,6 +97,7 @@ async function main(): Promise<number> {
     }
     const app = await load(command.target);
     await app.work(command.options);
+    process.on('SIGTERM', () => undefined); // the process is already exiting, and may still have jobs to send
     await app.close();
     return 0;
   } catch (error) {

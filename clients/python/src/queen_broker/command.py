@@ -19,6 +19,7 @@ from .worker import DEFAULT_CONCURRENCY, DEFAULT_GRACE, WorkerOptions
 from .worker.execution import CLEANUP_TIME
 from .worker.host import exit_now
 from .worker.options import Processes
+from .worker.signals import ignore_repeats_until_exit
 
 log = logging.getLogger(__package__)
 
@@ -79,6 +80,7 @@ def run_worker(target: str, arguments: argparse.Namespace) -> None:
     except (QueenError, ValueError) as error:
         sys.exit(f"error: {error}")
     finally:
+        ignore_repeats_until_exit()
         if any(not each.daemon for each in threading.enumerate()[1:]):
             # Python would wait for the threads of the handlers that were left behind.
             timer = threading.Timer(_EXIT_TIMEOUT, exit_now, [status])

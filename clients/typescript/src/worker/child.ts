@@ -8,6 +8,7 @@ import { Attempt, type JobData } from './attempt.js';
 import { Channel } from './channel.js';
 import { execute } from './execution.js';
 import type { Outcome } from './outcome.js';
+import { STOP_SIGNALS } from './signals.js';
 
 /** Holds the supervisor's process id. The parent's id would not do, because it changes when the supervisor dies. */
 export const SUPERVISOR_VARIABLE = 'QUEEN_SUPERVISOR';
@@ -61,7 +62,7 @@ export async function serveSupervisor(app: Internals, maxMemoryMb = 0): Promise<
   const env = { ...process.env, NODE_OPTIONS: '' };
   new Thread(WATCHDOG, { eval: true, workerData: { supervisor: supervisorPid, maxBytes }, execArgv: [], env });
   // A service manager may signal every process, but the supervisor decides when a job ends.
-  for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => undefined);
+  for (const signal of STOP_SIGNALS) process.on(signal, () => undefined);
   const exit = (status: number) => process.stdout.write('', () => process.stderr.write('', () => process.exit(status)));
 
   let current: Attempt | undefined;

@@ -8,6 +8,7 @@ import { Channel } from './channel.js';
 import { MEMORY_FD, SUPERVISOR_VARIABLE, type ChildApi, type SupervisorApi } from './child.js';
 import type { Done, Runner } from './execution.js';
 import { failure, RELEASED } from './outcome.js';
+import { STOP_SIGNALS } from './signals.js';
 import type { WorkerState } from './state.js';
 
 // These are guesses.
@@ -45,6 +46,11 @@ class Child {
       this.channel.close(`the job's process ${cause}`);
       return cause;
     });
+  }
+
+  /** A child ignores these signals only after it has loaded the application. The supervisor may get its own later. */
+  get endedByStopSignal(): boolean {
+    return STOP_SIGNALS.some((each) => each === this.#process.signalCode);
   }
 
   kill(): void {
@@ -157,7 +163,7 @@ export class Supervisor implements Runner {
       this.#children.delete(child);
       this.#idle.delete(child);
       if (state.stopped) return;
-      if (failedStarts > 0 && (!this.#started || failedStarts === MAX_FAILED_STARTS)) {
+      if (failedStarts >= (this.#started || child.endedByStopSignal ? MAX_FAILED_STARTS : 1)) {
         throw new QueenError(`a child process ${cause} before it was ready`);
       }
       state.log.warn(`a child process ${cause}; starting another`);

@@ -18,6 +18,7 @@ import { JobLog } from './job-log.js';
 import { KeeperClient } from './keeper/client.js';
 import type { HealthOptions, HostApi } from './keeper/protocol.js';
 import { Pool, type Shared } from './pool.js';
+import { onStopRequest } from './signals.js';
 import { WorkerState } from './state.js';
 import { Supervisor } from './supervisor.js';
 
@@ -261,20 +262,4 @@ function select(subscriptions: Subscription[], queues?: readonly string[]): Subs
   const repeated = selected.find((_, index) => keys.indexOf(keys[index]!) !== index);
   if (repeated) throw new Error(`queue ${repeated.queue} has two consumers in the same group`);
   return selected;
-}
-
-/** Returns a function that stops listening. A second SIGTERM or SIGINT has its default effect. */
-function onStopRequest(signal: AbortSignal | undefined, stop: () => void): () => void {
-  const listener = () => {
-    remove();
-    stop();
-  };
-  const remove = () => {
-    signal?.removeEventListener('abort', listener);
-    process.off('SIGTERM', listener).off('SIGINT', listener);
-  };
-  if (!signal) process.on('SIGTERM', listener).on('SIGINT', listener);
-  else if (signal.aborted) stop();
-  else signal.addEventListener('abort', listener);
-  return remove;
 }

@@ -27,7 +27,7 @@ from .channel import Channel
 from .execution import Execution
 from .host import run_as_main
 from .local import local_runner
-from .signals import default_signals_in_forks
+from .signals import STOP_SIGNALS, default_signals_in_forks
 
 
 class _MainThread(Threads):
@@ -67,7 +67,7 @@ def main() -> None:
     _end_with_supervisor()
     main_thread = _MainThread()
     # A service manager signals every process, but the supervisor decides when a job must end.
-    for number in (signal.SIGTERM, signal.SIGINT):
+    for number in STOP_SIGNALS:
         signal.signal(number, main_thread.on_signal)
     with default_signals_in_forks():
         registry = load_app(app)._registry

@@ -20,6 +20,7 @@ from .channel import Channel
 from .execution import CLEANUP_TIME, Execution, OnReturn
 from .options import Processes
 from .outcome import RELEASED, Outcome, failed
+from .signals import STOP_SIGNALS
 from .state import WorkerState
 
 log = logging.getLogger(__name__)
@@ -65,10 +66,15 @@ class _Child:
     def usable(self) -> bool:
         return not self._killed and not self.retirement and not self.exceeds_memory()
 
-    async def wait_until_ready(self) -> None:
-        if await self.channel.receive() is None or self.exceeds_memory():
-            self.kill()
-            raise QueenError(f"a process could not start: it {await self.stop()}")
+    async def becomes_ready(self) -> bool:
+        """False if a signal for the whole service has come before the child could ignore it."""
+        if await self.channel.receive() is not None and not self.exceeds_memory():
+            return True
+        self.kill()
+        fate = await self.stop()
+        if -self._exit.result() in STOP_SIGNALS:
+            return False
+        raise QueenError(f"a process could not start: it {fate}")
 
     async def run(self, execution: Execution, link: Link) -> Outcome:
         job = execution.job
@@ -195,7 +201,8 @@ class ProcessRunner:
     async def _supervise(self, number: int) -> None:
         while True:
             child = self._children[number] = await _Child.start(self._options, self._modules)
-            await child.wait_until_ready()
+            if not await child.becomes_ready():
+                continue
             self._started += 1
             self._state.notify()
             while child.usable:

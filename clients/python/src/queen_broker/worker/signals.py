@@ -1,44 +1,116 @@
-"""Receives SIGTERM and SIGINT, and keeps their handling out of the processes that tasks fork."""
+"""Receives SIGTERM and SIGINT, and keeps their handling out of the processes that tasks fork.
+
+A service manager or a terminal signals every process, and a launcher such as uv or tini forwards
+its own copy, so one request to stop often arrives twice.
+"""
+import atexit
+import math
 import os
 import signal
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from time import monotonic
 from types import FrameType
+from typing import Any
 
-_SIGNALS = (signal.SIGTERM, signal.SIGINT)
+STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT)
+_COPY_TIME = 1  # seconds by which a forwarded copy may follow the original; a guess
 _workers: list[None] = []
 _forking = threading.local()
 
 
+class _Listener:
+    """The signal handler of one worker.
+
+    An idle worker can end before a copy arrives, and its program still has to clean up. The handler
+    of a signal that was received therefore stays, and removes itself at a later signal.
+    """
+
+    def __init__(self, stop: Callable[[], None], share: bool) -> None:
+        self.ended = False
+        self.ignores_until: dict[int, float] = {}
+        self._stop = stop
+        self._share = share
+        self._pid = os.getpid()
+        self._previous = {int(number): _current(signal.getsignal(number), number)
+                          for number in STOP_SIGNALS}
+
+    def __call__(self, number: int, frame: FrameType | None) -> None:
+        if self.ended:
+            if not self.ignores(number) and self._handles(number):
+                signal.signal(number, self.previous(number))
+                signal.raise_signal(number)
+            return
+        self._stop()
+        self.ignores_until.setdefault(number, monotonic() + _COPY_TIME)
+        if self._share and self._has_host and callable(handler := self.previous(number)):
+            handler(number, frame)
+        elif number == signal.SIGINT and not self.ignores(number):
+            signal.signal(number, signal.SIG_DFL)
+            signal.raise_signal(number)
+            os._exit(128 + number)  # the first process of a container survives that
+
+    def previous(self, number: int) -> Any:
+        return _current(self._previous[number], number)
+
+    def ignores(self, number: int) -> bool:
+        return self._pid == os.getpid() and monotonic() < self.ignores_until.get(number, -math.inf)
+
+    def end(self) -> None:
+        if signal.SIGTERM in self.ignores_until:
+            self.ignores_until[signal.SIGTERM] = monotonic() + _COPY_TIME
+        self.ended = True
+        for number in STOP_SIGNALS:
+            if self._handles(number) and (self._has_host or not self.ignores(number)):
+                signal.signal(number, self.previous(number))
+
+    def _handles(self, number: int) -> bool:
+        handler: object = signal.getsignal(number)
+        return handler is self
+
+    @property
+    def _has_host(self) -> bool:
+        return callable(self.previous(signal.SIGTERM))
+
+
+def _current(handler: Any, number: int) -> Any:
+    """Skips the handlers of workers that have ended."""
+    if isinstance(handler, _Listener) and handler.ended:
+        return handler.previous(number)
+    return handler or signal.SIG_DFL
+
+
 @contextmanager
 def stop_on_signal(stop: Callable[[], None], *, share: bool) -> Iterator[None]:
-    """A second signal ends the process. Outside the main thread, this has no effect.
+    """A SIGINT a second or more after the first ends the process. Needs the main thread.
 
     With `share`, a host that handles SIGTERM, such as a web server, still receives both signals.
     """
     if threading.current_thread() is not threading.main_thread():
         yield
         return
-    previous = {number: signal.getsignal(number) or signal.SIG_DFL for number in _SIGNALS}
-    has_host = share and callable(previous[signal.SIGTERM])
-
-    def on_signal(number: int, frame: FrameType | None) -> None:
-        stop()
-        if has_host and callable(handler := previous[signal.Signals(number)]):
-            handler(number, frame)
-        else:
-            for each in _SIGNALS:
-                signal.signal(each, signal.SIG_DFL)
-
-    for number in _SIGNALS:
-        signal.signal(number, on_signal)
+    listener = _Listener(stop, share)
+    for number in STOP_SIGNALS:
+        signal.signal(number, listener)
     try:
         yield
     finally:
-        for number in _SIGNALS:
-            if signal.getsignal(number) in (on_signal, signal.SIG_DFL):
-                signal.signal(number, previous[number])
+        listener.end()
+
+
+def ignore_repeats_until_exit() -> None:
+    """For a program that ends with its worker, if SIGTERM has stopped that."""
+    if isinstance(listener := signal.getsignal(signal.SIGTERM), _Listener):
+        listener.ignores_until[signal.SIGTERM] = math.inf
+
+
+@atexit.register
+def _ignore_copies() -> None:
+    """Python removes its handlers well before the process ends."""
+    for number in STOP_SIGNALS:
+        if isinstance(listener := signal.getsignal(number), _Listener) and listener.ignores(number):
+            signal.signal(number, signal.SIG_IGN)
 
 
 @contextmanager
@@ -53,7 +125,7 @@ def default_signals_in_forks() -> Iterator[None]:
 
 def _before_fork() -> None:
     # A signal must wait until the child has dropped the handlers that it inherits.
-    _forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, _SIGNALS) if _workers else None
+    _forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS) if _workers else None
 
 
 def _after_fork() -> None:
