@@ -1,5 +1,6 @@
 // How options and arguments are checked, and the forms that they can take.
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -138,6 +139,22 @@ export default function () {
     ]) {
       for (const header of headers) assert.equal(Throttled.fromRetryAfter(header).delayMs, delayMs, `${header}`);
     }
+  });
+
+  it('reads the date of a Retry-After header as GMT, unless it names a zone', () => {
+    const headers = [
+      'Sun Nov  6 08:49:37 1994',
+      'Sunday, 06-Nov-94 08:49:37 GMT',
+      'Sun, 06 Nov 1994 08:49:37',
+      'Sun, 06 Nov 1994 09:49:37 +0100',
+      '1994-11-06T08:49:37',
+      '1994-11-06T09:49:37+01:00',
+    ];
+    const program = `Date.now = () => Date.parse('1994-11-06T08:49:00Z');
+      process.argv.slice(1).map((each) => require('queen-broker').Throttled.fromRetryAfter(each).delayMs).join()`;
+    const options = { cwd: new URL('.', import.meta.url), env: { TZ: 'America/New_York' }, encoding: 'utf8' };
+    const delays = execFileSync(process.execPath, ['-p', program, ...headers], options);
+    assert.equal(delays.trim(), headers.map(() => 37_000).join());
   });
 
   it('gives a task the defaults of its App, and a hook the message of an error', async (t) => {

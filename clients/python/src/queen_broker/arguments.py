@@ -16,8 +16,8 @@ from pathlib import PurePath
 from typing import Any
 from uuid import UUID
 
-from .durations import parse_time
 from .errors import ArgumentError, ValidationError
+from .iso import parse_date, parse_time, parse_time_of_day
 
 Decoder = Callable[[Any, str], Any]
 """Takes a JSON value, and the name of its field for an error."""
@@ -33,9 +33,9 @@ _PARSERS: dict[type, Callable[[Any], object]] = {
     UUID: UUID,
     bytes: lambda value: base64.b64decode(value, validate=True),
     Decimal: lambda value: Decimal(str(value)),
-    date: date.fromisoformat,
+    date: parse_date,
     datetime: parse_time,
-    time: time.fromisoformat,
+    time: parse_time_of_day,
     timedelta: lambda value: timedelta(seconds=value),
 }
 _encode = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode

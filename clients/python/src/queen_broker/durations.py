@@ -8,6 +8,8 @@ from email.utils import parsedate_to_datetime
 from numbers import Number
 from typing import SupportsFloat
 
+from .iso import parse_time
+
 Duration = float | timedelta | str
 """Seconds, or text such as "30s". The units are ms, s, m, h and d."""
 Time = datetime | str
@@ -106,7 +108,3 @@ def retry_after(header: Duration | datetime | None) -> float | None:
             return max((due - datetime.now(timezone.utc)).total_seconds(), 0)
         return None if header is None else seconds("Retry-After", header)
     return None
-
-
-def parse_time(text: str) -> datetime:
-    return datetime.fromisoformat(text.replace("Z", "+00:00"))  # Python 3.10 does not know Z

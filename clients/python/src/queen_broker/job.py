@@ -9,9 +9,10 @@ from typing import Any, Literal, NamedTuple, TypeVar, overload
 
 from .background import blocking
 from .children import Children
-from .durations import MAX_WAIT, Backoff, Duration, Time, check_retries, limit, parse_time
+from .durations import MAX_WAIT, Backoff, Duration, Time, check_retries, limit
 from .errors import ArgumentError, Retry, StepError, StepOverrunError, leaves
 from .identity import Resets, idempotency_key
+from .iso import parse_time
 from .message import Call
 from .options import Mistakes, checked
 from .queues import QueueSettings

@@ -6,8 +6,9 @@ from time import time
 from typing import Any
 
 from .arguments import to_json
-from .durations import LONGEST_WAIT, MAX_WAIT, parse_time
+from .durations import LONGEST_WAIT, MAX_WAIT
 from .errors import BrokerError, StepError
+from .iso import parse_time
 from .journal import FAILURES
 
 _MAX_BYTES = 64 * 2**20  # of all values; the broker's limit

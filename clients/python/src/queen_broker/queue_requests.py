@@ -7,9 +7,9 @@ from urllib.parse import quote, urlencode
 
 from . import compat
 from .arguments import to_json
-from .durations import parse_time
 from .errors import BrokerError
 from .handle import to_status
+from .iso import parse_time
 from .queue_state import NO_JOBS, ListedJob, QueueCounts, State, WorkerInfo, to_counts
 from .queues import Declaration, load_settings, queue_path
 from .transport import Transport

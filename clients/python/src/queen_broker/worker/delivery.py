@@ -4,8 +4,8 @@ from time import monotonic, time
 from typing import Any
 
 from ..compat import unstarted_fields
-from ..durations import parse_time
 from ..identity import first_ids
+from ..iso import parse_time
 from ..job import Handler, Job
 from ..queues import QueueSettings
 from .lease import Lease
