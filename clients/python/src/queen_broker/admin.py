@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
 from typing import TypeVar
 
-from .background import complete
+from .background import complete, wait_for
 from .options import checked
 from .producer import Producer
 from .queue_requests import QueueRequests
@@ -111,7 +111,7 @@ class Queue:
     def _run(self, operation: _Operation[T]) -> T:
         if self._producer.recorder:
             return complete(self._run_async(operation))
-        return self._send(operation).result()
+        return wait_for(self._send(operation))
 
     async def _run_async(self, operation: _Operation[T]) -> T:
         if recorder := self._producer.recorder:

@@ -14,6 +14,7 @@ from functools import partial
 from queue import SimpleQueue
 from typing import Any, TypeVar
 
+from . import greenlets
 from .errors import StepError
 
 T = TypeVar("T")
@@ -25,7 +26,17 @@ running_loop: Callable[[], asyncio.AbstractEventLoop | None] = asyncio._get_runn
 
 async def result_of(future: Future[T], is_async: bool) -> T:
     """Blocks instead of suspending, unless `is_async`."""
-    return await asyncio.wrap_future(future) if is_async and not future.done() else future.result()
+    return await asyncio.wrap_future(future) if is_async and not future.done() else wait_for(future)
+
+
+def wait_for(future: Future[T]) -> T:
+    """Like `future.result()`, whose wake-up gevent can lose between two real threads."""
+    if (hub := greenlets.hub()) is not None and not hub.main_hub:
+        done: list[object] = []
+        future.add_done_callback(done.append)
+        while not done:
+            sys.modules["gevent"].sleep(_POLL_INTERVAL)
+    return future.result()
 
 
 def complete(coroutine: Coroutine[Any, Any, T]) -> T:
@@ -89,7 +100,8 @@ class Threads:
     def __init__(self, name: str, limit: int = sys.maxsize) -> None:
         self._name = name
         self._limit = limit
-        self._calls: SimpleQueue[Callable[[], object] | None] = SimpleQueue()
+        self._calls: SimpleQueue[Callable[[], object] | None] = greenlets.new_queue()
+        self._are_real = not greenlets.is_patched()
         self._idle: list[None] = []  # a counter that needs no lock
         self._threads = 0
 
@@ -99,9 +111,15 @@ class Threads:
             self._idle.pop()
         except IndexError:
             if self._threads < self._limit:
-                threading.Thread(target=self.serve, name=self._name, daemon=True).start()
+                self._add_thread()
                 self._threads += 1
         self._calls.put(call)
+
+    def _add_thread(self) -> None:
+        if self._are_real and greenlets.is_patched():  # a greenlet must not wait for this queue
+            greenlets.start_real_thread(self.serve)
+        else:
+            threading.Thread(target=self.serve, name=self._name, daemon=True).start()
 
     def close(self) -> None:
         for _ in range(self._threads):
@@ -140,7 +158,7 @@ def _resolve(future: Future[Any], call: Callable[[], object]) -> None:
 
 
 def new_loop() -> asyncio.AbstractEventLoop:
-    loop = asyncio.new_event_loop()
+    loop = greenlets.new_loop()
     loop.set_default_executor(_Executor())
     return loop
 
@@ -159,26 +177,10 @@ def start_loop(loop: asyncio.AbstractEventLoop, name: str) -> threading.Thread:
     """Runs the loop in a new thread, and closes it when it stops."""
 
     def run() -> None:
-        _hide_from_other_greenlets(loop)
+        greenlets.separate_loops()
         loop.run_forever()
         loop.close()
 
     thread = threading.Thread(target=run, name=name, daemon=True)
     thread.start()
     return thread
-
-
-def _hide_from_other_greenlets(loop: asyncio.AbstractEventLoop) -> None:
-    """With gevent, a thread is a greenlet, but asyncio records the running loop for the real
-    thread. Django would then take every request for async code, and reject its queries."""
-    greenlet = sys.modules.get("greenlet")
-    if greenlet is None or (own := greenlet.getcurrent()).parent is None:
-        return
-
-    def on_switch(event: str, origin_and_target: tuple[object, object]) -> None:
-        if own in origin_and_target:
-            asyncio._set_running_loop(loop if origin_and_target[1] is own else None)
-        if previous:
-            previous(event, origin_and_target)
-
-    previous = greenlet.settrace(on_switch)

@@ -5,6 +5,7 @@ import json
 import os
 import ssl
 from collections.abc import Callable, Mapping, Sequence
+from typing import Any, cast
 from urllib.parse import unquote, urlsplit
 from urllib.request import getproxies, proxy_bypass
 
@@ -59,7 +60,7 @@ class Brokers:
         self.token = check_token(token) if isinstance(token, str) else token
         self.tenant = str(tenant) if tenant else None
         tls = tls or os.environ.get("QUEEN_CA_FILE")
-        self.tls = _trust(tls) if tls and not isinstance(tls, ssl.SSLContext) else tls or None
+        self.tls = _to_context(tls) if tls else None
         self.headers = {"content-type": "application/json", "user-agent": USER_AGENT}
         if self.tenant:
             self.headers["x-queen-tenant"] = self.tenant
@@ -85,6 +86,11 @@ def tenant_claim(token: str | None) -> str | None:
     except (LookupError, TypeError, ValueError):
         return None
     return None if tenant == "*" else tenant
+
+
+def _to_context(tls: Any) -> ssl.SSLContext:
+    # `isinstance` would miss a context that is older than gevent's patch.
+    return cast(ssl.SSLContext, tls) if hasattr(tls, "wrap_bio") else _trust(tls)
 
 
 def _trust(path: str | os.PathLike[str]) -> ssl.SSLContext:

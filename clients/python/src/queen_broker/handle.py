@@ -14,8 +14,10 @@ from uuid import uuid4
 
 from . import compat
 from .arguments import to_json, to_stored
-from .durations import Duration, limit, parse_time
+from .background import wait_for
+from .durations import Duration, limit
 from .errors import BrokerError, JobFailedError, JobNotFoundError, WaitTimeoutError
+from .iso import parse_time
 from .message import Receipt, check_name, job_path
 from .options import checked
 from .producer import Producer
@@ -157,7 +159,7 @@ class JobHandle(Generic[R]):
 
     def status(self) -> JobStatus:
         """Returns the current state. It is "staged" until the job has reached its queue."""
-        return self._status().result()
+        return wait_for(self._status())
 
     async def status_async(self) -> JobStatus:
         return await asyncio.wrap_future(self._status())
@@ -183,7 +185,7 @@ class JobHandle(Generic[R]):
 
     def cancel(self) -> JobStatus:
         """Cancels the job unless it has finished. Waits for a staged job to reach its queue."""
-        return self._change("DELETE").result()
+        return wait_for(self._change("DELETE"))
 
     async def cancel_async(self) -> JobStatus:
         return await asyncio.wrap_future(self._change("DELETE"))
@@ -199,7 +201,7 @@ class JobHandle(Generic[R]):
         restart: A dead job forgets all its steps, signals and messages.
         force: A dead job keeps its steps, although a hook has undone them.
         """
-        return self._retry(forget, children, restart, force).result()
+        return wait_for(self._retry(forget, children, restart, force))
 
     async def retry_async(
         self, *, forget: Collection[str] = (), children: bool = False, restart: bool = False,
@@ -213,7 +215,7 @@ class JobHandle(Generic[R]):
         Returns False if its wait has timed out or the signal exists, possibly from a resend.
         Raises BrokerError (409) if the job is completed, cancelled or removed.
         """
-        return self._signal(name, value).result()
+        return wait_for(self._signal(name, value))
 
     async def signal_async(self, name: str, value: object = None) -> bool:
         return await asyncio.wrap_future(self._signal(name, value))
@@ -224,14 +226,14 @@ class JobHandle(Generic[R]):
         Returns False if the job has a message with this `id`, possibly from a resend.
         Raises BrokerError (409) if the job has finished, or has 1,000 signals and messages.
         """
-        return self._send(topic, value, id).result()
+        return wait_for(self._send(topic, value, id))
 
     async def send_async(self, topic: str, value: object = None, *, id: str | None = None) -> bool:
         return await asyncio.wrap_future(self._send(topic, value, id))
 
     def unread(self) -> list[UnreadMessage]:
         """Returns the messages that the job has not received, oldest first."""
-        return _unread(self._listing().result())
+        return _unread(wait_for(self._listing()))
 
     async def unread_async(self) -> list[UnreadMessage]:
         return _unread(await asyncio.wrap_future(self._listing()))
@@ -294,7 +296,7 @@ class JobHandle(Generic[R]):
         future = self._producer.call(lambda transport: self._outcome(transport, timeout))
         try:
             BEFORE_BLOCKING.get()(future)
-            return future.result()
+            return wait_for(future)
         finally:
             future.cancel()  # after a KeyboardInterrupt
 

@@ -3,16 +3,16 @@ import atexit
 import logging
 import math
 import os
+import threading
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from concurrent.futures import Future, wait
 from functools import partial
-from threading import Lock
 from time import time
 from typing import Any, Protocol, TypeVar
 
-from . import sql, tracing
-from .background import result_of
+from . import greenlets, sql, tracing
+from .background import result_of, running_loop
 from .brokers import Brokers
 from .errors import BufferFullError, QueenError
 from .message import Message, NewJob, Receipt, encode
@@ -60,9 +60,10 @@ class Producer:
         self._brokers = brokers
         self._registry = registry
         self._max_bytes = max_bytes
-        # By process id, because a forked child does not have the thread of its parent's sender.
-        self._senders: dict[int, Sender] = {}
-        self._lock = Lock()
+        # By process id and gevent's hub. A forked child does not have the thread of its parent's
+        # sender, and greenlets need a sender and a lock that were made for them.
+        self._senders: dict[tuple[int, object], Sender] = {}
+        self._locks: dict[tuple[int, object], threading.Lock] = {}
         self._overdue: Future[Any] = resolved(None)
 
     @property
@@ -118,9 +119,10 @@ class Producer:
         return self._sender().call(function)
 
     def close(self) -> None:
-        if sender := self._senders.pop(os.getpid(), None):
-            atexit.unregister(self.close)
-            sender.close()
+        atexit.unregister(self.close)
+        for place in list(self._senders):
+            if place[0] == os.getpid() and (sender := self._senders.pop(place, None)):
+                sender.close()
 
     def _hooks(self) -> Sequence[Hook]:
         declared = self._registry.around_enqueue
@@ -178,13 +180,21 @@ class Producer:
         """Every request of the application's own calls passes here."""
         if self.recorder:
             raise QueenError("this call needs a broker, which the test mode does not use")
-        pid = os.getpid()
-        if pid not in self._senders:
-            with self._lock:
-                if pid not in self._senders:
-                    self._senders[pid] = Sender(self._brokers, self._registry, self._max_bytes)
+        place = self._place()
+        if place not in self._senders:
+            with self._locks.setdefault(place, threading.Lock()):
+                if place not in self._senders:
+                    self._senders[place] = Sender(self._brokers, self._registry, self._max_bytes)
                     atexit.register(self.close)
-        return self._senders[pid]
+        return self._senders[place]
+
+    def _place(self) -> tuple[int, object]:
+        pid, hub = os.getpid(), greenlets.hub()
+        # An event loop from before the patch would never let a greenlet run.
+        if hub is None or (running_loop() and (pid, None) in self._senders):
+            return pid, None
+        # The hub of a real thread runs only while that thread waits, so no other can rely on it.
+        return pid, "main" if hub.main_hub or (pid, "main") in self._senders else hub
 
 
 def resolved(value: T) -> Future[T]:

@@ -2,6 +2,7 @@
 import asyncio
 import logging
 import threading
+import time
 import uuid
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
@@ -9,6 +10,7 @@ from functools import cached_property, partial
 from time import monotonic
 from typing import Any, TypeVar
 
+from . import greenlets
 from .background import new_loop, result_of, start_loop
 from .brokers import Brokers, tenant_claim
 from .compat import DEFAULT_TENANT, tenant_of
@@ -44,6 +46,7 @@ class Sender:
         self._bytes = 0
         self._arrived: list[Entry] = []
         self._lock = threading.Lock()
+        self._hub = greenlets.hub()
         self._loop = new_loop()
         self._thread = start_loop(self._loop, "queen-sender")
 
@@ -81,9 +84,14 @@ class Sender:
 
     def close(self) -> None:
         """Waits until every push has succeeded or failed, and ends the thread."""
-        asyncio.run_coroutine_threadsafe(self._close(), self._loop).result()
-        self._loop.call_soon_threadsafe(self._loop.stop)
-        self._thread.join()
+        closed = asyncio.run_coroutine_threadsafe(self._close(), self._loop)
+        if self._hub is greenlets.hub():
+            closed.result()
+            self._loop.call_soon_threadsafe(self._loop.stop)
+            self._thread.join()
+        elif self._hub is None:  # a thread from before gevent's patch cannot end cleanly
+            while not closed.done():
+                time.sleep(0.01)
 
     @cached_property
     def _transport(self) -> Transport:

@@ -21,7 +21,7 @@ from typing import Any
 
 import aiohttp
 
-from . import compat, durations
+from . import compat, durations, greenlets
 from .brokers import Address, Brokers, check_token
 from .errors import BrokerError, UnavailableError, describe, is_undecryptable
 
@@ -75,7 +75,7 @@ class Transport:
         self._token: str | None = None
         self._token_lock = asyncio.Lock()
         self._permits = asyncio.Semaphore(_MAX_REQUESTS)
-        tls: dict[str, Any] = {"ssl": brokers.tls} if brokers.tls else {}
+        tls: dict[str, Any] = {"ssl": greenlets.recognizable(brokers.tls)} if brokers.tls else {}
         self._session = aiohttp.ClientSession(
             connector=aiohttp.TCPConnector(limit=0, **tls), headers=brokers.headers
         )

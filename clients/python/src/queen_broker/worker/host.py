@@ -10,6 +10,7 @@ from contextlib import AsyncExitStack, nullcontext, suppress
 from dataclasses import replace
 from typing import Any
 
+from .. import greenlets
 from ..background import close_loop, new_loop, start_loop
 from ..brokers import Brokers
 from ..errors import describe
@@ -104,6 +105,7 @@ class Worker:
                 stack.callback(loop.call_soon_threadsafe, loop.stop)
                 runner = None if self._options.processes else await stack.enter_async_context(
                     local_runner(self._registry, loop))
+                _check_gevent(self._options)
             except Exception as error:
                 log.error("the worker cannot start: %s", describe(error))
                 raise
@@ -171,6 +173,15 @@ def exit_now(status: int) -> None:
         with suppress(Exception):
             stream.flush()
     os._exit(status)
+
+
+def _check_gevent(options: WorkerOptions) -> None:
+    if greenlets.is_patched():
+        if options.processes:
+            raise ValueError("--processes does not work after gevent has patched threading; "
+                             "omit the option, or patch only in your web server")
+        log.warning("gevent has patched threading, so a handler that does not yield keeps the "
+                    "worker from renewing its leases")
 
 
 def _select(subscriptions: list[Subscription], options: WorkerOptions) -> list[Subscription]:

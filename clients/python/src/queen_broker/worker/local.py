@@ -23,14 +23,14 @@ class LocalRunner:
     free = sys.maxsize
 
     def __init__(
-        self, registry: Registry, control_loop: asyncio.AbstractEventLoop, threads: Threads | None
+        self, registry: Registry, control_loop: asyncio.AbstractEventLoop, threads: Threads
     ) -> None:
         self._hooks = run_hooks(registry.around_run)
         self._context, self._task_context = copy_context(), copy_context()
         self._loop = asyncio.get_running_loop()
         self._to_handlers = Mailbox(self._loop)
         self._to_control = Mailbox(control_loop)
-        self._threads = threads or Threads("queen-handler")
+        self._threads = threads
 
     def start(self, execution: Execution, on_return: OnReturn) -> None:
         if execution.handler.is_async:
@@ -100,6 +100,7 @@ async def local_runner(
     registry: Registry, control_loop: asyncio.AbstractEventLoop, threads: Threads | None = None
 ) -> AsyncIterator[LocalRunner]:
     """Calls the start and stop hooks around the life of a runner."""
+    threads = threads or Threads("queen-handler")  # before a hook can apply gevent's patch
     for hook in registry.on_start:
         await _call(hook)
     async with AsyncExitStack() as stack:
