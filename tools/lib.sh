@@ -19,13 +19,13 @@ QUEEN_TEST_PACKAGES=(
     curl git jq libfaketime openssl pgbouncer
     flake8 mypy shellcheck python3-griffe
     python3-psycopg python3-aiohttp python3-django python3-psycopg2 python3-pydantic gunicorn
-    haproxy nginx libnss-wrapper
+    python3-gevent tini haproxy nginx libnss-wrapper
     python3-boto3 python3-celery python3-pycurl python3-requests python3-jsonschema
 )
 QUEEN_SLOW_TEST_PACKAGES=(
     patroni etcd-server python3-etcd buildah mmdebstrap dpkg-dev file iproute2
     python3-build python3-pip python3-venv python3-setuptools python3-wheel
-    python3-gevent python3-sqlalchemy python3-asyncpg
+    python3-sqlalchemy python3-asyncpg
 )
 # The packages that come with a service, and its name. The tests start their own instances.
 declare -A QUEEN_SERVICES=(

@@ -1,0 +1,1 @@
+"""The libraries under real launchers, servers and bundlers."""
