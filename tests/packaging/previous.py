@@ -5,7 +5,7 @@ import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-COMMIT = "f71ee0b85435c080d47be55e8b89ce2c1cb1049d"  # 0.2.0
+COMMIT = "cdedea841c86726430785e81191aeafd72e5c1e1"  # 0.3.0
 
 
 def export(folder, *paths):
