@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <filesystem>
+#include <optional>
 #include <utility>
 
 namespace queen::settings {
@@ -67,26 +68,54 @@ void require_plugin(Layers& layers, std::string_view option, const Place& place,
                         (names.empty() ? "the name of a plugin under plugins" : names));
 }
 
-/// Adds fairshare.so from the folder of the hot-list, unless a plugin has its name. A configuration
-/// with plugin folders of its own may lack that file, and must still start.
-/// @return whether the plugin is configured now
-bool add_fairshare(Layers& layers) {
-    auto& plugins = layers.held("plugins").value.plugins;
-    const auto hotlist = std::ranges::find(plugins, "hotlist", &PluginSettings::name);
-    if (std::ranges::count(plugins, "fairshare", &PluginSettings::name) > 0) {
-        return true;
+/// @return an empty path if no plugin folder has the file
+std::filesystem::path locate_plugin(Layers& layers, const std::filesystem::path& path) {
+    for (const std::string& folder : layers.held("plugin_folders").value.texts) {
+        if (std::error_code ignored; std::filesystem::exists(folder / path, ignored)) {
+            return std::filesystem::absolute(folder / path, ignored);
+        }
     }
-    const auto path = std::filesystem::path(hotlist != plugins.end() ? hotlist->path : "")
-                          .replace_filename("fairshare.so");
-    const auto has_file = [&path](const std::string& folder) {
-        std::error_code ignored;
-        return std::filesystem::exists(folder / path, ignored);
+    return {};
+}
+
+const PluginSettings* plugin_named(Layers& layers, std::string_view name) {
+    const auto& plugins = layers.held("plugins").value.plugins;
+    const auto found = std::ranges::find(plugins, name, &PluginSettings::name);
+    return found == plugins.end() ? nullptr : &*found;
+}
+
+/// Adds fairshare.so from the folder of the hot-list, unless it is configured under its own name.
+/// A configuration with plugin folders of its own may lack that file, and must still start.
+/// @return the plugin's name, which is longer if another library is named fairshare
+std::optional<std::string> add_fairshare(Layers& layers) {
+    const PluginSettings* hotlist = plugin_named(layers, "hotlist");
+    const std::filesystem::path hotlist_path = hotlist != nullptr ? hotlist->path : "";
+    const auto beside = [](std::filesystem::path path) {
+        return path.replace_filename("fairshare.so");
     };
-    if (std::ranges::none_of(layers.held("plugin_folders").value.texts, has_file)) {
-        return false;
+    std::error_code ignored;
+    const auto is_file_of = [&](const std::filesystem::path& file, const std::string& path) {
+        return std::filesystem::equivalent(file, locate_plugin(layers, path), ignored);
+    };
+    std::string path = beside(hotlist_path);
+    auto file = locate_plugin(layers, beside(locate_plugin(layers, hotlist_path)));
+    if (file.empty()) {
+        file = locate_plugin(layers, path);
+    } else if (!is_file_of(file, path)) { // an earlier folder has another file of that name
+        path = file;
     }
-    plugins.push_back({"fairshare", path.string(), layers.held("candidates.keyed").place, {}});
-    return true;
+    if (file.empty()) {
+        return std::nullopt;
+    }
+    std::string name = "fairshare";
+    for (; plugin_named(layers, name) != nullptr; name += "_shipped") {
+        if (is_file_of(file, plugin_named(layers, name)->path)) {
+            return name;
+        }
+    }
+    layers.held("plugins").value.plugins.push_back(
+        {name, path, layers.held("candidates.keyed").place, {}});
+    return name;
 }
 
 } // namespace
@@ -124,8 +153,9 @@ void resolve_keyed_source(Layers& layers) {
     Held& keyed = layers.held("candidates.keyed");
     const std::string& fallback = layers.held("candidates.default").value.text;
     if (keyed.value.text == "auto") {
-        keyed.value.text = fallback == "hotlist" && add_fairshare(layers) ? "fairshare" : fallback;
-    } else if (keyed.value.text == "fairshare") {
+        keyed.value.text =
+            fallback == "hotlist" ? add_fairshare(layers).value_or(fallback) : fallback;
+    } else if (keyed.value.text == "fairshare" && plugin_named(layers, "fairshare") == nullptr) {
         add_fairshare(layers);
     }
     require_plugin(layers, "candidates.keyed", keyed.place, keyed.value.text);

@@ -74,6 +74,13 @@ class KeyedSource(Case):
         other = Broker("candidates: {default: sqlscan, keyed: fairshare}")
         self.assert_has(other.get("/system/candidates"), default="sqlscan", keyed="fairshare")
 
+    def test_auto_means_the_shipped_library_whatever_else_is_named_fairshare(self):
+        for path, keyed, expected in [("sticky.so", "auto", "fairshare_shipped"), ("fairshare.so", "auto", "fairshare"),
+                                      ("sticky.so", "fairshare", "fairshare")]:
+            other = Broker(f"extra_plugins: [{{name: fairshare, path: {path}}}]\ncandidates: {{keyed: {keyed}}}")
+            self.assert_has(other.get("/system/candidates"), keyed=expected)
+            other.stop()
+
     def test_weights_that_the_source_ignores_raise_a_condition(self):
         served, routed = Queue(broker), Queue(broker, "routed-" + unique())
         for queue in served, routed:
