@@ -823,9 +823,24 @@ CREATE TABLE declared_versions (
     owns jsonb,
     reason text,
     detail text,
+    may_change boolean NOT NULL DEFAULT true,
     PRIMARY KEY (tenant_id, queue, kind, subject, digest)
 ) WITH (fillfactor=70);
 CREATE INDEX declared_versions_owner ON queen.declared_versions USING btree (tenant_id, subject) WHERE (kind = 'options'::text);
+
+CREATE TABLE declaring_workers (
+    tenant_id uuid NOT NULL,
+    queue text NOT NULL,
+    kind text NOT NULL,
+    subject text NOT NULL,
+    worker uuid NOT NULL,
+    digest text NOT NULL,
+    may_change boolean NOT NULL,
+    retention interval NOT NULL,
+    seen_at timestamp with time zone NOT NULL,
+    stopped boolean NOT NULL DEFAULT false,
+    PRIMARY KEY (tenant_id, queue, kind, subject, worker, digest, may_change)
+) WITH (fillfactor=70);
 
 CREATE TABLE deleted_queues (
     tenant_id uuid NOT NULL,
@@ -1543,6 +1558,14 @@ CREATE TABLE queue_backlogs (
     PRIMARY KEY (queue_id, minute)
 ) WITH (vacuum_truncate=false);
 CREATE INDEX queue_backlogs_minute ON queen.queue_backlogs USING btree (minute);
+
+CREATE TABLE queue_configurations (
+    queue_id uuid NOT NULL,
+    named text[] NOT NULL,
+    only_merged boolean NOT NULL,
+    FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
+    PRIMARY KEY (queue_id)
+);
 
 CREATE TABLE queue_declarations (
     tenant_id uuid NOT NULL,

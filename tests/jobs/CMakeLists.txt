@@ -1,6 +1,6 @@
 foreach(name IN ITEMS openapi cleanup
     states queues tasks steps waits children freeze options limits limits_model notices stored_values claim_oracle operators keys
-    declarations backlog sagas key_controls reports bursts rates running scheduling progress slots commands)
+    declarations versions_model backlog sagas key_controls reports bursts rates running scheduling progress slots commands)
   add_test(NAME jobs.${name} COMMAND /usr/bin/python3 -B -W ignore::ResourceWarning -m unittest -v ${name}_test
     WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
   set_tests_properties(jobs.${name} PROPERTIES LABELS http TIMEOUT 300 ENVIRONMENT

@@ -4,6 +4,8 @@ import unittest
 
 from harness import Broker
 
+BROKER = "00000000-0000-0000-0000-00000000c10c"
+
 
 class Session:
     """It ends with the module."""
@@ -33,6 +35,13 @@ class Clock:
             select setval('public.test_time', 1);
             create or replace function queen._clock() returns timestamptz language sql volatile
             return timestamptz '{start}' + pg_sequence_last_value('public.test_time') * interval '1 ms'""")
+
+    def advance_with_heartbeats(self, milliseconds: int) -> None:
+        """After a plain `advance`, the brokers' heartbeats show an outage."""
+        self.session.run(f"""
+            select queen.broker_heartbeat_v1('{BROKER}');
+            update queen.brokers set seen_at = seen_at + interval '{milliseconds} ms' where process = '{BROKER}'""")
+        self.advance(milliseconds)
 
     def advance(self, milliseconds: int) -> None:
         self.now += milliseconds

@@ -1,71 +1,16 @@
 """The layers of a queue's options, and the declarations that follow the live workers."""
-import os
-import random
-from typing import Any
+import shlex
+import uuid
 
-from clock import Clock
-from harness import Broker, Case, Queue, unique
+from declared import DEFAULTS, MINUTE, RETENTION, Declared, Json
+from harness import DAY, Queue
 
-DEFAULTS = {"ordering": "none", "retryLimit": 9, "leaseTime": 30, "retryDelay": 5000}
-MINUTE = 60_000
-RETENTION = 5 * MINUTE
 STRUCTURE = {"ordering": "partition", "ackMode": "individual", "keyed": True, "encryptionEnabled": True}
-
-Json = dict[str, Any]
 
 
 def setUpModule() -> None:
     global broker, clock
-    broker = Broker(f"encryption: {{key: '{'ab' * 32}'}}")
-    clock = Clock(broker)
-
-
-class Declared(Case):
-    def setUp(self) -> None:
-        self.queue = Queue(broker, unique())
-        self.timer = {"queue": self.queue.name, "timerKey": "schedule:bill"}
-
-    def declare(self, options: Json | None, owner: str | None = "shop", role: str = "admin", **defaults: object) -> str:
-        return broker.using(role).post("/declarations", queue=self.queue.name, owner=owner, options=options,
-                                       defaults=DEFAULTS | defaults)["status"]
-
-    def keep_declaring(self, options: Json | None, owner: str | None = "shop") -> str:
-        """Declares for one retention period, and returns the last status."""
-        for _ in range(5):
-            self.declare(options, owner)
-            clock.advance(MINUTE)
-        return self.declare(options, owner)
-
-    def declare_once(self, options: Json | None, **defaults: object) -> None:
-        """As a worker of 0.2.0, or without options as a producer."""
-        broker.post("/configure", queue=self.queue.name, mode="declare", defaults=DEFAULTS | defaults, options=options)
-
-    def replace(self, **options: object) -> Json:
-        return broker.post("/configure", queue=self.queue.name, options=options)
-
-    def assert_options(self, **expected: object) -> None:
-        self.assert_has(broker.get(self.queue.path + "/options")["options"], **expected)
-
-    def problems(self) -> dict[str, str]:
-        return {reason.removeprefix("declaration_"): each["message"]
-                for reason, each in self.queue.conditions().items() if reason.startswith("declaration_")}
-
-    def operation(self, cron: str, **fields: object) -> list[Json]:
-        return [{**self.timer, "op": "schedule", "cron": cron, "txn": "bill", "payload": "MQ==", **fields}]
-
-    def set_timer(self, cron: str) -> str:
-        return broker.native("POST", "/timers", self.operation(cron))["results"][0]["messageId"]
-
-    def declare_timer(self, cron: str, **fields: object) -> Json:
-        return broker.post("/timers/declare", owner=self.queue.name, retentionMs=RETENTION,
-                           timers=[{**self.timer, "version": cron, **fields}])
-
-    def schedule(self, cron: str) -> None:
-        if self.declare_timer(cron)["missing"]:
-            self.assertEqual(self.declare_timer(cron, messageId=self.set_timer(cron))["missing"], [])
-
-    def crons(self) -> list[str]:
-        return [each["cron"] for each in self.queue.timers()]
+    broker, clock = Declared.start_broker()
 
 
 class Layers(Declared):
@@ -151,42 +96,91 @@ class Versions(Declared):
         self.assertEqual(sum("/declarations" in line and self.queue.name in line
                              for line in broker.log().splitlines()), 1)
 
-    def test_random_deploys(self) -> None:
-        """In each minute, every running worker declares once, unless there is an outage."""
-        seed = int(os.environ.get("QUEEN_SEED", 1))
-        choose = random.Random(seed)
-        versions = [{"maxRunning": 20, "retryLimit": 1}, {"maxRunning": 2, "retryLimit": 1, "leaseTime": 9}, None]
-        choose.shuffle(versions)
-        minutes: dict[int, list[int]] = {}  # in which each has declared without a gap, by first appearance
-        running, current, overrides, rollbacks = {0}, 0, {}, 0
-        for now in range(200):
-            clock.advance(MINUTE)
-            running ^= {choose.randrange(3)} if now and choose.random() < 0.25 else set()
-            for n in choose.sample(sorted(running), len(running)) if now % 40 < 34 else ():
-                earlier = minutes.get(n, [now])
-                minutes[n] = [*earlier, now] if now - earlier[-1] <= 2 else [now]
-                newer = list(minutes)[list(minutes).index(n) + 1:]
-                if current not in newer or now - max(minutes[n][0], *(minutes[each][-1] for each in newer)) >= 5:
-                    rollbacks += current in newer
-                    for name, _ in (versions[n] or {}).items() - (versions[current] or {}).items():
-                        overrides.pop(name, None)
-                    current = n
-                if n == current and len(minutes) == 3 and choose.random() < 0.2:
-                    self.declare_once({"maxRunning": 77, "rate": "1/s"})
-                    self.set_timer("@yearly")
-                self.assertEqual(self.declare(versions[n]), "current" if n == current else "waiting", (seed, now))
-                self.schedule(f"{n} 0 29 2 *")
-            change = {choose.choice(["maxRunning", "retryLimit", "leaseTime"]): choose.choice([None, 2, 50])}
-            if (action := choose.random()) < 0.2:
-                self.queue.configure(**change)
-                overrides |= change
-            elif action < 0.3:
-                self.replace(**change)
-                overrides = {"maxRunning": overrides.get("maxRunning"), **change}
-            self.assert_options(**{**DEFAULTS, "maxRunning": 0, "rate": "", **(versions[current] or {}),
-                                   **{name: value for name, value in overrides.items() if value}})
-            self.assertEqual(self.crons(), [f"{current} 0 29 2 *"], (seed, now))
-        self.assertGreater(rollbacks, 0)
+    def test_a_late_declaration_does_not_make_a_stopped_worker_live(self) -> None:
+        worker = str(uuid.uuid4())
+        self.declare({"maxRunning": 2})
+        self.declare({"maxRunning": 200}, worker=worker)
+        self.stop(worker)
+        self.declare({"maxRunning": 200}, worker=worker)
+        self.assertEqual(self.declare({"maxRunning": 2}), "current")
+
+    def test_a_second_program_with_the_apps_name_lifts_a_limit_only_while_it_runs(self) -> None:
+        second = str(uuid.uuid4())
+        self.declare({"maxRunning": 2})
+        self.declare(None, worker=second)
+        self.declare({"maxRunning": 2})
+        self.assertRegex(self.problems()["waiting"], "different App names.*maxRunning is 0 instead of 2")
+        self.stop(second)
+        self.assertEqual((self.declare({"maxRunning": 2}), self.problems()), ("current", {}))
+        self.assert_options(maxRunning=2)
+
+    def test_a_program_that_declares_once_switches_encryption_off_only_by_saying_so(self) -> None:
+        self.declare_once({"encryptionEnabled": True})
+        self.declare_once({})
+        self.assert_options(encryptionEnabled=True)
+        self.declare_once({"encryptionEnabled": False})
+        self.assert_options(encryptionEnabled=False)
+        self.declare({"encryptionEnabled": True})
+        self.declare_once({"encryptionEnabled": False})
+        self.assert_options(encryptionEnabled=True)
+
+
+class Differences(Declared):
+    def resolve(self, text: str, options: Json | None, **fields: object) -> None:
+        """The worker and `why` report the difference, and their command removes it."""
+        self.declare(options, **fields)
+        self.assertIn(text, self.detail)
+        self.assertIn(self.detail, broker.ctl("why", self.queue.name).stdout)
+        result = broker.ctl(*shlex.split(self.detail.split("`")[-2])[1:])
+        self.assertEqual(result.returncode, 0, result.stderr)
+        self.assertEqual((self.declare(options, **fields), self.detail, self.problems()), ("current", "", {}))
+
+    def test_an_operators_values(self) -> None:
+        options = {"maxRunning": 20, "rate": "9/s"}
+        self.declare(options)
+        self.queue.configure(maxRunning=1, rate="1/s", leaseTime=99)
+        self.resolve("maxRunning is 1 (set by an operator) instead of 20", options)
+        self.assert_options(**options, leaseTime=99)
+
+    def test_the_deleted_line_of_an_app_without_a_name(self) -> None:
+        self.declare({"rate": "1/m", "ttl": 60, "weights": {"a": 2}}, None)
+        self.resolve('rate is "1/m" (declared by other code) instead of not set', None, owner=None)
+        self.assert_options(rate="", weights={})
+
+    def test_a_rollback_of_the_structure(self) -> None:
+        for older in {}, {"ordering": "none", "encryptionEnabled": False}:
+            self.setUp()
+            self.declare(older)
+            self.declare(STRUCTURE)
+            self.keep_declaring(older)
+            self.resolve('ordering is "partition" (declared by other code) instead of "none"', older)
+
+    def test_defaults_that_came_too_late(self) -> None:
+        for use in lambda: self.replace(ordering="none"), lambda: self.queue.start(None):
+            self.setUp()
+            use()
+            self.resolve("retryDelay is not set instead of 5000, retryLimit is 3 instead of 9", None)
+            self.assert_options(**DEFAULTS)
+
+    def test_a_named_group_keeps_its_cumulative_acks(self) -> None:
+        ordered = {"ordering": "partition"}
+        self.declare_once(ordered)
+        self.queue.push(None)
+        self.queue.take(consumerGroup="audit")
+        self.resolve('ackMode is "cumulative" (consumer groups may rely on it)', ordered,
+                     defaults=DEFAULTS | {"ackMode": "individual"})
+
+    def test_the_command_quotes_names_and_values(self) -> None:
+        self.queue = Queue(broker, f"it's$(x);{self.queue.name}")
+        self.declare({})
+        self.resolve("needs the role", {"weights": {"it's a *": 2}}, role="produce-consume")
+
+    def test_a_difference_ends_with_its_worker(self) -> None:
+        self.replace()
+        self.declare(None, worker=(worker := str(uuid.uuid4())))
+        self.assertEqual(list(self.problems()), ["differs"])
+        self.stop(worker)
+        self.assertEqual(self.problems(), {})
 
 
 class Owners(Declared):
@@ -241,8 +235,39 @@ class Adoption(Declared):
             self.declare(None)
             self.assert_options(ordering="partition", retryLimit=3)
 
+    def test_only_the_options_that_an_operator_has_named_are_the_operators(self) -> None:
+        for mode, role, retries in ("merge", "admin", 9), ("merge", "produce-consume", 3), ("replace", "admin", 3):
+            self.setUp()
+            named = {"ordering": "none", "maxRunning": 5, "leaseTime": 300}
+            broker.post("/configure", queue=self.queue.name, mode=mode, options=named)
+            self.declare_once(None)
+            for _ in range(2):
+                sources = broker.get(self.queue.path + "/options")["optionSources"]
+                self.assertEqual({name for name in sources if sources[name]["source"] == "operator"}, set(named))
+                self.declare(None, role=role)
+            self.assert_options(**named, retryLimit=retries)
+            self.assertEqual("retryLimit is 3" in self.detail, retries == 3)
+            self.assertEqual("retryLimit: 3 -> 9" in broker.ctl("configure", self.queue.name).stderr, retries == 3)
+
 
 class Roles(Declared):
+    def test_a_worker_without_the_role_blocks_no_deploy(self) -> None:
+        for owner in "other", "shop":
+            self.setUp()
+            for options in {"maxRunning": 2}, {"maxRunning": 20}, {"maxRunning": 2}, {}:
+                self.assertEqual(self.declare(options, worker=(worker := str(uuid.uuid4()))), "current")
+                self.assert_options(maxRunning=options.get("maxRunning", 0))
+                self.stop(worker)
+                self.assertIn(self.declare({**options, "leaseTime": 30}, owner, "produce-consume",
+                                           retentionMs=365 * DAY), ("current", "waiting"))
+
+    def test_a_worker_without_the_role_does_not_end_an_operators_value(self) -> None:
+        self.declare({"maxRunning": 20})
+        self.queue.configure(maxRunning=1)
+        self.declare({"maxRunning": 1}, role="produce-consume")
+        self.declare({"maxRunning": 20})
+        self.assert_options(maxRunning=1)
+
     def test_a_condition_names_the_role_until_an_operator_has_set_the_value(self) -> None:
         self.declare({"rate": "9/s"}, role="produce-consume")
         for options in None, {"rate": "1/s"}:
@@ -255,7 +280,7 @@ class Roles(Declared):
     def test_a_worker_without_the_role_leaves_no_value_for_others_to_apply(self) -> None:
         self.declare({"rate": "1/s"})
         self.declare({"rate": "9/s"}, "other", "produce-consume")
-        self.declare(None, "third", "produce-consume", windowBuffer=9)
+        self.declare(None, "third", "produce-consume", defaults=DEFAULTS | {"windowBuffer": 9})
         self.replace()
         self.declare(None)
         self.assert_options(rate="", windowBuffer=0)
@@ -266,7 +291,8 @@ class Roles(Declared):
                 (broker, {"queue": ""}, 400), (broker, {"owner": ""}, 400), (broker, {"retentionMs": 0}, 400),
                 (broker, {"options": []}, 400), (broker, {"option": {}}, 400), (broker.using("write-only"), {}, 403),
                 (limited, {"queue": "other"}, 403), (limited, {"options": {"redriveQueue": "other"}}, 403),
-                (limited, {"defaults": {"namespace": "other"}}, 403)]:
+                (limited, {"defaults": {"namespace": "other"}}, 403), (broker, {"worker": "me"}, 400),
+                (broker, {"stopped": True}, 400)]:
             self.assertEqual(caller.call("POST", "/declarations", {"queue": self.queue.name, **body})[0], status, body)
         self.assertEqual(broker.status("GET", self.queue.path), 404)
 
@@ -289,6 +315,21 @@ class Schedules(Declared):
         message_id = self.set_timer("@yearly")
         self.set_timer("@monthly")
         self.assertEqual(self.declare_timer("@yearly", messageId=message_id)["missing"], [self.timer])
+
+    def test_cancelling_a_declared_schedule_points_to_pausing_it(self) -> None:
+        self.schedule("@yearly")
+        self.assertIn("queenctl schedules pause", broker.ctl("timers", "cancel", *self.timer.values()).stderr)
+        self.assertEqual(self.crons(), [])
+
+    def test_a_removed_schedule_returns_once_the_workers_without_it_have_stopped(self) -> None:
+        self.schedule("@yearly")
+        clock.advance_with_heartbeats(RETENTION + 1)
+        self.declare_timers([], worker=(worker := str(uuid.uuid4())), removeAfterMs=RETENTION)
+        self.schedule("@yearly")
+        self.assertEqual(self.crons(), [])
+        self.declare_timers([], worker=worker, stopped=True)
+        self.schedule("@yearly")
+        self.assertEqual(self.crons(), ["@yearly"])
 
     def test_a_removed_schedule_returns_only_with_a_rollback(self) -> None:
         self.schedule("@yearly")

@@ -30,10 +30,17 @@ std::string reset_value(json::Value layer) {
     return unset ? kNotSet : printable(to_plain(value));
 }
 
+bool can_reset(json::Value layer) {
+    return !layer["resetsTo"].is(json::Kind::missing);
+}
+
 /// @param layer an entry of optionSources, which only a declared queue has
 std::string source_note(json::Value layer) {
     if (layer["source"].string() == "operator") {
         return "(set by an operator; resets to " + reset_value(layer) + ")";
+    }
+    if (can_reset(layer)) {
+        return "(resets to " + reset_value(layer) + ")";
     }
     return layer["source"].string() == "declaration" ? "(declared)" : "";
 }
@@ -71,8 +78,7 @@ std::vector<std::string> resets_of(json::Value queue, const std::set<std::string
     const auto add = [&](const std::string& name, json::Value value, bool changes, std::string to) {
         if (const json::Value layer = queue["optionSources"][name]; layer.is(json::Kind::object)) {
             to = reset_value(layer);
-            changes = layer["source"].string() == "operator" &&
-                      to_plain(layer["resetsTo"]) != to_plain(value);
+            changes = can_reset(layer) && to_plain(layer["resetsTo"]) != to_plain(value);
         }
         if (changes && !given.contains(name)) {
             resets.push_back(name + ": " + printable(to_plain(value)) + " -> " + to);

@@ -11,14 +11,15 @@
 #include <array>
 #include <ostream>
 #include <set>
+#include <sstream>
 
 namespace queen::ctl {
 namespace {
 
 constexpr std::array kQueueFlags{
     Flag{"merge", "", "Keep the current values of omitted options."},
-    Flag{"reset", "OPTION",
-         "Return this option to its declared value or default. Implies --merge."},
+    Flag{"reset", "OPTION,...",
+         "Return these options to their declared values or defaults. Implies --merge."},
     Flag{"yes", "", "Reset omitted options without asking."},
 };
 
@@ -71,11 +72,13 @@ Result<std::string> configure_body(const Arguments& arguments, std::set<std::str
         inner.key(name).raw(option_json(option, value));
     }
     if (arguments.has("reset")) {
-        const std::string name = arguments.text("reset");
-        if (!given.insert(name).second) {
-            return fail(Errc::invalid_argument, name + " is given twice");
+        std::istringstream names(arguments.text("reset") + ",");
+        for (std::string name; std::getline(names, name, ',');) {
+            if (!given.insert(name).second) {
+                return fail(Errc::invalid_argument, name + " is given twice");
+            }
+            inner.key(name).null();
         }
-        inner.key(name).null();
     }
     inner.end_object();
     body.key("options").raw(options).end_object();

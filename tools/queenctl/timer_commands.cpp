@@ -179,7 +179,12 @@ Result<Exit> timers_cancel(Session& session) {
     if (!reply) {
         return fail(reply.error());
     }
-    return print_timer_result(session, reply->document.root());
+    const json::Value result = reply->document.root();
+    if (words[1].starts_with("schedule:") && result["ok"].boolean() == true) {
+        session.terminal.err << "warning: a worker that declares this schedule sets it again. To "
+                                "stop it, use `queenctl schedules pause` instead.\n";
+    }
+    return print_timer_result(session, result);
 }
 
 Result<Exit> timers_get(Session& session) {

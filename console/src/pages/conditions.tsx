@@ -30,6 +30,7 @@ const LABELS: Record<string, string> = {
   declaration_failed: 'Options rejected',
   declaration_conflict: 'Options conflict',
   declaration_waiting: 'Options pending',
+  declaration_differs: 'Options differ',
   weights_ignored: 'Weights ignored',
   crashing: 'Task crashing',
   stalled: 'Stalled',

@@ -27,10 +27,11 @@ const Query<Configured(Tenant, Text queue, Jsonb defaults, std::optional<Jsonb> 
                                    "queen.resumed_groups_v1($1, $2)" QUEEN_REPLICATED};
 const Query<Configured(Tenant, Text queue, Text owner, std::chrono::milliseconds retention,
                        Jsonb defaults, std::optional<Jsonb> options, bool may_change,
-                       std::optional<std::string> error)>
-    kRepeatDeclaration{"repeat_declaration",
-                       "select queen.repeat_declaration_v1($1, $2, $3, $4, $5, $6, $7, $8), "
-                       "queen.resumed_groups_v1($1, $2)" QUEEN_REPLICATED};
+                       std::optional<std::string> error, Declarer)>
+    kRepeatDeclaration{
+        "repeat_declaration",
+        "select queen.repeat_declaration_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10), "
+        "queen.resumed_groups_v1($1, $2)" QUEEN_REPLICATED};
 const Query<Configured(Tenant, Text queue, Text owner)> kWithdrawDeclaration{
     "withdraw_declaration", "select queen.withdraw_declaration_v1($1, $2, $3), "
                             "queen.resumed_groups_v1($1, $2)" QUEEN_REPLICATED};
@@ -122,10 +123,10 @@ Task<Result<DeclarationResult>> repeat_declaration(Engine& engine, std::string_v
                                                    bool may_change) {
     const auto options =
         declaration.options ? std::optional<Jsonb>(*declaration.options) : std::nullopt;
-    QUEEN_TRY(auto configured,
-              engine.database.run(kRepeatDeclaration(tenant, declaration.queue, declaration.owner,
-                                                     declaration.retention, declaration.defaults,
-                                                     options, may_change, declaration.error)));
+    QUEEN_TRY(auto configured, engine.database.run(kRepeatDeclaration(
+                                   tenant, declaration.queue, declaration.owner,
+                                   declaration.retention, declaration.defaults, options, may_change,
+                                   declaration.error, declaration.worker)));
     co_return announce_if_changed(engine, tenant, declaration.queue, std::move(configured));
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 #include "base/task.hpp"
 #include "broker/engine.hpp"
+#include "broker/queues/declarer.hpp"
 #include "broker/shared_reads.hpp"
 
 #include <chrono>
@@ -41,6 +42,7 @@ struct WorkerDeclaration {
     std::string defaults = "{}";
     std::optional<std::string> options; ///< nullopt if the code has none for this queue
     std::optional<std::string> error;   ///< why the options are not valid
+    Declarer worker;
 };
 struct DeclarationResult {
     std::string json;

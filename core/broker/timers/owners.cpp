@@ -12,7 +12,7 @@ struct DeclaredRow {
 
 const store::Query<std::vector<DeclaredRow>(store::Tenant, TimerDeclaration)> kDeclareTimers{
     "timers_declare",
-    "select * from queen.declare_timers_v2($1, $2, $3, $4, $5, $6, $7)",
+    "select * from queen.declare_timers_v2($1, $2, $3, $4, $5, $6, $7, $8, $9)",
     {.repeat = store::Repeat::once}};
 
 struct ChangedSchedule {

@@ -3,6 +3,7 @@
 #include "base/sql_row.hpp"
 #include "base/task.hpp"
 #include "broker/engine.hpp"
+#include "broker/queues/declarer.hpp"
 #include "broker/shared_reads.hpp"
 #include "broker/timers/timer_op.hpp"
 
@@ -32,9 +33,10 @@ struct TimerDeclaration {
     /// The owner's other timers are cancelled if nobody has declared them for this long.
     std::optional<std::chrono::milliseconds> remove_after;
     std::vector<std::string> queues; ///< whose schedules without an owner are listed
-    /// How long an older version waits; nullopt if the timers have no versions.
+    /// How long a silent worker stays live; nullopt if the timers have no versions.
     std::optional<std::chrono::milliseconds> retention;
     bool may_take = false; ///< whether the caller may declare the timers of another owner
+    Declarer worker;
 };
 
 struct DeclaredTimers {

@@ -290,12 +290,22 @@ std::optional<std::chrono::milliseconds> read_period(BodyObject& fields, std::st
     return std::chrono::milliseconds(time);
 }
 
+broker::Declarer read_declarer(BodyObject& fields) {
+    broker::Declarer worker;
+    worker.stopped = fields.boolean("stopped", false);
+    if (worker.stopped || fields["worker"].given()) {
+        worker.id = fields.uuid("worker");
+    }
+    return worker;
+}
+
 Result<broker::WorkerDeclaration> read_worker_declaration(std::string_view tenant,
                                                           std::string_view body, bool has_key) {
     if (body.size() > kMaxConfigureBodyBytes) {
         return fail(Errc::too_large, "the body is larger than 1 MiB");
     }
-    BodyObject fields(body, {"queue", "owner", "retentionMs", "defaults", "options"});
+    BodyObject fields(
+        body, {"queue", "owner", "retentionMs", "defaults", "options", "worker", "stopped"});
     broker::WorkerDeclaration read;
     read.queue = fields.check(read_label("queue", fields.required("queue")));
     fields.check(check_fit(tenant, read.queue, {}, {}));
@@ -304,6 +314,7 @@ Result<broker::WorkerDeclaration> read_worker_declaration(std::string_view tenan
         fields.check(check_name("owner", read.owner));
     }
     read.retention = read_period(fields, "retentionMs", 1).value_or(std::chrono::minutes(5));
+    read.worker = read_declarer(fields);
     std::string defaults;
     std::string options;
     const auto valid =

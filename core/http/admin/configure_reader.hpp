@@ -41,6 +41,9 @@ read_configuration(std::string_view tenant, std::string_view body, bool merges, 
 std::optional<std::chrono::milliseconds> read_period(BodyObject& fields, std::string_view name,
                                                      std::int64_t min);
 
+/// Reads `worker` and `stopped`.
+broker::Declarer read_declarer(BodyObject& fields);
+
 /// Invalid options do not fail this. They set the result's `error`, which becomes a condition.
 Result<broker::WorkerDeclaration> read_worker_declaration(std::string_view tenant,
                                                           std::string_view body, bool has_key);

@@ -15,10 +15,14 @@ using broker::TimerName;
 
 Result<broker::TimerDeclaration> read_timer_declaration(std::string_view body) {
     constexpr std::size_t kMaxNames = 1'000;
-    BodyObject root(body, {"owner", "timers", "queues", "removeAfterMs", "retentionMs"});
+    BodyObject root(
+        body, {"owner", "timers", "queues", "removeAfterMs", "retentionMs", "worker", "stopped"});
     broker::TimerDeclaration read;
     read.remove_after = read_period(root, "removeAfterMs", 0);
     read.retention = read_period(root, "retentionMs", 1);
+    if (read.retention) {
+        read.worker = read_declarer(root);
+    }
     root.each("timers", kMaxNames, [&](BodyValue value) {
         BodyObject fields(value, {"queue", "timerKey", "version", "messageId"});
         broker::TimerVersion& timer = read.timers.emplace_back();

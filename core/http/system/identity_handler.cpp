@@ -79,7 +79,8 @@ Response get_capabilities(Call& call) {
     co_return json_reply(
         R"({"version":)" + json::quoted(call.services().version) +
         R"(,"features":["workflows","limits","notices","workers","workerDetails",)"
-        R"("weights","slidingWindows","refunds","sagas","declarations","jobCounts","allJobs"]})");
+        R"("weights","slidingWindows","refunds","sagas","declarations","jobCounts","allJobs",)"
+        R"("liveWorkers"]})");
 }
 
 constexpr Route kIdentityRoutes[] = {

@@ -8,7 +8,7 @@ LANGUAGE sql STABLE AS $$
     SELECT * FROM queen.queue_declarations d WHERE d.tenant_id = p_tenant AND d.name = p_name
 $$;
 
--- The options that decide how stored jobs are delivered or protected. Only a deliberate change alters them.
+-- The options that decide how stored jobs are delivered or protected. _deliberate_options says when they change.
 CREATE OR REPLACE FUNCTION queen._structural_options() RETURNS text[]
 LANGUAGE sql IMMUTABLE AS $$ SELECT ARRAY['ordering', 'ackMode', 'keyed', 'encryptionEnabled'] $$;
 
@@ -41,15 +41,43 @@ LANGUAGE sql STABLE AS $$
     FROM queen._queue_options() o
 $$;
 
--- The operator's layer. It includes each value that the lower layers do not explain, such as one that is older than
--- the declaration.
+-- The operator's layer. Until a worker has repeated a declaration, it is what requests have named. If those are
+-- unknown, it is each value that neither the lower layers nor the broker's defaults explain.
 CREATE OR REPLACE FUNCTION queen._operator_layer(q queen.queues, d queen.queue_declarations) RETURNS jsonb
 LANGUAGE sql STABLE AS $$
     SELECT coalesce(jsonb_object_agg(s.key, s.value), '{}')
-    FROM jsonb_each(queen._stored_values(q)) s, queen._resulting_values(d.defaults || d.options) AS b (below)
-    WHERE s.value = d.overrides -> s.key
-       OR s.value <> b.below -> s.key AND NOT (s.key = 'ackMode' AND q.ordering = 'none')
+    FROM jsonb_each(queen._stored_values(q)) s,
+         queen._resulting_values(coalesce(d.defaults || d.options, '{}')) AS b (below),
+         queen._resulting_values(coalesce(d.options, '{}')) AS w (without_defaults)
+    LEFT JOIN queen.queue_configurations c ON c.queue_id = q.id
+    WHERE CASE WHEN d.overrides IS NOT NULL THEN s.value = d.overrides -> s.key
+               WHEN c.named IS NOT NULL THEN s.key = ANY (c.named) AND s.value IS DISTINCT FROM d.options -> s.key
+               ELSE NOT q.implicit AND queen._differs_from(q, s.key, s.value, b.below)
+                    AND queen._differs_from(q, s.key, s.value, w.without_defaults) END
 $$;
+
+-- Whether an option's stored value differs from that in p_values. An unordered queue has no choice of ackMode.
+CREATE OR REPLACE FUNCTION queen._differs_from(q queen.queues, p_option text, p_stored jsonb, p_values jsonb)
+RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT p_stored <> p_values -> p_option AND NOT (p_option = 'ackMode' AND q.ordering = 'none')
+$$;
+
+-- Records which options a request has named. q is the queue before it, and null if it was missing.
+CREATE OR REPLACE FUNCTION queen._note_configured(
+    p_qid uuid, q queen.queues, d queen.queue_declarations, p_given jsonb, p_mode text)
+RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    INSERT INTO queen.queue_configurations
+    SELECT p_qid, queen._option_names(queen._operator_layer(q, d)), q.implicit IS NOT FALSE
+    WHERE NOT EXISTS (SELECT FROM queen.queue_configurations c WHERE c.queue_id = p_qid);
+    UPDATE queen.queue_configurations c
+    SET named = ARRAY(SELECT unnest(c.named) EXCEPT SELECT unnest(queen._assigned_options(p_given, p_mode)))
+                || queen._option_names(jsonb_strip_nulls(p_given) - 'mode'),
+        only_merged = c.only_merged AND p_mode = 'merge'
+    WHERE c.queue_id = p_qid;
+END $$;
 
 -- {optionSources: {option: {source, resetsTo}}} for a declared queue, and otherwise {}.
 CREATE OR REPLACE FUNCTION queen._option_sources(q queen.queues) RETURNS jsonb
@@ -57,16 +85,21 @@ LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_declared queen.queue_declarations := queen._declaration(q.tenant_id, q.name);
     v_operator jsonb;
+    v_below    jsonb;
 BEGIN
     IF v_declared.name IS NULL THEN
         RETURN '{}';
     END IF;
     v_operator := queen._operator_layer(q, v_declared);
-    RETURN (SELECT jsonb_build_object('optionSources', jsonb_object_agg(b.key, CASE
-                       WHEN v_operator ? b.key THEN jsonb_build_object('source', 'operator', 'resetsTo', b.value)
-                       WHEN v_declared.options ? b.key THEN '{"source": "declaration"}'
+    v_below := queen._resulting_values(v_declared.defaults || v_declared.options);
+    RETURN (SELECT jsonb_build_object('optionSources', jsonb_object_agg(s.key, CASE
+                       WHEN v_operator ? s.key
+                       THEN jsonb_build_object('source', 'operator', 'resetsTo', v_below -> s.key)
+                       WHEN v_declared.options ? s.key THEN '{"source": "declaration"}'
+                       WHEN queen._differs_from(q, s.key, s.value, v_below)
+                       THEN jsonb_build_object('source', 'default', 'resetsTo', v_below -> s.key)
                        ELSE '{"source": "default"}' END))
-            FROM jsonb_each(queen._resulting_values(v_declared.defaults || v_declared.options)) b);
+            FROM jsonb_each(queen._stored_values(q)) s);
 END $$;
 
 -- An operator's change; see _set_options. On a declared queue, it changes only the operator's layer.
@@ -88,7 +121,10 @@ BEGIN
     v_result := queen._set_options(p_tenant, p_name, v_given, v_declared.defaults || v_declared.options);
     IF v_result ? 'error' THEN
         RETURN v_result;
-    ELSIF v_queue.id IS NULL THEN
+    ELSIF v_declared.overrides IS NULL AND v_mode <> 'create' THEN
+        PERFORM queen._note_configured((v_result ->> 'queueId')::uuid, v_queue, v_declared, v_given, v_mode);
+    END IF;
+    IF v_queue.id IS NULL THEN
         DELETE FROM queen.queue_declarations d WHERE d.tenant_id = p_tenant AND d.name = p_name;
         RETURN v_result;
     END IF;

@@ -20,25 +20,28 @@ END $$;
 --
 -- The libraries of 0.2.0 cannot name the options in c_newer, so one of those leaves only if p_defaults names it.
 -- Once workers repeat their declarations, their defaults stay, and so does a structural option that p_options omits.
--- Their next repetition undoes the other changes.
+-- Their next repetition undoes the other changes. Encryption stays if it is omitted, or if those workers declared it.
 --
 -- Returns what _set_options does, and in `applied` the names of the options that it has set.
 CREATE OR REPLACE FUNCTION queen.declare_queue_v1(p_tenant uuid, p_name text, p_defaults jsonb, p_options jsonb)
 RETURNS jsonb
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
-    c_newer    CONSTANT text[] := '{weights,rateWindow,partitionRateWindow}';
-    v_declared queen.queue_declarations;
-    v_before   jsonb;
-    v_changes  jsonb;
-    v_result   jsonb;
+    c_newer     CONSTANT text[] := '{weights,rateWindow,partitionRateWindow}';
+    c_encrypted CONSTANT jsonb := '{"encryptionEnabled": true}';
+    v_declared  queen.queue_declarations;
+    v_before    jsonb;
+    v_changes   jsonb;
+    v_result    jsonb;
 BEGIN
     PERFORM pg_advisory_xact_lock(queen._queue_lock(p_tenant, p_name));
     v_declared := queen._declaration(p_tenant, p_name);
     v_before := coalesce(v_declared.options, '{}');
     p_options := queen._only_options(v_before, c_newer) - queen._option_names(p_defaults)
                  || queen._only_options(v_declared.live, queen._structural_options())
-                 || coalesce(p_options, v_before);
+                 || queen._only_options(v_before, '{encryptionEnabled}')
+                 || coalesce(p_options, v_before)
+                 || CASE WHEN v_declared.live @> c_encrypted THEN c_encrypted ELSE '{}' END;
     IF v_declared.overrides IS NOT NULL AND v_declared.defaults <> '{}' THEN
         p_defaults := v_declared.defaults || CASE WHEN v_declared.forget_at IS NULL THEN '{}'
                                                   ELSE queen._only_options(p_defaults, '{encryptionEnabled}') END;

@@ -44,25 +44,38 @@ LANGUAGE sql STABLE AS $$
                              t.job_id, t.task)
 $$;
 
+-- Whether v is a schedule that was removed, while a live worker of its App still has other schedules than p_app. That
+-- may be another program with the App's name, so the schedule returns anyway after a retention period.
+CREATE OR REPLACE FUNCTION queen._stays_removed(v queen.declared_versions, p_app queen.declaring_workers)
+RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN v.accepted AND v.owns IS NULL AND v.seen_at - v.since < v.retention
+           AND NOT EXISTS (SELECT FROM queen._versions_like(v) o WHERE o.owns IS NOT NULL)
+           AND EXISTS (SELECT FROM queen._live_workers(v.tenant_id, p_app.queue, p_app.kind, p_app.subject, v.seen_at) w
+                       WHERE w.digest <> p_app.digest);
+END $$;
+
 -- Records a worker's version of a schedule. Returns `waiting` if another version counts, `missing` if the worker has
 -- to set the timer, and null if the timer is as this version has set it.
 --
 -- The payload may be encrypted, so the worker's word identifies a version. Its message id proves that nobody else has
 -- set the timer in between.
-CREATE OR REPLACE FUNCTION queen._repeat_schedule(p_tenant uuid, n queen.timer_version, p_retention_ms bigint)
+CREATE OR REPLACE FUNCTION queen._repeat_schedule(
+    p_app queen.declaring_workers, n queen.timer_version, p_retention_ms bigint)
 RETURNS text
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_version queen.declared_versions := queen._see_version(p_tenant, n.queue, 'schedule', n.key, n.version,
-                                                            p_retention_ms);
+    v_version queen.declared_versions := queen._see_version(queen._declarer(
+        p_app.tenant_id, n.queue, 'schedule', n.key, n.version, p_app.worker, p_retention_ms));
     v_stored  jsonb;
 BEGIN
-    IF NOT queen._may_be_current(v_version) THEN
+    IF queen._is_superseded(v_version) OR queen._stays_removed(v_version, p_app) THEN
         PERFORM queen._set_version_condition(v_version, 'declaration_waiting', queen._waiting_detail(v_version));
         RETURN 'waiting';
     END IF;
     SELECT queen._timer_fingerprint(t) INTO v_stored FROM queen.log_timers t
-    WHERE t.tenant_id = p_tenant AND t.queue = n.queue AND t.timer_key = n.key
+    WHERE t.tenant_id = p_app.tenant_id AND t.queue = n.queue AND t.timer_key = n.key
       AND (t.message_id = n.message_id OR queen._timer_fingerprint(t) = v_version.owns);
     IF v_stored IS NULL AND n.message_id IS NULL THEN  -- a version whose timer is rejected must not become current
         RETURN 'missing';
@@ -76,14 +89,17 @@ END $$;
 --
 --   foreign     the timer has another owner and p_may_take is false; nothing has changed
 --   staleQueue  the owner has options in this queue that nobody has declared for p_stale_ms
+--
+-- With p_stopped, it only ends the worker's declaration.
 CREATE OR REPLACE FUNCTION queen.declare_timers_v2(
     p_tenant uuid, p_owner text, p_timers queen.timer_version[], p_stale_ms bigint, p_queues text[],
-    p_retention_ms bigint, p_may_take boolean)
+    p_retention_ms bigint, p_may_take boolean, p_worker uuid DEFAULT NULL, p_stopped boolean DEFAULT false)
 RETURNS TABLE (kind text, queue text, key text)
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
     v_names queen.timer_name[] := ARRAY(SELECT ROW(n.queue, n.key)::queen.timer_name FROM unnest(p_timers) n
                                         WHERE p_owner <> '');
+    v_app   queen.declaring_workers;
     v_row   record;
 BEGIN
     RETURN QUERY SELECT 'foreign', n.queue, n.key FROM unnest(v_names) n
@@ -98,8 +114,16 @@ BEGIN
     END IF;
 
     PERFORM pg_advisory_xact_lock(hashtextextended(p_tenant::text, 150));
+    IF p_stopped THEN
+        PERFORM queen._stop_worker(p_tenant, '', 'schedules', p_owner, p_worker);
+        PERFORM queen._stop_worker(p_tenant, n.queue, 'schedule', n.key, p_worker) FROM unnest(p_timers) n;
+        RETURN;
+    END IF;
+    v_app := queen._declarer(p_tenant, '', 'schedules', p_owner,
+                             queen._digest(ARRAY(SELECT unnest(v_names) ORDER BY 1)::text), p_worker, p_retention_ms);
+    PERFORM queen._see_worker(v_app) WHERE p_owner <> '';
     RETURN QUERY SELECT r.kind, n.queue, n.key
-    FROM unnest(p_timers) n, queen._repeat_schedule(p_tenant, n, p_retention_ms) AS r (kind) WHERE r.kind IS NOT NULL;
+    FROM unnest(p_timers) n, queen._repeat_schedule(v_app, n, p_retention_ms) AS r (kind) WHERE r.kind IS NOT NULL;
     FOR v_row IN SELECT * FROM queen.declare_timers_v1(p_tenant, p_owner, v_names, p_stale_ms, p_queues) d
                  WHERE d.kind <> 'missing'
     LOOP

@@ -1,7 +1,8 @@
 -- Decides which version of a declaration counts while workers with different code run.
 --
 -- A subject is one application's options for a queue, or one schedule. Its versions are ranked by their first
--- appearance, and at most one is current. Workers repeat their version five times in each retention period.
+-- appearance, and at most one is current: the newest that a live worker (liveness.sql) declares. Workers repeat
+-- their version five times in each retention period.
 --
 -- Locks: the caller holds the queue's creation key for options, and the tenant's schedules key for a schedule.
 
@@ -12,52 +13,55 @@ LANGUAGE sql STABLE AS $$
     WHERE (o.tenant_id, o.queue, o.kind, o.subject) = (v.tenant_id, v.queue, v.kind, v.subject)
 $$;
 
--- Records that a worker declares a version now, and clears that version's condition.
-CREATE OR REPLACE FUNCTION queen._see_version(
-    p_tenant uuid, p_queue text, p_kind text, p_subject text, p_digest text, p_retention_ms bigint)
-RETURNS queen.declared_versions
+CREATE OR REPLACE FUNCTION queen._digest(p_content text) RETURNS text
+LANGUAGE sql STABLE AS $$ SELECT encode(sha256(convert_to(p_content, 'UTF8')), 'base64') $$;
+
+-- Whether a live worker declares v. With p_may_change, only those count whose role allows them to apply it.
+CREATE OR REPLACE FUNCTION queen._has_live_worker(v queen.declared_versions, p_now timestamptz, p_may_change boolean)
+RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM queen._live_workers(v.tenant_id, v.queue, v.kind, v.subject, p_now) w
+                   WHERE w.digest = v.digest AND (w.may_change OR NOT p_may_change));
+END $$;
+
+-- Records that a worker declares a version, and clears that version's condition.
+CREATE OR REPLACE FUNCTION queen._see_version(w queen.declaring_workers) RETURNS queen.declared_versions
 LANGUAGE plpgsql AS $$
 DECLARE
     c_remembered CONSTANT integer := 50;  -- versions of a subject; a guess
-    v_now  timestamptz := queen._clock();
     v_seen queen.declared_versions;
 BEGIN
+    PERFORM queen._see_worker(w);
     INSERT INTO queen.declared_versions AS v
-    SELECT p_tenant, p_queue, p_kind, p_subject, p_digest, coalesce(max(o.rank), 0) + 1,
-           p_retention_ms * interval '1 ms', v_now, v_now
+        (tenant_id, queue, kind, subject, digest, rank, retention, since, seen_at, may_change)
+    SELECT w.tenant_id, w.queue, w.kind, w.subject, w.digest, coalesce(max(o.rank), 0) + 1, w.retention, w.seen_at,
+           w.seen_at, w.may_change
     FROM queen.declared_versions o
-    WHERE (o.tenant_id, o.queue, o.kind, o.subject) = (p_tenant, p_queue, p_kind, p_subject)
+    WHERE (o.tenant_id, o.queue, o.kind, o.subject) = (w.tenant_id, w.queue, w.kind, w.subject)
     ON CONFLICT (tenant_id, queue, kind, subject, digest) DO UPDATE SET
-        since = CASE WHEN v_now - v.seen_at <= v.retention * 2 / 5 THEN v.since ELSE v_now END,
-        seen_at = v_now, retention = excluded.retention, reason = NULL, detail = NULL
+        since = CASE WHEN w.seen_at - v.seen_at <= v.retention * 2 / 5 THEN v.since ELSE w.seen_at END,
+        seen_at = w.seen_at, retention = w.retention, reason = NULL, detail = NULL,
+        may_change = w.may_change OR v.may_change AND queen._has_live_worker(v, w.seen_at, p_may_change => true)
     RETURNING * INTO v_seen;
     IF NOT v_seen.accepted THEN
         DELETE FROM queen.declared_versions v
-        WHERE (v.tenant_id, v.queue, v.kind, v.subject) = (p_tenant, p_queue, p_kind, p_subject) AND v.owns IS NULL
+        WHERE (v.tenant_id, v.queue, v.kind, v.subject) = (w.tenant_id, w.queue, w.kind, w.subject) AND v.owns IS NULL
           AND v.rank IN (SELECT o.rank FROM queen._versions_like(v_seen) o
                          ORDER BY o.seen_at DESC, o.rank DESC OFFSET c_remembered);
     END IF;
     RETURN v_seen;
 END $$;
 
--- Whether v has been declared without a gap for a whole retention period in which p_other was silent. Silence alone
--- is not enough, because an outage silences all versions.
-CREATE OR REPLACE FUNCTION queen._outlives(v queen.declared_versions, p_other queen.declared_versions) RETURNS boolean
-LANGUAGE sql IMMUTABLE AS $$
-    SELECT v.seen_at - greatest(v.since, p_other.seen_at) >= greatest(v.retention, p_other.retention)
-$$;
-
--- Whether a version that has just been seen is current, or may become so.
-CREATE OR REPLACE FUNCTION queen._may_be_current(v queen.declared_versions) RETURNS boolean
+-- Whether a version that has just been seen must wait for a newer one. It waits for none that cannot be applied, and
+-- for no worker with a lower role than its own.
+CREATE OR REPLACE FUNCTION queen._is_superseded(v queen.declared_versions) RETURNS boolean
 LANGUAGE plpgsql STABLE AS $$
-DECLARE
-    v_current bigint := (SELECT o.rank FROM queen._versions_like(v) o WHERE o.owns IS NOT NULL);
 BEGIN
-    -- A subject without a current version is new, or newer code has removed it.
-    RETURN coalesce(v.rank >= v_current, NOT v.accepted)
-           OR v.seen_at - v.since >= v.retention AND NOT EXISTS (
-               SELECT FROM queen._versions_like(v) o
-               WHERE o.accepted AND o.rank > v.rank AND NOT queen._outlives(v, o));
+    RETURN v.owns IS NULL AND EXISTS (
+        SELECT FROM queen._versions_like(v) o
+        WHERE o.rank > v.rank AND o.accepted AND (o.owns IS NOT NULL OR o.reason IS DISTINCT FROM 'declaration_failed')
+          AND queen._has_live_worker(o, v.seen_at, v.may_change));
 END $$;
 
 -- A takeover also ends the conditions of the other versions. Those that are still declared report theirs again.
@@ -71,7 +75,8 @@ $$;
 
 CREATE OR REPLACE FUNCTION queen._waiting_detail(v queen.declared_versions) RETURNS text
 LANGUAGE sql STABLE AS $$
-    SELECT format('this older version waits until it has been the newest running one for %s s',
+    SELECT format('this older version waits until the workers with newer code have stopped, or have been silent for '
+                  '%s s (see `queenctl workers`; different programs need different App names)',
                   trim_scale(extract(epoch FROM v.retention)))
 $$;
 
@@ -82,7 +87,8 @@ LANGUAGE sql AS $$
     WHERE (o.tenant_id, o.queue, o.kind, o.subject, o.digest) = (v.tenant_id, v.queue, v.kind, v.subject, v.digest)
 $$;
 
--- The conditions of the versions that are still declared: for each queue and reason, the latest.
+-- The conditions of the versions that are still declared: for each queue and reason, the latest. A failure or a
+-- conflict outlasts its worker, which may have exited because of it.
 CREATE OR REPLACE FUNCTION queen._declaration_conditions(p_qids uuid[], p_now timestamptz)
 RETURNS TABLE (queue_id uuid, reason text, at timestamptz, detail text)
 LANGUAGE sql STABLE AS $$
@@ -95,6 +101,8 @@ LANGUAGE sql STABLE AS $$
                   FROM queen.declared_versions v
                   WHERE v.tenant_id = q.tenant_id AND v.queue = q.name AND v.reason IS NOT NULL
                     AND p_now - v.seen_at <= v.retention
+                    AND (v.reason IN ('declaration_failed', 'declaration_conflict')
+                         OR queen._has_live_worker(v, p_now, p_may_change => false))
                   ORDER BY v.reason, v.seen_at DESC) c
     WHERE q.id = ANY (p_qids)
 $$;

@@ -28,46 +28,48 @@ LANGUAGE sql STABLE AS $$
                FROM queen._owned_options(d.tenant_id, d.name) o GROUP BY 1) o USING (key)
 $$;
 
--- Whether a queue has only been pushed to.
-CREATE OR REPLACE FUNCTION queen._is_adoptable(q queen.queues) RETURNS boolean
+-- Whether a newer version than v has been current.
+CREATE OR REPLACE FUNCTION queen._is_rollback(v queen.declared_versions) RETURNS boolean
+LANGUAGE sql STABLE AS $$ SELECT EXISTS (SELECT FROM queen._versions_like(v) o WHERE o.accepted AND o.rank > v.rank) $$;
+
+-- The options that v changes even if they are structural. p_owned are those of the version that it replaces.
+-- Any version switches encryption on, and only one that was never current switches it off, by saying so.
+CREATE OR REPLACE FUNCTION queen._deliberate_options(
+    d queen.queue_declarations, v queen.declared_versions, p_options jsonb, p_owned text[])
+RETURNS text[]
 LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    c_encryption CONSTANT text := 'encryptionEnabled';
+    v_names text[] := '{}';
 BEGIN
-    RETURN q.implicit IS TRUE
-           AND NOT EXISTS (SELECT FROM queen.consumer_groups_metadata m WHERE m.queue_id = q.id)
-           AND NOT EXISTS (SELECT FROM queen.queue_events e WHERE e.queue_id = q.id AND e.kind = 'polled')
-           AND NOT EXISTS (SELECT FROM queen.log_partitions p,
-                                LATERAL (SELECT FROM queen.log_consumers c WHERE c.partition_id = p.id LIMIT 1) c
-                           WHERE p.queue_id = q.id);
+    IF d.live IS NULL THEN
+        v_names := queen._structural_options();
+    ELSIF p_options IS NOT NULL AND v.owns IS NULL AND NOT queen._is_rollback(v) THEN
+        v_names := p_owned || queen._option_names(p_options);
+    END IF;
+    IF p_options -> c_encryption = 'true' OR p_options -> c_encryption = 'false' AND NOT v.accepted THEN
+        RETURN v_names || c_encryption;
+    END IF;
+    RETURN array_remove(v_names, c_encryption);
 END $$;
 
--- The defaults that a queue takes when it is created or adopted. Whoever has named partitions may rely on their order.
-CREATE OR REPLACE FUNCTION queen._first_defaults(q queen.queues, p_defaults jsonb) RETURNS jsonb
+-- Those of p_options whose declared value is another one, or none. A structural value that has merely stayed after its
+-- declaration is not declared.
+CREATE OR REPLACE FUNCTION queen._changed_options(d queen.queue_declarations, p_options jsonb) RETURNS jsonb
 LANGUAGE sql STABLE AS $$
-    SELECT p_defaults || CASE
-        WHEN p_defaults ->> 'ordering' = 'none'
-             AND EXISTS (SELECT FROM queen.log_partitions p WHERE p.queue_id = q.id AND p.name <> 'Default')
-        THEN '{"ordering": "partition", "ackMode": "individual"}'::jsonb ELSE '{}' END
-$$;
-
--- The defaults of an existing queue after a worker has declared p_defaults. They change no value, but decide what a
--- reset does. So a caller without the right to change options only adds those that the queue has anyway.
-CREATE OR REPLACE FUNCTION queen._later_defaults(q queen.queues, d queen.queue_declarations, p_defaults jsonb,
-                                                 p_may_change boolean)
-RETURNS jsonb
-LANGUAGE sql STABLE AS $$
-    SELECT CASE WHEN p_defaults = '{}' OR NOT p_may_change
-                THEN p_defaults - queen._differing_options(p_defaults, s.stored) || d.defaults
-                ELSE p_defaults || queen._only_options(d.defaults - queen._differing_options(d.defaults, s.stored),
-                                                       queen._structural_options()) END
-    FROM queen._stored_values(q) AS s (stored)
+    SELECT queen._only_options(p_options, queen._differing_options(p_options, coalesce(
+        d.live - ARRAY(SELECT unnest(queen._structural_options())
+                       EXCEPT SELECT o.option FROM queen._owned_options(d.tenant_id, d.name) o),
+        d.options)))
 $$;
 
 -- Makes p_layer the declared layer, and gives the queue the resulting values. That also undoes what a worker of 0.2.0
--- has declared meanwhile. p_needed has defaults that apply too, unless a higher layer names them.
+-- has declared meanwhile. p_needed has defaults that apply too, unless a higher layer names them. Each of
+-- p_fresh that is in the layer ends an operator's value.
 --
 -- Returns {applied: []}, or what _set_options does, with the names of the changed options in `applied`.
 CREATE OR REPLACE FUNCTION queen._apply_layer(
-    q queen.queues, d queen.queue_declarations, p_layer jsonb, p_needed jsonb, p_may_change boolean)
+    q queen.queues, d queen.queue_declarations, p_layer jsonb, p_needed jsonb, p_fresh jsonb, p_may_change boolean)
 RETURNS jsonb
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -78,9 +80,10 @@ DECLARE
     v_changed text[];
     v_result  jsonb := '{}';
 BEGIN
-    d.overrides := coalesce(d.overrides, queen._operator_layer(q, d) - queen._option_names(p_needed)) - v_new;
+    d.overrides := coalesce(d.overrides, queen._operator_layer(q, d) - queen._option_names(p_needed))
+                   - queen._option_names(p_fresh - queen._differing_options(p_fresh, p_layer));
     v_wanted := queen._resulting_values(d.defaults || p_needed || p_layer || d.overrides)
-                || queen._only_options(p_layer, v_new);
+                || queen._only_options(p_layer - queen._option_names(d.overrides), v_new);
     v_changed := queen._differing_options(queen._only_options(
         v_wanted, queen._option_names(p_needed || d.options || v_before || p_layer || d.overrides)), v_stored);
     IF v_changed <> '{}' AND NOT p_may_change THEN
@@ -107,9 +110,15 @@ BEGIN
         'changing %s needs the role read-write, and the worker has produce-consume', array_to_string(p_names, ', '));
 END $$;
 
+-- Whether v has been declared without a gap for a whole retention period in which p_other was silent.
+CREATE OR REPLACE FUNCTION queen._outlives(v queen.declared_versions, p_other queen.declared_versions) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT v.seen_at - greatest(v.since, p_other.seen_at) >= greatest(v.retention, p_other.retention)
+$$;
+
 -- Makes v current. An application that has fallen silent, for example after a rename, loses the options that v
--- declares. One without a name loses all.
-CREATE OR REPLACE FUNCTION queen._take_options(v queen.declared_versions, p_options jsonb) RETURNS void
+-- declares. One without a name loses all. One with a lower role cannot hold on to a value that v changes or removes.
+CREATE OR REPLACE FUNCTION queen._take_options(v queen.declared_versions, p_options jsonb, p_owned text[]) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
     v_names text[] := queen._option_names(p_options);
@@ -118,6 +127,9 @@ BEGIN
     UPDATE queen.declared_versions o SET owns = CASE WHEN o.subject = '' THEN '{}' ELSE o.owns - v_names END
     WHERE (o.tenant_id, o.queue, o.kind) = (v.tenant_id, v.queue, v.kind) AND o.subject <> v.subject
       AND (o.owns ?| v_names OR o.subject = '' AND o.owns <> '{}' AND p_options IS NOT NULL) AND queen._outlives(v, o);
+    UPDATE queen.declared_versions o SET owns = o.owns - v_names - p_owned
+    WHERE (o.tenant_id, o.queue, o.kind) = (v.tenant_id, v.queue, v.kind) AND o.subject <> v.subject
+      AND o.owns ?| (v_names || p_owned) AND v.may_change AND NOT o.may_change;
 END $$;
 
 -- Applies a version that may be current. v is null for a caller that only brings defaults.
@@ -128,11 +140,12 @@ LANGUAGE plpgsql AS $$
 DECLARE
     v_queue      queen.queues := queen._queue(p_tenant, p_name);
     v_declared   queen.queue_declarations := queen._declaration(p_tenant, p_name);
-    v_unused     boolean := v_queue.id IS NULL OR queen._is_adoptable(v_queue);
-    v_rollback   boolean := EXISTS (SELECT FROM queen._versions_like(v) o WHERE o.accepted AND o.rank > v.rank);
-    v_dropped    text[] := queen._option_names((SELECT o.owns FROM queen._versions_like(v) o WHERE o.owns IS NOT NULL));
-    v_deliberate text[] := '{}';
+    v_unused     boolean := v_queue.id IS NULL OR v_queue.implicit AND NOT queen._was_consumed(v_queue.id);
+    v_owned      text[] := queen._option_names((SELECT o.owns FROM queen._versions_like(v) o WHERE o.owns IS NOT NULL));
+    v_dropped    text[] := v_owned;
+    v_deliberate text[];
     v_needed     jsonb := '{}';
+    v_fresh      jsonb := '{}';
     v_unmet      text[];
 BEGIN
     IF v_declared.name IS NULL THEN
@@ -145,11 +158,11 @@ BEGIN
         PERFORM queen._reject_for_role(v_unmet);
     END IF;
 
-    IF v_declared.live IS NULL THEN
-        v_deliberate := queen._structural_options();
-    ELSIF p_options IS NOT NULL AND v.owns IS NULL AND NOT v_rollback THEN
-        v_deliberate := v_dropped || queen._option_names(p_options);
+    -- A worker without the role may only take over the values with which a producer has created the queue.
+    IF NOT v.accepted AND (p_may_change OR v_declared.overrides IS NULL) THEN
+        v_fresh := queen._changed_options(v_declared, p_options);
     END IF;
+    v_deliberate := queen._deliberate_options(v_declared, v, p_options, v_owned);
     IF p_options IS NOT NULL THEN
         v_declared.live := coalesce(v_declared.live, v_declared.options);
         v_dropped := queen._option_names(v_declared.live);
@@ -165,32 +178,17 @@ BEGIN
                                                                INTERSECT SELECT unnest(v_deliberate));
         END IF;
         v_declared.defaults := queen._later_defaults(v_queue, v_declared, p_defaults, p_may_change);
-        IF NOT v_rollback THEN  -- the tasks' keys, order or limits need these
-            v_needed := queen._only_options(p_defaults, '{keyed,ackMode}');
+        IF p_may_change THEN
+            v_needed := queen._untouched_defaults(v_queue, v_declared, p_defaults);
+        END IF;
+        IF NOT queen._is_rollback(v) THEN
+            v_needed := v_needed || queen._needed_defaults(v_queue, p_defaults, p_options);
         END IF;
     END IF;
 
-    PERFORM queen._take_options(v, p_options) WHERE v.rank IS NOT NULL;
+    PERFORM queen._take_options(v, p_options, v_owned) WHERE v.rank IS NOT NULL;
     RETURN queen._apply_layer(v_queue, v_declared, queen._agreed_layer(v_queue, v_declared, v_dropped, v_deliberate),
-                              v_needed, p_may_change OR v_unused);
-END $$;
-
--- {status, detail} for a current version: whether all its options are in the declared layer, and if not, why.
-CREATE OR REPLACE FUNCTION queen._version_status(v queen.declared_versions, p_options jsonb) RETURNS jsonb
-LANGUAGE plpgsql STABLE AS $$
-DECLARE
-    v_kept   text[] := queen._differing_options(p_options, (queen._declaration(v.tenant_id, v.queue)).options);
-    v_rivals text;
-BEGIN
-    SELECT string_agg(format('it declares %s as %s, and %s as %s', o.option, left((p_options -> o.option)::text, 80),
-                             coalesce('App ' || nullif(o.owner, ''), 'an App without a name'), left(o.value::text, 80)),
-                      '; ' ORDER BY o.option, o.owner)
-    INTO v_rivals FROM queen._owned_options(v.tenant_id, v.queue) o WHERE o.value <> p_options -> o.option;
-    RETURN CASE
-        WHEN v_rivals IS NOT NULL THEN jsonb_build_object('status', 'conflict', 'detail', v_rivals)
-        WHEN v_kept <> '{}' THEN jsonb_build_object('status', 'partial', 'detail', format(
-            'only a new version or an operator changes %s', array_to_string(v_kept, ', ')))
-        ELSE '{"status": "current"}' END;
+                              v_needed, v_fresh, p_may_change OR v_unused);
 END $$;
 
 -- Records a worker's declaration, and applies it if it counts. p_owner is empty for an application without a name, and
@@ -198,29 +196,37 @@ END $$;
 --
 -- Returns {queue, status, detail, applied}, also with the result of _set_options if the queue has changed. The
 -- status is current, waiting, conflict, partial or forbidden. Invalid options return {error, invalid}.
+-- With p_stopped, it only ends the worker's declaration, and the status is stopped.
 CREATE OR REPLACE FUNCTION queen.repeat_declaration_v1(
     p_tenant uuid, p_name text, p_owner text, p_retention_ms bigint, p_defaults jsonb, p_options jsonb,
-    p_may_change boolean, p_error text)
+    p_may_change boolean, p_error text, p_worker uuid DEFAULT NULL, p_stopped boolean DEFAULT false)
 RETURNS jsonb
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
+    v_base    jsonb := jsonb_build_object('queue', p_name, 'status', 'current', 'applied', '[]'::jsonb);
     v_version queen.declared_versions;
     v_result  jsonb := '{}';
     v_invalid text;
+    v_detail  text;
 BEGIN
     PERFORM pg_advisory_xact_lock(queen._queue_lock(p_tenant, p_name));
+    IF p_stopped THEN
+        PERFORM queen._stop_worker(p_tenant, p_name, 'options', p_owner, p_worker);
+        RETURN v_base || '{"status": "stopped"}';
+    END IF;
     IF jsonb_strip_nulls(p_options) <> p_options THEN  -- a null asks for the broker's default
         p_options := jsonb_strip_nulls(queen._only_options(queen._resulting_values(p_options),
                                                            queen._option_names(p_options)));
     END IF;
-    v_version := queen._see_version(p_tenant, p_name, 'options', p_owner, encode(sha256(convert_to(
-        coalesce(p_error, p_options::text, ''), 'UTF8')), 'base64'), p_retention_ms);
+    v_version := queen._see_version(queen._declarer(
+        p_tenant, p_name, 'options', p_owner, queen._digest(coalesce(p_error, p_options::text, '')), p_worker,
+        p_retention_ms, p_may_change));
     BEGIN
         IF p_error IS NOT NULL THEN
             RAISE SQLSTATE 'QDECL' USING MESSAGE = p_error, DETAIL = '[]';
         ELSIF p_owner = '' AND p_options IS NULL THEN  -- the options may be those of another program without a name
             v_result := queen._apply_version(p_tenant, p_name, NULL, p_defaults, NULL, p_may_change);
-        ELSIF queen._may_be_current(v_version) THEN
+        ELSIF NOT queen._is_superseded(v_version) THEN
             v_result := queen._apply_version(p_tenant, p_name, v_version, p_defaults, p_options, p_may_change);
             v_result := v_result || queen._version_status(v_version, p_options);
         ELSE
@@ -237,11 +243,15 @@ BEGIN
         END IF;
         v_result := jsonb_build_object('status', 'forbidden', 'detail', SQLERRM);
     END;
+    v_result := v_base || v_result;
+    v_detail := concat_ws('; ', v_result ->> 'detail', queen._describe_differences(v_version, p_defaults, p_options));
+    IF v_detail = '' THEN
+        RETURN v_result;
+    END IF;
     PERFORM queen._set_version_condition(v_version, CASE v_result ->> 'status'
-        WHEN 'waiting' THEN 'declaration_waiting' WHEN 'conflict' THEN 'declaration_conflict'
-        ELSE 'declaration_failed' END, v_result ->> 'detail')
-    WHERE v_result ? 'detail';
-    RETURN jsonb_build_object('queue', p_name, 'status', 'current', 'applied', '[]'::jsonb) || v_result;
+        WHEN 'current' THEN 'declaration_differs' WHEN 'waiting' THEN 'declaration_waiting'
+        WHEN 'conflict' THEN 'declaration_conflict' ELSE 'declaration_failed' END, v_detail);
+    RETURN v_result || jsonb_build_object('detail', v_detail);
 END $$;
 
 -- Takes an application's options out of the declared layer, until one of its workers declares them again. Returns
@@ -267,7 +277,7 @@ BEGIN
         RETURN v_result;
     END IF;
     RETURN v_result || queen._apply_layer(v_queue, v_declared,
-                                          queen._agreed_layer(v_queue, v_declared, v_dropped, '{}'), '{}', true);
+                                          queen._agreed_layer(v_queue, v_declared, v_dropped, '{}'), '{}', '{}', true);
 EXCEPTION WHEN SQLSTATE 'QDECL' THEN
     RETURN jsonb_build_object('error', SQLERRM, 'invalid', '[]'::jsonb);
 END $$;

@@ -45,7 +45,12 @@ BEGIN
     WITH forgotten AS (
         DELETE FROM queen.queue_declarations d WHERE d.ctid = ANY (ARRAY(
             SELECT e.ctid FROM queen.queue_declarations e WHERE e.forget_at < v_now FOR UPDATE SKIP LOCKED))
-        RETURNING d.tenant_id, d.name)
+        RETURNING d.tenant_id, d.name),
+    workers AS (
+        DELETE FROM queen.declaring_workers w WHERE w.ctid = ANY (ARRAY(
+            SELECT e.ctid FROM forgotten f, LATERAL (
+                SELECT e.ctid FROM queen.declaring_workers e
+                WHERE e.tenant_id = f.tenant_id AND e.queue = f.name FOR UPDATE SKIP LOCKED) e)))
     DELETE FROM queen.declared_versions v WHERE v.ctid = ANY (ARRAY(
         SELECT e.ctid FROM forgotten f, LATERAL (
             SELECT e.ctid FROM queen.declared_versions e

@@ -80,15 +80,16 @@ LANGUAGE sql IMMUTABLE AS $$
      'Declare the option in only one of them.'),
     (23, 'declaration_waiting', false, NULL, 'A worker declares options or a schedule that newer code has replaced.',
      NULL),
-    (24, 'leased', false, NULL, 'Consumers are working on messages. With ordering, the rest of their partitions '
+    (24, 'declaration_differs', false, NULL, 'The queue has other values than a worker''s code.', NULL),
+    (25, 'leased', false, NULL, 'Consumers are working on messages. With ordering, the rest of their partitions '
                                 'waits for them.', NULL),
-    (25, 'backing_off', false, NULL, 'Messages are waiting for a retry.', NULL),
-    (26, 'in_flight_limit', false, NULL, 'Partitions have reached maxInFlight.', NULL),
-    (27, 'limited', false, NULL, 'Messages are waiting for a limit of the queue or of their keys.', NULL),
-    (28, 'throttled', false, '1 minute', 'The candidate source is holding messages back, for example to keep a '
+    (26, 'backing_off', false, NULL, 'Messages are waiting for a retry.', NULL),
+    (27, 'in_flight_limit', false, NULL, 'Partitions have reached maxInFlight.', NULL),
+    (28, 'limited', false, NULL, 'Messages are waiting for a limit of the queue or of their keys.', NULL),
+    (29, 'throttled', false, '1 minute', 'The candidate source is holding messages back, for example to keep a '
                                          'rate limit.', NULL),
-    (29, 'delayed', false, NULL, 'delayedProcessing or windowBuffer is holding recent messages back.', NULL),
-    (30, 'scheduled', false, NULL, 'Timers or delayed messages have not fired yet.', NULL)
+    (30, 'delayed', false, NULL, 'delayedProcessing or windowBuffer is holding recent messages back.', NULL),
+    (31, 'scheduled', false, NULL, 'Timers or delayed messages have not fired yet.', NULL)
 $$;
 
 -- The queues in which a slow or idle transaction has locked a partition or a cursor. Without such a

@@ -173,6 +173,12 @@ BEGIN
     PERFORM queen._note_repair(q.tenant_id, q.name, g, NULL, 'resumed') FROM unnest(v_groups) g;
 END $$;
 
+CREATE OR REPLACE FUNCTION queen._needs_individual_acks(p_options jsonb) RETURNS boolean
+LANGUAGE sql STABLE AS $$
+    SELECT (p_options -> 'maxRunning' > '0'
+            OR concat(p_options ->> 'rate', p_options ->> 'partitionRate') <> '') IS TRUE
+$$;
+
 -- The options that a request sets or resets.
 CREATE OR REPLACE FUNCTION queen._assigned_options(p_given jsonb, p_mode text) RETURNS text[]
 LANGUAGE sql IMMUTABLE AS $$
@@ -238,7 +244,7 @@ BEGIN
     v_opt := coalesce((SELECT queen._options_of(q) FROM queen.queues q
                        WHERE q.tenant_id = p_tenant AND q.name = p_name),
                       '{}') || v_given;
-    IF (v_opt -> 'maxRunning' > '0' OR concat(v_opt ->> 'rate', v_opt ->> 'partitionRate') <> '')
+    IF queen._needs_individual_acks(v_opt)
        AND (v_opt ->> 'ackMode' = 'individual' OR v_opt ->> 'ordering' = 'none') IS NOT TRUE THEN
         RETURN jsonb_build_object('error', 'maxRunning, rate and partitionRate need ackMode "individual"',
                                   'invalid', '["ackMode"]'::jsonb);

@@ -3,6 +3,7 @@
 -- Records that a broker is running.
 CREATE OR REPLACE FUNCTION queen.broker_heartbeat_v1(p_process uuid) RETURNS void
 LANGUAGE sql AS $$
+    SELECT queen._discount_outage(p_process, queen._clock());
     DELETE FROM queen.brokers b WHERE b.process IN (
         SELECT o.process FROM queen.brokers o WHERE o.seen_at < queen._clock() - interval '1 minute'
         FOR UPDATE SKIP LOCKED);

@@ -1,7 +1,5 @@
-// A schema 8 database with limits, workflows and notices, and brokers of that schema during the
-// upgrade.
+// A schema 8 database with limits, workflows and notices.
 #include "sql/upgrade/served_dump.hpp"
-#include "support/sql_files.hpp"
 
 #include <gmock/gmock.h>
 
@@ -82,68 +80,6 @@ TEST_F(UpgradeFromSchema8, SentAndWaitingNoticesArrive) {
     EXPECT_THAT(next_job(api, "hooks$failures"), HasSubstr("arguments of dead"));
     ack_running(api, "cancelled", "failed");
     EXPECT_THAT(next_job(api, "hooks$failures"), HasSubstr("arguments of cancelled"));
-}
-
-// A running broker sends and reads these by position.
-TEST_F(UpgradeFromSchema8, NoRowTypeChanges) {
-    const std::string types =
-        "select relname, array(select attname || ' ' || atttypid from pg_attribute where attrelid "
-        "= c.oid order by attnum) as fields from pg_class c "
-        "where relnamespace = 'queen'::regnamespace and relkind = 'c'";
-    sql.script("create table released as " + types);
-    install_schema(sql);
-    EXPECT_EQ(sql.query("select relname from released r join (" + types +
-                        ") t using (relname) where r.fields <> t.fields")
-                  .column(0),
-              "");
-}
-
-// A running broker has prepared its calls, and fails if their result type changes.
-TEST_F(UpgradeFromSchema8, EveryFunctionThatItsBrokerCallsKeepsItsArgumentsAndResult) {
-    const std::string functions =
-        "select proname, pg_get_function_result(oid) as result, pronargs - pronargdefaults as "
-        "required, proargtypes::text || ' ' as types, (select array_agg(a) from "
-        "unnest(proargnames, proargmodes) u (a, mode) where mode is null or mode = 'i') as names "
-        "from pg_proc where pronamespace = 'queen'::regnamespace";
-    sql.script("create table released as " + functions);
-    sql.query(
-        "delete from released where proname <> all (regexp_split_to_array($1, '[[:space:]]+'))",
-        {text_of("release_8_calls.txt")});
-    ASSERT_GT(sql.integer("select count(*) from released"), 100);
-    install_schema(sql);
-    EXPECT_EQ(sql.query("select proname from released r where not exists (select from (" +
-                        functions +
-                        ") f where f.proname = r.proname and f.result = r.result and f.required <= "
-                        "r.required and starts_with(f.types, ltrim(r.types)) and "
-                        "coalesce(f.names @> r.names, true))")
-                  .column(0),
-              "");
-}
-
-// Each installer statement commits by itself, so running brokers see every intermediate schema. A
-// changed result type fails on the old connection, and an ambiguous name on a new one.
-TEST_F(UpgradeFromSchema8, ItsBrokersGetTheSameResultsAfterEveryStatement) {
-    const auto old_broker = [&] {
-        SqlSession session(server().conninfo(database));
-        session.script(text_of("release_8_statements.sql"));
-        return session;
-    };
-    const auto replay = [](SqlSession& session) {
-        session.script("begin");
-        auto results = session.one("select pg_temp.work()");
-        session.script("rollback");
-        return results;
-    };
-    auto broker = old_broker();
-    const auto expected = replay(broker);
-    EXPECT_THAT(expected, HasSubstr("shared"));
-    for (const auto& step : pending_steps(sql)) {
-        SCOPED_TRACE("after " + step.description);
-        sql.script(step.sql);
-        auto reconnected = old_broker();
-        ASSERT_EQ(replay(broker), expected);
-        ASSERT_EQ(replay(reconnected), expected);
-    }
 }
 
 } // namespace

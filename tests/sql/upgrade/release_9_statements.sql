@@ -1,4 +1,4 @@
--- Pushes, pops, extends and acknowledges in every delivery mode with the calls of a schema 8 broker, and describes
+-- Pushes, pops, extends and acknowledges in every delivery mode with the calls of a schema 9 broker, and describes
 -- the results. Its plans stay cached in the session, as that broker's prepared statements do.
 CREATE FUNCTION pg_temp.segment(p_queue text, p_partition text, p_hashes text) RETURNS queen.segment_v2 LANGUAGE sql AS $$
     SELECT ROW('00000000-0000-0000-0000-000000000001', p_queue, p_partition, decode(p_hashes, 'hex'), 'x', false, -1,
@@ -7,19 +7,19 @@ CREATE FUNCTION pg_temp.segment(p_queue text, p_partition text, p_hashes text) R
 $$;
 
 CREATE FUNCTION pg_temp.request(
-    p_claim queen.claimed_v2, p_lease text, p_kind text, p_name text, p_waits queen.step_wait[])
+    p_claim queen.granted, p_lease text, p_kind text, p_name text, p_waits queen.step_wait[])
 RETURNS queen.step_request LANGUAGE sql AS $$
     SELECT ROW(p_claim.partition_id, 0, p_lease, p_kind, p_name, NULL, '1', false, 1, NULL, NULL, false, NULL, p_waits,
                gen_random_uuid(), '')::queen.step_request
 $$;
 
 -- Claims the jobs of one key of the queue `keys`. The lease has the name of the key.
-CREATE FUNCTION pg_temp.claim(p_key text) RETURNS queen.claimed_v2 LANGUAGE sql AS $$
-    SELECT claim FROM queen.log_consume_v3(
+CREATE FUNCTION pg_temp.claim(p_key text) RETURNS queen.granted LANGUAGE sql AS $$
+    SELECT (result).claims[1] FROM queen.log_consume_v4(
         '{}', ARRAY[ROW('00000000-0000-0000-0000-000000000001', '__QUEUE_MODE__', p_key, 3, 1, 1000, 0, false, 'all',
                         '', NULL, false, 1, 1)::queen.pop],
-        ARRAY[ROW('keys', p_key)::queen.candidate], false, '', true, false)
-    WHERE (claim).candidate > 0
+        ARRAY[ROW('keys', p_key)::queen.candidate], NULL, false, '', true)
+    LIMIT 1
 $$;
 
 -- Fills the limits of a keyed queue, holds a key, and suspends, signals and cancels a job.
@@ -27,7 +27,7 @@ CREATE FUNCTION pg_temp.limits_and_workflows() RETURNS text[] LANGUAGE plpgsql A
 DECLARE
     c_tenant CONSTANT uuid := '00000000-0000-0000-0000-000000000001';
     v_said   text[];
-    v_gold   queen.claimed_v2;
+    v_gold   queen.granted;
 BEGIN
     PERFORM queen.declare_queue_v1(c_tenant, 'keys', '{"ordering": "none"}',
                                    '{"keyed": true, "maxRunning": 3, "maxInFlight": 1, "rate": "1/h", "rateBurst": 9}');
@@ -51,6 +51,20 @@ BEGIN
                            FROM queen.take_notices_v1(10) n WHERE n.queue = 'keys$failures');
 END $$;
 
+-- Deploys two versions of a queue's options, and repeats the first one and a schedule.
+CREATE FUNCTION pg_temp.declarations() RETURNS text[] LANGUAGE plpgsql AS $$
+DECLARE
+    c_tenant CONSTANT uuid := '00000000-0000-0000-0000-000000000001';
+BEGIN
+    PERFORM queen.broker_heartbeat_v1(gen_random_uuid());
+    RETURN ARRAY(SELECT queen.repeat_declaration_v1(c_tenant, 'versions', 'shop', 3600000, '{"ordering": "none"}',
+                                                    jsonb_build_object('maxRunning', n), true, NULL) ->> 'status'
+                 FROM unnest('{20,200,20}'::integer[]) n)
+           || ARRAY(SELECT d.kind FROM queen.declare_timers_v2(
+                        c_tenant, 'shop', ARRAY[ROW('deployed', 'schedule:bill', '@yearly', NULL)::queen.timer_version],
+                        NULL, '{}', 3600000, true) d);
+END $$;
+
 CREATE FUNCTION pg_temp.work() RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
     c_tenant CONSTANT uuid := '00000000-0000-0000-0000-000000000001';
@@ -59,7 +73,7 @@ DECLARE
     v_queue  text;
     v_pop    queen.pop;
     v_write  queen.step_request;
-    v_claim  queen.claimed_v2;
+    v_claim  queen.granted;
     v_ack    queen.ack_v2;
 BEGIN
     PERFORM queen.configure_queue_v1('fifo', '{"ackMode": "individual"}'),
@@ -68,11 +82,10 @@ BEGIN
         v_said := v_said || (queen.log_append_v3(
             ARRAY[pg_temp.segment(v_queue, 'new', md5('a') || md5('b') || md5('c'))], true, '100ms'))[1].status;
         v_pop := ROW(c_tenant, c_group, v_queue, 3, 1, 1000, 0, false, 'all', '', NULL, false, 1, 1);
-        SELECT (claim).* INTO v_claim
-        FROM queen.log_consume_v3('{}', ARRAY[v_pop], ARRAY[ROW(v_queue, 'new')::queen.candidate], false, '',
-                                  v_queue = 'tasks', false)
-        WHERE (claim).candidate > 0;
-        v_said := v_said || concat_ws(' ', v_claim.verdict, v_claim.batch_start, v_claim.batch_end, v_claim.attempt,
+        SELECT ((result).claims[1]).* INTO v_claim
+        FROM queen.log_consume_v4('{}', ARRAY[v_pop], ARRAY[ROW(v_queue, 'new')::queen.candidate], NULL, false, '',
+                                  v_queue = 'tasks');
+        v_said := v_said || concat_ws(' ', v_claim.kind, v_claim.batch_start, v_claim.batch_end, v_claim.attempt,
                                       (v_claim.jobs[1]).id)
             || (SELECT renewed::text
                 FROM queen.log_renew_leases_v2(ARRAY[ROW(c_tenant, v_queue, 99)::queen.lease_extension], true));
@@ -80,7 +93,7 @@ BEGIN
         v_said := v_said || ARRAY(SELECT concat_ws(' ', w.status, (w.records[1]).kind, (w.records[1]).value)
                                   FROM queen.write_steps_v2(c_tenant, ARRAY[v_write, v_write]) w);
         v_said := v_said || ARRAY(SELECT concat_ws(' ', s.name, s.kind, s.value)
-                                  FROM queen.job_steps_v2(c_tenant, v_queue, 'new', NULL) j, unnest(j.records) s);
+                                  FROM queen.job_steps_v3(c_tenant, v_queue, 'new', NULL) j, unnest(j.records) s);
         v_ack := ROW(1, c_tenant, v_claim.partition_id, c_group, v_queue, decode(md5('a'), 'hex'), NULL, 'completed', '',
                      NULL, NULL, false, false, NULL, NULL, NULL);
         v_said := v_said || (SELECT concat_ws(' ', completed, released, error, outcomes)
@@ -96,5 +109,5 @@ BEGIN
         v_said := v_said || ARRAY(SELECT j.job ->> 'state' FROM unnest('{new,out,timed}'::text[]) id,
                                                                 queen.job_v2(c_tenant, v_queue, id) j);
     END LOOP;
-    RETURN array_to_string(v_said || pg_temp.limits_and_workflows(), e'\n');
+    RETURN array_to_string(v_said || pg_temp.limits_and_workflows() || pg_temp.declarations(), e'\n');
 END $$;

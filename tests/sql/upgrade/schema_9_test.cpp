@@ -1,0 +1,147 @@
+// A schema 9 database with declarations, weights and sagas, and brokers of that schema during the
+// upgrade.
+#include "sql/upgrade/served_dump.hpp"
+#include "support/sql_files.hpp"
+
+#include <gmock/gmock.h>
+
+namespace queen::test {
+namespace {
+
+using testing::AllOf;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+
+class UpgradeFromSchema9 : public ServedDump {
+protected:
+    UpgradeFromSchema9() : ServedDump("release_9.sql") {}
+
+    static std::string declare(Api& api, const std::string& queue, const std::string& options) {
+        return api.http
+            .post("/api/v1/declarations",
+                  R"({"owner":"shop","defaults":{"ordering":"none","retryLimit":9},"queue":")" +
+                      queue + R"(","options":)" + options + "}")
+            .body;
+    }
+
+    std::string stored(const std::string& queue, const std::string& column) {
+        return sql.one("select " + column + " from queen.queues where name = $1", {queue});
+    }
+
+    void silence_workers() {
+        sql.script("update queen.declaring_workers set seen_at = seen_at - interval '1 day'");
+    }
+};
+
+TEST_F(UpgradeFromSchema9, RunningWorkersStayLiveAndAnOperatorsValueOutlastsTheRollback) {
+    const std::string older = R"({"maxRunning":20,"encryptionEnabled":true})";
+    Api api = start();
+    EXPECT_EQ(schema(sql), fresh_schema());
+    EXPECT_THAT(declare(api, "deployed", older), HasSubstr(R"("waiting")"));
+    silence_workers();
+    EXPECT_THAT(declare(api, "deployed", older), HasSubstr(R"("current")"));
+    EXPECT_EQ(stored("deployed", "max_running"), "1");
+    EXPECT_THAT(next_job(api, "deployed"), HasSubstr("card 4711"));
+}
+
+TEST_F(UpgradeFromSchema9, ARevertSwitchesEncryptionOnAgain) {
+    Api api = start();
+    EXPECT_EQ(stored("reverted", "encryption_enabled"), "f");
+    silence_workers();
+    declare(api, "reverted", R"({"encryptionEnabled":true})");
+    EXPECT_EQ(stored("reverted", "encryption_enabled"), "t");
+}
+
+TEST_F(UpgradeFromSchema9, TheFirstWorkerLeavesAConfiguredQueueAsItIs) {
+    Api api = start();
+    EXPECT_THAT(declare(api, "configured", "{}"), HasSubstr(R"("current")"));
+    EXPECT_EQ(stored("configured", "(max_running, retry_limit)"), "(5,3)");
+}
+
+TEST_F(UpgradeFromSchema9, WeightsAndASpentWindowStay) {
+    Api api = start();
+    const auto pop_gold = [&api] {
+        return Api::read_pop(api.http.get("/api/v1/pop/queue/weighted/partition/gold-a")).ids();
+    };
+    EXPECT_THAT(api.http.get("/api/v1/resources/queues/weighted/options").body,
+                HasSubstr("gold-*"));
+    EXPECT_THAT(pop_gold(), IsEmpty());
+    api.configure("weighted", R"({"rate": ""})");
+    EXPECT_THAT(pop_gold(), ElementsAre("w3"));
+}
+
+TEST_F(UpgradeFromSchema9, MessagesCompensationsAndIdentitiesStay) {
+    Api api = start();
+    api.http.post("/api/v1/jobs/flows/receives/messages/cart", R"({"value": "sent late"})");
+    EXPECT_THAT(next_job(api, "flows"), HasSubstr(R"("jobId":"receives")"));
+    EXPECT_THAT(api.http.get("/api/v1/jobs/flows/receives/steps?version=2&sagas=true").body,
+                AllOf(HasSubstr("receipt 17"), HasSubstr("sent early"), HasSubstr("sent late")));
+    EXPECT_THAT(api.http.get("/api/v1/jobs/flows/refunded").body, HasSubstr("compensated"));
+    EXPECT_THAT(next_job(api, "replays"), HasSubstr(R"("originalTransactionId":"first")"));
+}
+
+// A running broker sends and reads these by position.
+TEST_F(UpgradeFromSchema9, NoRowTypeChanges) {
+    const std::string types =
+        "select relname, array(select attname || ' ' || atttypid from pg_attribute where attrelid "
+        "= c.oid order by attnum) as fields from pg_class c "
+        "where relnamespace = 'queen'::regnamespace and relkind = 'c'";
+    sql.script("create table released as " + types);
+    install_schema(sql);
+    EXPECT_EQ(sql.query("select relname from released r join (" + types +
+                        ") t using (relname) where r.fields <> t.fields")
+                  .column(0),
+              "");
+}
+
+// A running broker has prepared its calls, and fails if their result type changes.
+TEST_F(UpgradeFromSchema9, EveryFunctionThatItsBrokerCallsKeepsItsArgumentsAndResult) {
+    const std::string functions =
+        "select proname, pg_get_function_result(oid) as result, pronargs - pronargdefaults as "
+        "required, proargtypes::text || ' ' as types, (select array_agg(a) from "
+        "unnest(proargnames, proargmodes) u (a, mode) where mode is null or mode = 'i') as names "
+        "from pg_proc where pronamespace = 'queen'::regnamespace";
+    sql.script("create table released as " + functions);
+    sql.query(
+        "delete from released where proname <> all (regexp_split_to_array($1, '[[:space:]]+'))",
+        {text_of("release_9_calls.txt")});
+    ASSERT_GT(sql.integer("select count(*) from released"), 100);
+    install_schema(sql);
+    EXPECT_EQ(sql.query("select proname from released r where not exists (select from (" +
+                        functions +
+                        ") f where f.proname = r.proname and f.result = r.result and f.required <= "
+                        "r.required and starts_with(f.types, ltrim(r.types)) and "
+                        "coalesce(f.names @> r.names, true))")
+                  .column(0),
+              "");
+}
+
+// Each installer statement commits by itself, so running brokers see every intermediate schema. A
+// changed result type fails on the old connection, and an ambiguous name on a new one.
+TEST_F(UpgradeFromSchema9, ItsBrokersGetTheSameResultsAfterEveryStatement) {
+    const auto old_broker = [&] {
+        SqlSession session(server().conninfo(database));
+        session.script(text_of("release_9_statements.sql"));
+        return session;
+    };
+    const auto replay = [](SqlSession& session) {
+        session.script("begin");
+        auto results = session.one("select pg_temp.work()");
+        session.script("rollback");
+        return results;
+    };
+    auto broker = old_broker();
+    const auto expected = replay(broker);
+    EXPECT_THAT(expected, AllOf(HasSubstr(" new\n"), HasSubstr("current\nwaiting\nwaiting")));
+    for (const auto& step : pending_steps(sql)) {
+        SCOPED_TRACE("after " + step.description);
+        sql.script(step.sql);
+        auto reconnected = old_broker();
+        ASSERT_EQ(replay(broker), expected);
+        ASSERT_EQ(replay(reconnected), expected);
+    }
+}
+
+} // namespace
+} // namespace queen::test
