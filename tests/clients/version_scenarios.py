@@ -1,4 +1,5 @@
 """Options and schedules follow the workers that are running."""
+import itertools
 import os
 import random
 import runpy
@@ -73,8 +74,8 @@ class Versions(Scenario):
         with mock.patch.dict(os.environ, QUEEND=previous["broker"]()):
             old = self.broker = Broker(KEY)
         self.addCleanup(old.close)
-        first = self.start(1)  # the current library, before the database is upgraded
-        eventually(lambda: self.counts(1))
+        first = self.start(0, env=QUICK)  # the current library, before the database is upgraded
+        eventually(lambda: self.counts(0))
         first.stop()
         before = old.options(self.queue)
         self.broker = self.second_broker(KEY)
@@ -85,18 +86,69 @@ class Versions(Scenario):
         def run_released_worker() -> None:
             urls.reverse()
             subprocess.run([sys.executable, "-c", RELEASED_WORKER, urls[0], self.queue], check=True,
-                           env={**os.environ, "PYTHONPATH": str(source / "clients/python/src")})
+                           env={**os.environ, **QUICK,
+                                "PYTHONPATH": str(source / "clients/python/src")})
 
         self.deploy_at_random(8, old, run_released_worker)
         self.assertEqual(old.ignored_fields(), [])
 
     def test_an_old_worker_that_restarts_changes_nothing_and_works(self) -> None:
-        for version in 0, 1:
-            self.assertEqual(self.start(version, work={"drain": True}).exit_status(), 0)
+        self.assertEqual(self.start(0, work={"drain": True}).exit_status(), 0)
+        newer = self.start(1)
+        self.events.wait_for_log("consuming", 2)
+        newer.kill()
         self.broker.enqueue(self.queue, steps([0]))
         self.assertEqual(self.start(0, work={"drain": True}).exit_status(), 0)
         self.events.wait_for_log("older version", 2)
         self.assert_each_ran_once([0])
+        self.assertTrue(self.counts(1))
+
+    def test_code_that_is_changed_back_applies_before_the_first_job(self) -> None:
+        proxy, applied = self.proxy(), []
+        for n, version in enumerate([0, 1, 0, 2, 1]):
+            proxy.inject("pop", [lambda _, wanted=version: applied.append(self.counts(wanted))])
+            self.broker.enqueue(self.queue, steps([n]))
+            worker = self.start(version, via=proxy, work={"drain": version == 2})
+            self.events.wait("end", n + 1)
+            if version != 2:
+                worker.stop()
+            self.assertEqual(worker.exit_status(), 0)
+        self.assertEqual(applied, [True] * 5)
+
+    @slow
+    def test_jobs_run_while_the_broker_takes_no_timer(self) -> None:
+        proxy = self.proxy()
+        proxy.inject("timers", itertools.repeat((503, {}, {})))
+        self.broker.enqueue(self.queue, steps([0]))
+        worker = self.start(0, via=proxy)
+        self.assert_each_ran_once([0])
+        worker.stop()
+
+    def test_a_worker_starts_while_one_broker_does_not_take_its_id(self) -> None:
+        proxy, error = self.proxy(), {"error": "nothing was changed: unknown field worker"}
+        proxy.inject("declarations", itertools.repeat(
+            lambda body: (400, {}, error) if b'"worker"' in body else None))
+        self.assertEqual(self.start(0, via=proxy, work={"drain": True}).exit_status(), 0)
+        self.assertTrue(self.counts(0))
+
+    def test_a_worker_logs_a_value_that_stays_with_its_command(self) -> None:
+        for queues in {self.queue: {"limit": {"rate": "1/m"}}}, {}:
+            self.assertEqual(self.worker(queues=queues, work={"drain": True}).exit_status(), 0)
+        self.events.wait_for_log(f"`queenctl configure '{self.queue}' rate= --merge`")
+
+    @slow
+    def test_the_time_in_which_the_broker_is_down_is_not_silence(self) -> None:
+        self.broker = Broker(KEY)
+        self.addCleanup(self.broker.close)
+        for version in 0, 1:
+            worker = self.start(version)
+            self.events.wait_for_log("consuming", version + 1)
+            worker.kill()
+        self.broker.kill()
+        for table in "brokers", "declaring_workers":
+            self.broker.sql(f"update queen.{table} set seen_at = seen_at - interval '1 hour'")
+        self.broker.start()
+        self.assertEqual(self.start(0, work={"drain": True}).exit_status(), 0)
         self.assertTrue(self.counts(1))
 
     def test_a_limit_leaves_with_its_line_also_if_the_queue_leaves_the_code(self) -> None:

@@ -34,9 +34,12 @@ const LONG_LEASE_SECONDS = 3600;
 export interface AppOptions<Track extends boolean = false> extends TransportOptions, ProducerOptions {
   /** The default of each task's `track`. */
   track?: Track;
-  /** The owner of this application's schedules. With a name, workers remove the schedules that have left the code. */
+  /** The owner of this application's queue options and schedules, so that those that leave the code are removed. */
   name?: string;
-  /** How long such a schedule stays. The default is `QUEEN_SCHEDULE_RETENTION` in seconds, or else five minutes. */
+  /**
+   * How long such a schedule stays, and how long a worker that has fallen silent counts as live.
+   * The default is `QUEEN_SCHEDULE_RETENTION` in seconds, or else five minutes.
+   */
   scheduleRetentionMs?: Duration;
   /** The default writes warnings and errors to standard error. */
   logger?: Logger;
@@ -88,7 +91,7 @@ export class App<Track extends boolean = false> {
     const retentionMs = options.scheduleRetentionMs ?? Number(process.env.QUEEN_SCHEDULE_RETENTION || 300) * 1000;
     checkRange('scheduleRetentionMs', retentionMs, 1, Number.MAX_SAFE_INTEGER);
     this.#track = options.track ?? false;
-    const registry: Registry = new Registry(() => producer);
+    const registry: Registry = new Registry(() => producer, warnOnce(log));
     const transport = new Transport(toSettings(url, options), Tokens.from(options.token), log);
     const producer = new Producer(transport, registry, options, log, warn);
     this.#parts = { registry, producer, log, ownership: { owner: name, retentionMs: Math.ceil(retentionMs) } };
@@ -201,7 +204,7 @@ export class App<Track extends boolean = false> {
 
   /** Adds a function that runs before the first job, in each process that runs handlers. */
   onStart(hook: Hook): void {
-    this.#parts.registry.onStart.push(hook);
+    this.#parts.registry.addStartHook(hook);
   }
 
   /** Adds a function that runs after the last job, in each process that runs handlers. The last one added runs first. */

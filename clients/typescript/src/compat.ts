@@ -6,7 +6,7 @@ import { objectWith } from './http/shapes.js';
 import type { RequestOptions, Transport } from './http/transport.js';
 import type { QueueCounts } from './queue.js';
 import type { QueueSettings } from './queues.js';
-import type { Ownership, Timer } from './schedules.js';
+import type { Declarer, Ownership, Timer } from './schedules.js';
 import { LONGEST_WAIT_MS, MAX_WAIT_MS, type StepResponse, type Suspension, type Wait } from './steps/protocol.js';
 import { pause } from './time.js';
 import type { Description } from './worker/keeper/protocol.js';
@@ -17,6 +17,7 @@ const FEATURES = {
   declarations: [],
   jobCounts: [],
   limits: ['keyed', 'maxRunning', 'rate', 'rateBurst', 'partitionRate', 'partitionRateBurst'],
+  liveWorkers: [],
   notices: [],
   refunds: [],
   sagas: [],
@@ -191,15 +192,27 @@ export function tenantOf({ tenant, clusters: [ofToken] }: Identity): string | un
 }
 
 /** Returns `undefined` if the broker has no versions. During an upgrade, only some brokers do. */
-export async function declareVersion(transport: Transport, known: Features, body: string, options: RequestOptions) {
-  type Response = { status: string; applied: string[]; detail?: string };
+export async function declareVersion(
+  transport: Transport,
+  known: Features,
+  fields: object,
+  options: RequestOptions,
+): Promise<{ status: string; applied: string[]; detail?: string } | undefined> {
   if (!known.includes('declarations')) return undefined;
+  const body = JSON.stringify(knowsLiveWorkers(known) ? fields : { ...fields, worker: undefined });
   try {
-    return await transport.request<Response>('declarations', { ...options, body, expect: objectWith('status') });
+    return await transport.request('declarations', { ...options, body, expect: objectWith('status') });
   } catch (error) {
+    if (knowsLiveWorkers(known) && String(error).includes('unknown field worker')) {
+      return declareVersion(transport, ['declarations'], fields, options);
+    }
     if (lacksRoute(error)) return undefined;
     throw error;
   }
+}
+
+export function knowsLiveWorkers(known: Features): boolean {
+  return known.includes('liveWorkers');
 }
 
 export function supportedTimer(known: Features, timer: Timer): object {
@@ -212,7 +225,8 @@ export function repeatsTimers(known: Features, { owner }: Ownership, timers: Tim
 }
 
 /** A broker without versions takes only the names of timers, and only from an owner. */
-export function timerDeclaration(known: Features, { owner, retentionMs }: Ownership, timers: Timer[]): object {
+export function timerDeclaration(known: Features, { owner, retentionMs, worker }: Declarer, timers: Timer[]): object {
+  if (knowsLiveWorkers(known)) return { owner, retentionMs, worker, timers };
   if (known.includes('declarations')) return { owner, retentionMs, timers };
   return { owner, timers: owner === undefined ? [] : timers.map(({ queue, timerKey }) => ({ queue, timerKey })) };
 }

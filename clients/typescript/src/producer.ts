@@ -96,6 +96,7 @@ export class Producer {
     return this.#registry.aroundEnqueue.call(job, () => {
       const message = encode(job, track, this.warn);
       const { connection } = job.options;
+      this.#registry.isInUse ||= !this.interceptor;
       if (connection) return this.#stage(connection, message, job);
       return this.interceptor ? this.interceptor.store(message, job) : this.#send(message);
     });

@@ -1,6 +1,7 @@
 import { checkInteger } from './errors.js';
 import { Notices, type DeclaredHook } from './failures.js';
 import type { Job, Subscription } from './job.js';
+import type { Warn } from './logger.js';
 import type { OutgoingJob, Receipt } from './message.js';
 import { Chain } from './middleware.js';
 import type { Producer } from './producer.js';
@@ -34,14 +35,19 @@ export class Registry {
   readonly onStop: Hook[] = [];
   /** The workers that are running. They have read the schedules and the queues' options. */
   readonly workers = new Set<RunningWorker>();
+  /** Whether this process has enqueued a job, or runs handlers for a worker in another. */
+  isInUse = false;
 
   readonly #producer: () => Producer;
+  readonly #warn: Warn;
   readonly #consumers: Subscription[] = [];
   readonly #hooks: DeclaredHook[] = [];
   readonly #taskQueues = new Map<string, TaskQueue>();
   readonly #options = new Map<string, QueueOptions>();
 
-  constructor(producer: () => Producer) {
+  /** `warn` only logs, also in strict mode, because a program that gets these warnings may be right. */
+  constructor(producer: () => Producer, warn: Warn) {
+    this.#warn = warn;
     this.#producer = producer;
   }
 
@@ -80,6 +86,7 @@ export class Registry {
 
   addOptions(queue: string, options: QueueOptions): void {
     this.#checkNotWorking(`the options of queue ${queue}`);
+    this.#warnIfInUse(`queue ${queue}`);
     if (this.#options.has(queue)) throw new Error(`the options of queue ${queue} have been declared already`);
     if (options.concurrency !== undefined) checkInteger('concurrency', options.concurrency, 1);
     limitsOf(options);
@@ -89,10 +96,29 @@ export class Registry {
 
   addSchedule(schedule: Schedule): void {
     this.#checkNotWorking(`schedule ${schedule.name}`);
+    this.#warnIfInUse(`schedule ${schedule.name}`);
     if (this.schedules.some(({ queue, name }) => queue === schedule.queue && name === schedule.name)) {
       throw new Error(`queue ${schedule.queue} already has a schedule named ${schedule.name}`);
     }
     this.schedules.push(schedule);
+  }
+
+  addStartHook(hook: Hook): void {
+    if (this.#isWorking()) {
+      this.#warn('a start hook is declared after the worker has started, so that worker does not run it');
+    }
+    this.onStart.push(hook);
+  }
+
+  warnOfUnused(): void {
+    const consumed = new Set(this.subscriptions.map(({ queue, noticesOf }) => noticesOf ?? queue));
+    for (const queue of this.#options.keys()) {
+      if (consumed.has(queue)) continue;
+      this.#warn(`the App has no handler for queue ${queue}, so its options have no effect once that queue exists`);
+    }
+    if (this.#hooks.length > 0 && !this.subscriptions.some(({ noticesOf }) => noticesOf)) {
+      this.#warn('the App runs no task, so its failure hook has no effect');
+    }
   }
 
   concurrencyOf(queue: string): number | undefined {
@@ -143,6 +169,14 @@ export class Registry {
 
   #checkNotWorking(what: string, queue?: string): void {
     if (this.#isWorking(queue)) throw new Error(`declare ${what} before the worker starts`);
+  }
+
+  #warnIfInUse(what: string): void {
+    if (!this.isInUse) return;
+    this.#warn(
+      `${what} is declared after the App has begun to handle jobs; ` +
+        'only a worker applies it, so it must be in the code that workers run before they start',
+    );
   }
 
   #warnIfWorking(what: string, queue: string): void {

@@ -4,6 +4,7 @@ import { lacksRoute, repeatsTimers, supportedTimer, timerDeclaration, type Featu
 import type { Duration } from './durations.js';
 import { BrokerError, describe } from './errors.js';
 import { objectWith } from './http/shapes.js';
+import type { RequestOptions } from './http/transport.js';
 import type { Internals } from './internals.js';
 import type { Checked } from './options.js';
 import { now } from './time.js';
@@ -45,6 +46,11 @@ export interface Ownership {
   readonly retentionMs: number;
 }
 
+export interface Declarer extends Ownership {
+  /** A random id, because containers may share a host name and a process id. */
+  readonly worker: string;
+}
+
 export interface Timer {
   queue: string;
   timerKey: string;
@@ -73,6 +79,7 @@ export function toCron(schedule: string, cron: string): string {
 
 export class Scheduler {
   readonly #app: Internals;
+  readonly #declarer: Declarer;
   readonly #features: () => Features;
   readonly #signal: AbortSignal;
   /** They are encoded once, because the application may change an object that it has passed. */
@@ -81,8 +88,9 @@ export class Scheduler {
   #waiting: Operation[] = [];
   #canDeclare = true;
 
-  constructor(app: Internals, features: () => Features, signal: AbortSignal) {
+  constructor(app: Internals, declarer: Declarer, features: () => Features, signal: AbortSignal) {
     this.#app = app;
+    this.#declarer = declarer;
     this.#features = features;
     this.#signal = signal;
     this.#timers = app.registry.schedules.map(toOperation);
@@ -109,33 +117,45 @@ export class Scheduler {
   /** With `removes`, it returns the queues whose options no worker of the App declares. */
   async repeat(removes: boolean): Promise<string[]> {
     const { owner, retentionMs } = this.#app.ownership;
-    if (!this.#canDeclare || !repeatsTimers(this.#features(), this.#app.ownership, this.#timers)) return [];
+    if (!this.#repeats()) return [];
     const removeAfterMs = removes && owner ? retentionMs : undefined;
     // One attempt, because a removal must not be the first request after an outage.
-    const { missing, removed = [], staleQueues = [] } = await this.#declare({ removeAfterMs }, now());
+    const { missing, removed = [], staleQueues = [] } = await this.#declare({ removeAfterMs }, { deadline: now() });
     for (const timer of removed) this.#app.log.warn(`removed ${describeTimer(timer)}, which no worker declares`);
     await this.#setAll(missing.map((timer) => this.#find(timer)!));
     return staleQueues;
+  }
+
+  async stop(request: RequestOptions): Promise<void> {
+    if (this.#repeats()) await this.#declare({ stopped: true }, request);
+  }
+
+  #repeats(): boolean {
+    return this.#canDeclare && repeatsTimers(this.#features(), this.#declarer, this.#timers);
   }
 
   #find({ queue, timerKey }: Timer): Operation | undefined {
     return this.#timers.find((each) => each.queue === queue && each.timerKey === timerKey);
   }
 
-  async #declare(fields: object, deadline?: number, messageIds?: Map<Operation, string>): Promise<Declared> {
-    const { producer, ownership, log } = this.#app;
+  async #declare(fields: object, options?: RequestOptions, messageIds?: Map<Operation, string>): Promise<Declared> {
+    const { producer, log } = this.#app;
     const timers = this.#timers.map((timer) => ({
       queue: timer.queue,
       timerKey: timer.timerKey,
       version: createHash('sha256').update(JSON.stringify(timer)).digest('hex'),
       messageId: messageIds?.get(timer),
     }));
-    const body = JSON.stringify({ ...timerDeclaration(this.#features(), ownership, timers), ...fields });
-    const request = { body, deadline, signal: this.#signal, expect: objectWith('missing') };
+    const body = JSON.stringify({ ...timerDeclaration(this.#features(), this.#declarer, timers), ...fields });
+    const request = { body, signal: this.#signal, ...options, expect: objectWith('missing') };
     const declared = await producer.transport.request<Declared>('timers/declare', request);
     const waiting = (declared.waiting ?? []).map((timer) => this.#find(timer)!);
     for (const timer of waiting) {
-      if (!this.#waiting.includes(timer)) log.warn(`${describeTimer(timer)} waits, because it is an older version`);
+      if (this.#waiting.includes(timer)) continue;
+      log.warn(
+        `${describeTimer(timer)} waits, because it is an older version; ` +
+          'it applies once the workers with newer code have stopped (see `queenctl workers`)',
+      );
     }
     this.#waiting = waiting;
     return declared;

@@ -207,3 +207,24 @@ class WithBroker(WorkerCase):
         # Python 3.12 warns of every fork in a process with threads.
         parent = self.run_program("-Wignore::DeprecationWarning", "-c", FORKING, self.queue)
         self.assertEqual((parent.wait(60), (self.folder / "stderr").read_text()), (0, ""))
+
+    def test_a_declaration_that_may_have_no_effect_warns_also_in_strict_mode(self) -> None:
+        app = self.app(strict=True)
+        task = declare(app, queue=self.other, name="far", remote=True)
+        app.consumer(self.queue)(print)
+        app.on_failure(print)
+        task.enqueue()
+
+        async def work() -> None:
+            async with app.running():
+                app.consumer("late")(print)
+                app.on_start(print)
+
+        with self.assertLogs("queen_broker", "WARNING") as logs:
+            task.schedule(cron="0 0 29 2 *")
+            app.queue(self.other, concurrency=2)
+            asyncio.run(work())
+        for text in ["schedule far is declared after", "-other is declared after",
+                     "its concurrency has no effect", "its failure hook has no effect",
+                     "consumer of queue late is declared after", "start hook is declared after"]:
+            self.assertIn(text, "\n".join(logs.output))

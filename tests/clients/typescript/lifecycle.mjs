@@ -51,6 +51,24 @@ export default function () {
     assert.equal(await (await app.task('late', { queue, track: true }, () => 7).enqueue({})).result(), 7);
   });
 
+  it('warns of a declaration that may have no effect, also in strict mode', async (t) => {
+    const app = createApp(t, { strict: true });
+    const queue = await broker.queue();
+    const task = app.task('far', { queue });
+    app.consumer(await broker.queue(), {}, () => undefined);
+    app.onFailure(() => undefined);
+    await task.enqueue({});
+    task.schedule({}, { cron: '0 0 29 2 *' });
+    app.queue(queue, { concurrency: 2 });
+    app.serve();
+    app.onStart(() => undefined);
+    for (const late of ['schedule far', 'queue .*', 'a start hook']) {
+      await app.logs(new RegExp(`^warn: ${late} is declared after`));
+    }
+    await app.logs(/^warn: .* its options have no effect/);
+    await app.logs(/^warn: .* its failure hook has no effect/);
+  });
+
   const query = () => Promise.resolve([]);
   for (const [what, args, options, warning, stored] of [
     ['NaN', { price: NaN, most: Infinity }, {}, /price is NaN/, { args: { price: null, most: null } }],

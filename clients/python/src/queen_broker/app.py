@@ -82,7 +82,8 @@ class App(_Parts):
     """An application's tasks and consumers, and its connection to the brokers.
 
     url: One or more brokers. The default is QUEEN_URL (comma-separated), or else the local broker.
-    name: Makes the App the owner of its schedules, so that those that leave the code are removed.
+    name: Makes the App the owner of its queue options and schedules, so that those that leave the
+        code are removed. Give different programs different names.
     token: A bearer token, or a function that is called in a thread for the first token and whenever
         a broker rejects one. The default is QUEEN_TOKEN.
     tenant: The tenant's UUID, unless the token names it.
@@ -273,6 +274,7 @@ class App(_Parts):
             ordering="partition", the jobs of each key run one at a time and in order.
         """
         self._registry.require_no_worker(f"queue {name}")
+        self._registry.warn_if_in_use(f"queue {name}")
         declaration = self._registry.queue(name)
         if declaration.options is not None:
             raise ValueError(f"queue {name} is already declared")
@@ -297,7 +299,7 @@ class App(_Parts):
             is_async = inspect.iscoroutinefunction(function)
             handler = Handler(function, is_async, limit("timeout", timeout), group=group,
                               mistakes=self._mistakes)
-            self._registry.note_module()
+            self._registry.warn_if_working(f"a consumer of queue {queue}")
             self._registry.consumers.append(Subscription(queue, group, handler))
             return function
 
@@ -329,7 +331,7 @@ class App(_Parts):
 
     def on_start(self, hook: OnEvent) -> OnEvent:
         """Declares a function that each process which runs handlers calls before its first job."""
-        self._registry.note_module()
+        self._registry.warn_if_working("a start hook")
         self._registry.on_start.append(hook)
         return hook
 

@@ -28,6 +28,7 @@ ALL_FEATURES: Features = frozenset([
     "declarations",
     "jobCounts",
     "limits",
+    "liveWorkers",
     "notices",
     "refunds",
     "sagas",
@@ -219,13 +220,23 @@ def tenant_of(identity: Any, wanted: str | None) -> str:
     return str(identity.get("tenant") or (of_token == DEFAULT_TENANT and wanted) or of_token)
 
 
-async def declare_version(transport: Transport, known: Features, body: str, deadline: float) -> Any:
-    """Returns None if the broker has no versions. During an upgrade, only some brokers do."""
+def knows_live_workers(known: Features) -> bool:
+    return "liveWorkers" in known
+
+
+async def declare_version(
+    transport: Transport, known: Features, fields: Mapping[str, object], deadline: float
+) -> Any:
+    """Returns None if the broker has no versions. During an upgrade, only some brokers have them,
+    or take the worker's id."""
     if "declarations" not in known:
         return None
+    body = to_json(fields if knows_live_workers(known) else _without(fields, "worker"))
     try:
         return await transport.request("declarations", body, expect="status", deadline=deadline)
     except BrokerError as error:
+        if knows_live_workers(known) and "unknown field worker" in str(error):
+            return await declare_version(transport, known - {"liveWorkers"}, fields, deadline)
         if not lacks_route(error):
             raise
         return None
@@ -242,11 +253,13 @@ def repeats_timers(known: Features, owner: str | None, has_timers: bool) -> bool
 
 
 def timer_declaration(
-    known: Features, owner: str | None, timers: list[dict[str, Any]], retention_ms: int
+    known: Features, owner: str | None, timers: list[dict[str, Any]], retention_ms: int,
+    worker: str,
 ) -> dict[str, object]:
     """A broker without versions takes only the names of timers, and only from an owner."""
     if "declarations" in known:
-        return {"owner": owner, "timers": timers, "retentionMs": retention_ms}
+        identity = {"worker": worker} if knows_live_workers(known) else {}
+        return {"owner": owner, "timers": timers, "retentionMs": retention_ms, **identity}
     names = [{"queue": each["queue"], "timerKey": each["timerKey"]} for each in timers if owner]
     return {"owner": owner, "timers": names}
 

@@ -94,6 +94,10 @@ class Mistakes:
         """Logs each problem once or, in strict mode, raises TypeError."""
         if self.strict:
             raise TypeError(problem)
+        self.warn(problem)
+
+    def warn(self, problem: str) -> None:
+        """Logs each problem once, also in strict mode."""
         if problem not in self._logged:
             if len(self._logged) >= _MAX_WARNINGS:
                 self._logged.clear()

@@ -134,6 +134,7 @@ class Producer:
             sql.check(job.connection, message.json)
         if self.recorder:
             return resolved(self.recorder.record(job, message))
+        self._registry.is_in_use = True
         if job.connection is not None:
             staged.append((job, message, Future()))
             return staged[-1][2]

@@ -107,6 +107,8 @@ class Registry:
     """The time zone that the application's framework has, if that is not UTC."""
     workers: int = 0
     """How many are running in this process."""
+    is_in_use: bool = False
+    """Whether this process has enqueued a job, or runs handlers for a worker in another."""
 
     @property
     def subscriptions(self) -> list[Subscription]:
@@ -153,6 +155,7 @@ class Registry:
 
     def add_schedule(self, schedule: Schedule) -> None:
         self.require_no_worker(f"schedule {schedule.name}")
+        self.warn_if_in_use(f"schedule {schedule.name}")
         if (schedule.queue, schedule.name) in self.schedules:
             raise ValueError(f"queue {schedule.queue} already has a schedule named {schedule.name}")
         self.schedules[schedule.queue, schedule.name] = schedule
@@ -161,6 +164,28 @@ class Registry:
         if self.workers:
             raise RuntimeError(f"{subject} must be declared before the worker starts")
         self.note_module()
+
+    def warn_if_in_use(self, subject: str) -> None:
+        """Strict mode allows this, because a worker may still start in this process."""
+        if self.is_in_use:
+            self.mistakes.warn(f"{subject} is declared after the App has begun to handle jobs; "
+                               "only a worker applies it, so it must be in the code that workers "
+                               "run before they start")
+
+    def warn_if_working(self, subject: str) -> None:
+        if self.workers:
+            self.mistakes.warn(f"{subject} is declared after the worker has started, so that "
+                               "worker does not run it")
+        self.note_module()
+
+    def warn_of_unused(self) -> None:
+        consumed = {each.source or each.queue for each in self.subscriptions}
+        for name, each in self.queues.items():
+            if each.concurrency is not None and name not in consumed:
+                self.mistakes.warn(f"the App has no handler for queue {name}, so its concurrency "
+                                   "has no effect")
+        if self.on_failure and not self.task_queues:
+            self.mistakes.warn("the App runs no task, so its failure hook has no effect")
 
     def note_module(self) -> None:
         """A child process must import the module too, although its App's module may not."""

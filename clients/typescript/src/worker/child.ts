@@ -95,6 +95,7 @@ export async function serveSupervisor(app: Internals, maxMemoryMb = 0): Promise<
   const supervisor = new Channel<SupervisorApi>((envelope) => process.send!(envelope, () => undefined), api);
   process.on('message', (message) => supervisor.receive(message));
   try {
+    registry.isInUse = true;
     runStopHooks = await registry.start();
     supervisor.notify('ready');
   } catch (error) {

@@ -1,17 +1,22 @@
 // Declares the App's queue options and schedules, at the start and for as long as the worker runs.
 // The broker decides which version counts while workers with different code are running.
-import { declareVersion, type Features } from '../compat.js';
+import { randomUUID } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
+import { declareVersion, knowsLiveWorkers, type Features } from '../compat.js';
 import { describe } from '../errors.js';
 import { objectWith } from '../http/shapes.js';
 import type { Internals } from '../internals.js';
 import type { Declaration } from '../queues.js';
-import { Scheduler } from '../schedules.js';
-import { now, pause } from '../time.js';
+import { Scheduler, type Declarer } from '../schedules.js';
+import { now, pause, within } from '../time.js';
 
 const DECLARATIONS_PER_RETENTION = 5;
+/** A guess. */
+const STOP_TIMEOUT_MS = 3000;
 
 export class Declarations {
   readonly #app: Internals;
+  readonly #declarer: Declarer;
   readonly #features: () => Features;
   readonly #signal: AbortSignal;
   readonly #scheduler: Scheduler;
@@ -21,9 +26,10 @@ export class Declarations {
 
   constructor(app: Internals, features: () => Features, signal: AbortSignal) {
     this.#app = app;
+    this.#declarer = { ...app.ownership, worker: randomUUID() };
     this.#features = features;
     this.#signal = signal;
-    this.#scheduler = new Scheduler(app, features, signal);
+    this.#scheduler = new Scheduler(app, this.#declarer, features, signal);
   }
 
   async startQueue(queue: string): Promise<void> {
@@ -66,12 +72,31 @@ export class Declarations {
     }
   }
 
+  /** Lets an older version apply at once. Otherwise that waits for the retention period. */
+  async stop(): Promise<void> {
+    if (!knowsLiveWorkers(this.#features())) return;
+    const { producer, log } = this.#app;
+    const abandoned = new AbortController();
+    setMaxListeners(0, abandoned.signal);
+    const request = { signal: abandoned.signal, deadline: now() };
+    const requests = this.#queues.map(({ queue }) => {
+      const body = JSON.stringify({ queue, ...this.#declarer, stopped: true });
+      return producer.transport.request('declarations', { ...request, body, expect: objectWith('status') });
+    });
+    requests.push(this.#scheduler.stop(request));
+    Promise.all(requests).catch((error: unknown) => {
+      log.info(`cannot end the worker's declarations: ${describe(error)}`);
+    });
+    await within(STOP_TIMEOUT_MS, Promise.allSettled(requests));
+    abandoned.abort();
+  }
+
   /** Returns false if the broker has no versions, or if the worker's role is too low. */
   async #declare({ queue, defaults, options }: Declaration, isFirst: boolean): Promise<boolean> {
-    const { producer, ownership, log } = this.#app;
-    const body = JSON.stringify({ queue, ...ownership, defaults, options });
+    const { producer, log } = this.#app;
+    const fields = { queue, ...this.#declarer, defaults, options };
     const request = { signal: this.#signal, deadline: isFirst ? undefined : now() };
-    const response = await declareVersion(producer.transport, this.#features(), body, request);
+    const response = await declareVersion(producer.transport, this.#features(), fields, request);
     if (!response || (isFirst && response.status === 'forbidden')) return false;
     if (response.applied.length > 0) log.info(`applied the options ${response.applied.join(', ')} to queue ${queue}`);
     this.#report(queue, response.detail);

@@ -24,6 +24,8 @@ import { Supervisor } from './supervisor.js';
 
 /** The jobs in the response to an aborted pop stay leased, so a pop that is not waiting gets time to end. A guess. */
 const POP_LINGER_MS = 500;
+/** How long the first job waits for the schedules. A broker with a full disk takes no timers. A guess. */
+const SCHEDULE_TIMEOUT_MS = 5000;
 
 /** The workers that this process has created. */
 let created = 0;
@@ -55,6 +57,7 @@ export class Worker {
   readonly #pools: Pool[];
   readonly #fetching: Promise<void>[] = [];
   #features: Features = [];
+  #declarations?: Declarations;
 
   constructor(app: Internals, options: Checked<WorkOptions>) {
     const { processes, maxMemoryMb, concurrency = processes ?? 10, graceMs = 20_000 } = options;
@@ -111,14 +114,17 @@ export class Worker {
     const { state, keeper, runner } = this.#shared;
     const fail = (error: unknown) => state.fail(error);
     const stopListening = onStopRequest(signal, () => state.stop());
-    const finished = state
-      .until(() => state.stopped)
-      .then(() => this.#finishJobs())
-      .catch(fail);
-    const closed = finished.then(() => keeper.close()).catch(fail);
+    const stopped = state.until(() => state.stopped);
+    const undeclared = stopped.then(() => this.#declarations?.stop()).catch(fail);
+    const finished = stopped.then(() => this.#finishJobs()).catch(fail);
+    const closed = finished
+      .then(() => keeper.close())
+      .catch(fail)
+      .then(() => undeclared);
     // A stop hook may close the App, so `stop` does not wait for the hooks.
     const running = { queues: this.#options.queues, stop: () => (state.stop(), closed) };
     this.#app.registry.workers.add(running);
+    this.#app.registry.warnOfUnused();
     void state.supervise(this.#serve().then(() => state.stop()));
     await Promise.all([closed, finished.then(() => runner.stop()).catch(fail)]);
     this.#app.registry.workers.delete(running);
@@ -141,10 +147,13 @@ export class Worker {
     const isolation = runner.kills ? undefined : new Isolation(this.#shared);
     const drain = this.#options.drain ? new Drain(this.#shared, [...this.#pools]) : undefined;
     const queues = new Set(this.#pools.map(({ subscription }) => sourceOf(subscription)));
-    const declarations = new Declarations(this.#app, () => this.#features, signal);
+    const declarations = (this.#declarations = new Declarations(this.#app, () => this.#features, signal));
     const declared = new Map([...queues].map((queue) => [queue, declarations.startQueue(queue)]));
+    const scheduled = Promise.all(declared.values()).then(() => declarations.startSchedules([...queues]));
+    scheduled.catch(() => undefined); // it is awaited below, unless a queue has failed
     const prepared = this.#pools.map(async (pool) => {
       await declared.get(sourceOf(pool.subscription));
+      await within(SCHEDULE_TIMEOUT_MS, scheduled);
       await this.#prepare(pool);
       const fetcher = new Fetcher(this.#shared, pool, isolation, drain);
       this.#fetching.push(state.supervise(fetcher.run()));
@@ -152,7 +161,7 @@ export class Worker {
     });
     await Promise.all(prepared);
     this.#describe();
-    await declarations.startSchedules([...queues]);
+    await scheduled;
     void state.supervise(declarations.maintain());
     await Promise.all(this.#fetching);
   }

@@ -95,6 +95,7 @@ def _end_with_supervisor() -> None:
 
 async def _serve(registry: Registry, connection: socket.socket, main_thread: _MainThread) -> None:
     channel = await Channel.open(connection)
+    registry.is_in_use = True
     subscriptions = {(each.queue, each.group): each for each in registry.subscriptions}
     loop, numbers = asyncio.get_running_loop(), itertools.count()
     responses: dict[int, Future[Any]] = {}

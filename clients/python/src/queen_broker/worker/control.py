@@ -22,6 +22,9 @@ _POP_LINGER = 0.5
 # How long a stopping worker tries to send its last acks. With the default grace period and the time
 # for interrupted handlers, this stays within 30 s.
 _FLUSH_TIMEOUT = 5
+# How long the first job waits for the schedules. A broker with a full disk takes no timers, and
+# needs its jobs to run. A guess.
+_SCHEDULE_TIMEOUT = 5
 
 
 class Control:
@@ -36,18 +39,19 @@ class Control:
             Pool(state, turns, each, registry.queue(each.source or each.queue).concurrency)
             for each in subscriptions]
         self._fetchers = [Fetcher(state, pool, registry, self._idle) for pool in self._pools]
-        self._has_queues = False
+        self._may_fetch = False
         self._has_started = False
 
     async def run(self) -> None:
         """Returns when the worker has stopped."""
         state, options = self._state, self._state.options
+        self._registry.warn_of_unused()
         if options.health_file:
             state.spawn(health.touch_file(state, Path(options.health_file)))
         if options.health_port is not None:
             state.spawn(health.serve_port(state, options.health_host, options.health_port))
         state.spawn(watch_cancellations(state))
-        state.spawn(self._declare())
+        declaring = state.spawn(self._declare())
         reports = Reports(state, self._registry.name, self._pools)
         reporting = state.spawn(reports.keep())
         fetching = [state.spawn(self._fetch(fetcher)) for fetcher in self._fetchers]
@@ -56,23 +60,33 @@ class Control:
         await self._shut_down(fetching)
         reporting.cancel()
         await reports.stop()
+        await asyncio.wait([declaring])
 
     async def _declare(self) -> None:
         state = self._state
         consumed = {pool.subscription.queue for pool in self._pools}
         declarations = Declarations(state.transport, self._registry, consumed,
                                     bool(state.options.queues))
+        applying = state.spawn(self._apply(declarations))
+        await state.until(lambda: state.stopped)
+        applying.cancel()
+        await declarations.stop()
+
+    async def _apply(self, declarations: Declarations) -> None:
         await declarations.start_queues()
-        self._has_queues = True
-        state.notify()
+        self._state.loop.call_later(_SCHEDULE_TIMEOUT, self._allow_fetching)
         await declarations.start_schedules()
         self._has_started = True
-        state.notify()
+        self._allow_fetching()
         await declarations.keep()
 
+    def _allow_fetching(self) -> None:
+        self._may_fetch = True
+        self._state.notify()
+
     async def _fetch(self, fetcher: Fetcher) -> None:
-        await self._state.until(lambda: self._has_queues or self._state.stopped)
-        if self._has_queues:
+        await self._state.until(lambda: self._may_fetch or self._state.stopped)
+        if self._may_fetch:
             await fetcher.run()
 
     def _idle(self) -> bool:

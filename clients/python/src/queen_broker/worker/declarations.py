@@ -8,10 +8,11 @@ import math
 import os
 from time import monotonic
 from urllib.parse import quote
+from uuid import uuid4
 
 from .. import compat
 from ..arguments import to_json
-from ..errors import QueenError
+from ..errors import QueenError, describe
 from ..queues import Declaration, load_settings
 from ..registry import Registry
 from ..transport import Transport
@@ -20,6 +21,7 @@ from .timers import Timers
 log = logging.getLogger(__name__)
 
 _DECLARATIONS_PER_RETENTION = 5
+_STOP_TIMEOUT = 3  # seconds; a guess
 
 
 class Declarations:
@@ -35,7 +37,8 @@ class Declarations:
         self._retention_ms = math.ceil(self._retention * 1000)
         self._queues = [each for name, each in registry.queues.items() if not each.is_empty and (
             name in consumed or each.options is not None and not is_restricted)]
-        self._timers = Timers(transport, registry, consumed, self._retention_ms)
+        self._worker = str(uuid4())  # containers may share a host name and a process id
+        self._timers = Timers(transport, registry, consumed, self._retention_ms, self._worker)
         self._features: compat.Features = frozenset()
         self._problems: dict[str, str | None] = {}  # the last one of each queue
 
@@ -71,6 +74,24 @@ class Declarations:
                 latest = -math.inf
                 log.warning("cannot declare the schedules, so old ones stay: %s", error)
 
+    async def stop(self) -> None:
+        """Lets an older version apply at once. Otherwise that waits for the retention period."""
+        if not compat.knows_live_workers(self._features):
+            return
+        bodies = [to_json(dict(self._identity(each.queue), stopped=True)) for each in self._queues]
+        requests = asyncio.gather(self._timers.stop(), *(
+            self._transport.request("declarations", body, expect="status", deadline=monotonic())
+            for body in bodies), return_exceptions=True)
+        try:
+            for result in await asyncio.wait_for(requests, _STOP_TIMEOUT):
+                if isinstance(result, Exception):
+                    raise result
+        except (QueenError, asyncio.TimeoutError) as error:
+            log.info("cannot end the worker's declarations: %s", describe(error))
+
+    def _identity(self, queue: str) -> dict[str, object]:
+        return {"queue": queue, "owner": self._registry.name or None, "worker": self._worker}
+
     async def _repeat(self, declared: Declaration) -> None:
         try:
             await self._declare(declared, is_first=False)
@@ -80,11 +101,11 @@ class Declarations:
     async def _declare(self, declared: Declaration, is_first: bool) -> bool:
         """Returns False if the broker has no versions, or if the worker's role is too low."""
         queue, keyed = declared.queue, {"keyed": True} if declared.keyed else {}
-        body = to_json({
-            "queue": queue, "owner": self._registry.name or None, "retentionMs": self._retention_ms,
+        fields = {
+            **self._identity(queue), "retentionMs": self._retention_ms,
             "defaults": {**declared.defaults, **declared.implied, **keyed},
-            "options": None if declared.options is None else {**declared.options, **keyed}})
-        response = await compat.declare_version(self._transport, self._features, body,
+            "options": None if declared.options is None else {**declared.options, **keyed}}
+        response = await compat.declare_version(self._transport, self._features, fields,
                                                 math.inf if is_first else monotonic())
         if not response or is_first and response["status"] == "forbidden":
             return False

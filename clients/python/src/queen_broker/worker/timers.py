@@ -24,13 +24,15 @@ class Timers:
     """Every worker keeps all schedules of its App, so none depends on the workers of one queue."""
 
     def __init__(
-        self, transport: Transport, registry: Registry, queues: set[str], retention_ms: int
+        self, transport: Transport, registry: Registry, queues: set[str], retention_ms: int,
+        worker: str,
     ) -> None:
         """`queues` are those that the worker consumes."""
         self._transport = transport
         self._registry = registry
         self._queues = queues
         self._retention_ms = retention_ms
+        self._worker = worker
         self._schedules = {(queue, _PREFIX + name): schedule
                            for (queue, name), schedule in registry.schedules.items()}
         self._features: compat.Features = frozenset()
@@ -62,8 +64,7 @@ class Timers:
     async def repeat(self, features: compat.Features, removes: bool) -> list[str]:
         """With `removes`, it returns the queues whose options no worker of the App declares."""
         self._features, owner = features, self._registry.name
-        is_useful = compat.repeats_timers(features, owner, bool(self._schedules))
-        if not (self._can_declare and is_useful):
+        if not self._repeats():
             return []
         fields = {"removeAfterMs": self._retention_ms} if removes and owner else {}
         # There is no second attempt, because one after an outage must not remove anything.
@@ -72,6 +73,14 @@ class Timers:
             log.info("removed %s of queue %s, which no worker declares", name, queue)
         await self._set_all(map(_key, response["missing"]))
         return list(response.get("staleQueues", ()))
+
+    async def stop(self) -> None:
+        if self._repeats() and compat.knows_live_workers(self._features):
+            await self._declare(monotonic(), {}, stopped=True)
+
+    def _repeats(self) -> bool:
+        return self._can_declare and compat.repeats_timers(self._features, self._registry.name,
+                                                           bool(self._schedules))
 
     async def _is_allowed(self, schedule: Schedule) -> bool:
         try:
@@ -90,12 +99,14 @@ class Timers:
         timers = [{"queue": key[0], "timerKey": key[1], "version": _version(schedule),
                    "messageId": message_ids.get(key)} for key, schedule in self._schedules.items()]
         body = compat.timer_declaration(self._features, self._registry.name, timers,
-                                        self._retention_ms)
+                                        self._retention_ms, self._worker)
         response = await self._transport.request(
             "timers/declare", to_json(body | fields), expect="missing", deadline=deadline)
         waiting = set(map(_key, response.get("waiting", ())))
         for queue, name in waiting - self._waiting:
-            log.warning("%s of queue %s waits, because it is an older version", name, queue)
+            log.warning("%s of queue %s waits, because it is an older version; it applies once "
+                        "the workers with newer code have stopped (see `queenctl workers`)",
+                        name, queue)
         self._waiting = waiting
         return response
 
