@@ -1,7 +1,7 @@
 // The App, and stand-ins for other services. They print their effects.
 import { App, PermanentError } from 'queen-broker';
 
-export const app = new App({ strict: true });
+export const app = new App({ name: 'workflows', strict: true });
 
 /** Applies each idempotency key once, as a payment provider does. */
 function ledger(name) {

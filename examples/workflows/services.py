@@ -1,7 +1,7 @@
 """The App, and stand-ins for other services. They print their effects."""
 from queen_broker import App, PermanentError
 
-app = App(strict=True)
+app = App(name="workflows", strict=True)
 
 
 class Ledger:
