@@ -3,8 +3,8 @@
 #pragma once
 #include "base/task.hpp"
 #include "broker/engine.hpp"
-#include "broker/queues/declarer.hpp"
 #include "broker/shared_reads.hpp"
+#include "model/declarer.hpp"
 
 #include <chrono>
 #include <optional>

@@ -3,9 +3,9 @@
 #include "base/sql_row.hpp"
 #include "base/task.hpp"
 #include "broker/engine.hpp"
-#include "broker/queues/declarer.hpp"
 #include "broker/shared_reads.hpp"
 #include "broker/timers/timer_op.hpp"
+#include "model/declarer.hpp"
 
 #include <chrono>
 #include <functional>

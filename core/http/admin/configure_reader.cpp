@@ -290,8 +290,8 @@ std::optional<std::chrono::milliseconds> read_period(BodyObject& fields, std::st
     return std::chrono::milliseconds(time);
 }
 
-broker::Declarer read_declarer(BodyObject& fields) {
-    broker::Declarer worker;
+Declarer read_declarer(BodyObject& fields) {
+    Declarer worker;
     worker.stopped = fields.boolean("stopped", false);
     if (worker.stopped || fields["worker"].given()) {
         worker.id = fields.uuid("worker");

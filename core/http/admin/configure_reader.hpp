@@ -42,7 +42,7 @@ std::optional<std::chrono::milliseconds> read_period(BodyObject& fields, std::st
                                                      std::int64_t min);
 
 /// Reads `worker` and `stopped`.
-broker::Declarer read_declarer(BodyObject& fields);
+Declarer read_declarer(BodyObject& fields);
 
 /// Invalid options do not fail this. They set the result's `error`, which becomes a condition.
 Result<broker::WorkerDeclaration> read_worker_declaration(std::string_view tenant,

@@ -3,7 +3,7 @@
 
 #include <optional>
 
-namespace queen::broker {
+namespace queen {
 
 /// The worker that sends a declaration of options or schedules.
 struct Declarer {
@@ -11,4 +11,4 @@ struct Declarer {
     bool stopped = false;   ///< the request ends its declaration, and applies nothing
 };
 
-} // namespace queen::broker
+} // namespace queen
