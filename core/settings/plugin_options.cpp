@@ -78,6 +78,13 @@ std::filesystem::path locate_plugin(Layers& layers, const std::filesystem::path&
     return {};
 }
 
+bool is_same_plugin(Layers& layers, const std::filesystem::path& one,
+                    const std::filesystem::path& other) {
+    std::error_code ignored;
+    return std::filesystem::equivalent(locate_plugin(layers, one), locate_plugin(layers, other),
+                                       ignored);
+}
+
 const PluginSettings* plugin_named(Layers& layers, std::string_view name) {
     const auto& plugins = layers.held("plugins").value.plugins;
     const auto found = std::ranges::find(plugins, name, &PluginSettings::name);
@@ -93,23 +100,17 @@ std::optional<std::string> add_fairshare(Layers& layers) {
     const auto beside = [](std::filesystem::path path) {
         return path.replace_filename("fairshare.so");
     };
-    std::error_code ignored;
-    const auto is_file_of = [&](const std::filesystem::path& file, const std::string& path) {
-        return std::filesystem::equivalent(file, locate_plugin(layers, path), ignored);
-    };
     std::string path = beside(hotlist_path);
-    auto file = locate_plugin(layers, beside(locate_plugin(layers, hotlist_path)));
-    if (file.empty()) {
-        file = locate_plugin(layers, path);
-    } else if (!is_file_of(file, path)) { // an earlier folder has another file of that name
-        path = file;
-    }
-    if (file.empty()) {
+    if (locate_plugin(layers, path).empty()) {
         return std::nullopt;
+    }
+    const auto neighbour = beside(locate_plugin(layers, hotlist_path));
+    if (!locate_plugin(layers, neighbour).empty() && !is_same_plugin(layers, neighbour, path)) {
+        path = neighbour; // an earlier folder has another file of that name
     }
     std::string name = "fairshare";
     for (; plugin_named(layers, name) != nullptr; name += "_shipped") {
-        if (is_file_of(file, plugin_named(layers, name)->path)) {
+        if (is_same_plugin(layers, path, plugin_named(layers, name)->path)) {
             return name;
         }
     }
