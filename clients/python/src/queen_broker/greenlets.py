@@ -28,6 +28,9 @@ def original(module: str, name: str) -> Any:
     return getattr(import_module(module), name)
 
 
+_import_lock = original("_thread", "RLock")()
+
+
 def hub() -> Any:
     """The scheduler in which a new thread would be a greenlet, or None if it would be real."""
     return sys.modules["gevent"].get_hub() if is_patched() else None
@@ -46,10 +49,19 @@ def start_real_thread(run: Callable[[], None]) -> None:
 def new_loop() -> asyncio.AbstractEventLoop:
     """For a thread that would start now. gevent may have patched only threads, or all but them."""
     if is_patched():
+        _load_gevent()
         return asyncio.SelectorEventLoop(_yielding_selector())
     if is_patched("selectors"):  # its selector works only in the thread that has created it
         return asyncio.SelectorEventLoop(original("selectors", "DefaultSelector")())
     return asyncio.new_event_loop()
+
+
+def _load_gevent() -> None:
+    """The patch also replaces the locks of imports, at which two real threads can then hang."""
+    with _import_lock:
+        for module in "gevent.queue", "gevent.selectors", "encodings.idna":
+            import_module(module)
+        _ = hub().resolver  # it imports on first use
 
 
 def _yielding_selector() -> Any:

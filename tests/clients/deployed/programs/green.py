@@ -54,8 +54,9 @@ def enqueue_async() -> None:
 
 def enqueue_in_real_threads() -> None:
     welcome = load().welcome
-    for _ in range(20):  # one at a time, because gevent can hang when two real threads import
-        gevent.get_hub().threadpool.apply(lambda: welcome.enqueue(to="ada"))
+    pool = gevent.get_hub().threadpool
+    for each in [pool.spawn(welcome.enqueue, to="ada") for _ in range(20)]:
+        each.get()
 
 
 def patch_in_event_loop() -> None:
