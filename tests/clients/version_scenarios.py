@@ -125,7 +125,8 @@ class Versions(Scenario):
         worker.stop()
 
     def test_a_worker_starts_while_one_broker_does_not_take_its_id(self) -> None:
-        proxy, error = self.proxy(), {"error": "nothing was changed: unknown field worker"}
+        proxy = self.proxy()
+        error = {"error": "nothing was changed: unknown field worker", "code": "bad_request"}
         proxy.inject("declarations", itertools.repeat(
             lambda body: (400, {}, error) if b'"worker"' in body else None))
         self.assertEqual(self.start(0, via=proxy, work={"drain": True}).exit_status(), 0)
