@@ -7,6 +7,7 @@ import unittest
 import urllib.error
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime, timezone
 
@@ -389,3 +390,29 @@ class WithBroker(Cases, Scenario):
                 return await handle.result_async(60)
 
         return asyncio.run(run())
+
+    def test_a_second_cancellation_starts_no_retry_beside_a_step_that_does_not_stop(self):
+        async def card():
+            self.effects.append("card")
+            while self.effects == ["card"]:
+                with suppress(asyncio.CancelledError):
+                    await asyncio.sleep(PAUSE)
+
+        async def pay():
+            step = current_job().step_async("card", card, timeout=PAUSE)
+            try:
+                await asyncio.wait([asyncio.create_task(step)])
+            except asyncio.CancelledError:  # as if the worker's own had not arrived yet
+                asyncio.get_running_loop().call_soon(asyncio.current_task().cancel)
+                raise
+
+        async def run(handle):
+            async with self.client.running(grace=1):
+                try:
+                    await handle.result_async(60)
+                finally:
+                    self.effects.append("ended")
+
+        with self.assertRaisesRegex(JobFailedError, "a retry would run beside it"):
+            asyncio.run(run(self.declare(pay).enqueue()))
+        self.assertEqual(self.effects, ["card", "ended"])

@@ -193,7 +193,12 @@ class Steps:
                 job._interrupt(job.stopping)
         finally:
             if job.interruption:
-                await replay.abort()
+                try:
+                    await replay.abort()
+                except asyncio.CancelledError:
+                    # The handler can end before the cancellation of its interruption arrives.
+                    await replay.abort()
+                    raise
 
     @contextmanager
     def _operation(self, name: str, sort: Sort) -> Iterator[Operation]:
