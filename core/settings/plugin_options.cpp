@@ -102,7 +102,11 @@ std::optional<std::string> add_fairshare(Layers& layers) {
     };
     std::string path = beside(hotlist_path);
     if (locate_plugin(layers, path).empty()) {
-        return std::nullopt;
+        // The hot-list may be a user's own, with the shipped library listed beside it.
+        const PluginSettings* listed = plugin_named(layers, "fairshare");
+        const bool is_shipped =
+            listed != nullptr && is_same_plugin(layers, "fairshare.so", listed->path);
+        return is_shipped ? std::optional(listed->name) : std::nullopt;
     }
     const auto neighbour = beside(locate_plugin(layers, hotlist_path));
     if (!locate_plugin(layers, neighbour).empty() && !is_same_plugin(layers, neighbour, path)) {

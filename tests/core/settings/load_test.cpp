@@ -164,6 +164,17 @@ TEST(Load, TheDefaultSourceMustBeALoadedPlugin) {
     EXPECT_EQ(loaded.settings.default_source_place.column, 23);
 }
 
+TEST(Load, AutoUsesTheListedFairshareBesideAHotListFromAnotherFolder) {
+    const auto keyed_source = [](const std::string& path) {
+        return accepted(
+                   "plugins: [{name: hotlist, path: /opt/hotlist.so}, {name: fairshare, path: " +
+                   path + "}]")
+            .settings.keyed_source;
+    };
+    EXPECT_EQ(keyed_source("fairshare.so"), "fairshare");
+    EXPECT_EQ(keyed_source("/opt/mine.so"), "hotlist");
+}
+
 TEST(Load, PluginOptionsKeepTheirTextOrderPlacesAndRepeats) {
     const Loaded loaded = accepted(R"(plugins:
   - name: hotlist
