@@ -7,7 +7,7 @@
 
 namespace queen::broker {
 
-/// Does the checks of sql/functions/jobs/checks.sql, and relays failure notices, until a stop is
+/// Does the checks of sql/functions/steps/checks.sql, and relays failure notices, until a stop is
 /// requested. Any broker may ask for one, so it polls their table: often while there have been some
 /// lately.
 Task<> run_job_checks(Engine& engine, std::function<void(const std::string&)> warn,

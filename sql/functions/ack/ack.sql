@@ -43,52 +43,6 @@ BEGIN
     END IF;
 END $$;
 
--- `postponed` needs the lease, so that a resend refunds nothing.
-CREATE OR REPLACE FUNCTION queen._lacks_lease(p_status text, p_lease text) RETURNS boolean
-LANGUAGE sql IMMUTABLE AS $$ SELECT p_status = 'postponed' AND p_lease = '' $$;
-
--- Records the messages that acks have given up: the dead letters p_filed with the retries that they used, and
--- p_dropped. p_offsets are those of the acks. The reason of a dead letter is its message's own error, or else
--- that of the lowest nack p_head, or else the first one given.
-CREATE OR REPLACE FUNCTION queen._give_up(
-    p_cursor queen.log_consumers, p_queue queen.queues, p_acks queen.ack_v2[], p_offsets bigint[],
-    p_messages queen.failed_message[], p_filed bigint[], p_retries integer[], p_dropped bigint[], p_head bigint)
-RETURNS void
-LANGUAGE plpgsql AS $$
-DECLARE
-    v_now timestamptz := queen._clock();
-BEGIN
-    IF p_dropped <> '{}' THEN
-        INSERT INTO queen.log_dropped SELECT p_queue.id, p_cursor.partition_id, unnest(p_dropped)
-        ON CONFLICT DO NOTHING;
-    END IF;
-    IF p_filed = '{}' THEN
-        RETURN;
-    END IF;
-    WITH reason AS (
-        SELECT p_offsets[a.ordinality] AS pos, nullif(a.error, '') AS error, a.task, a.error_type, a.ordinality AS n
-        FROM unnest(p_acks) WITH ORDINALITY a WHERE a.status <> 'completed')
-    INSERT INTO queen.log_dlq
-        (queue_id, partition_id, consumer_group, "offset", message_id, transaction_id, trace_id,
-         producer_sub, payload, encrypted, error, retry_count, created_at, failed_at, priority, job_id, task,
-         error_type)
-    SELECT p_queue.id, m.partition_id, p_cursor.consumer_group, f.pos, m.message_id, m.transaction_id,
-           nullif(m.trace_id, '00000000-0000-0000-0000-000000000000'), nullif(m.producer_sub, ''),
-           m.payload, m.encrypted,
-           coalesce(own.error,
-                    (SELECT r.error FROM reason r WHERE r.error IS NOT NULL
-                     ORDER BY r.pos IS DISTINCT FROM p_head, r.n LIMIT 1),
-                    'Retries exhausted'),
-           f.retries, m.created_at, v_now,
-           CASE WHEN p_cursor.top_priority > 0 THEN queen._priority_at(m.partition_id, f.pos) END,
-           queen._shown_job_id(j.job_id), coalesce(own.task, j.task), own.error_type
-    FROM unnest(p_filed, p_retries) AS f (pos, retries)
-    JOIN unnest(p_messages) m ON m."offset" = f.pos AND m.partition_id = p_cursor.partition_id
-    LEFT JOIN (SELECT DISTINCT ON (r.pos) * FROM reason r ORDER BY r.pos, r.error IS NULL, r.n) own ON own.pos = f.pos
-    LEFT JOIN LATERAL (SELECT * FROM queen._job_at(m.partition_id, f.pos) WHERE p_cursor.tracks) j ON true
-    ORDER BY f.pos;
-END $$;
-
 -- Applies acks of one cursor, and returns a result for each of their sets. The acks of a set are adjacent.
 --
 -- With p_once the acks belong to a transaction, whose effects must not repeat. An ack then has the
@@ -134,4 +88,110 @@ BEGIN
                          GROUP BY (p_acks[i]).n ORDER BY min(i)) s,
                         queen._ack(s.acks, p_messages, p_final, p_once) r;
     END IF;
+END $$;
+
+-- Has the effect of _ack with a `completed` ack of each of the completions' offsets. p_once is that of _ack.
+-- Returns a result for each completion that it has applied, numbered by its position.
+--
+-- It skips a completion that is not the plain case, or whose partition is not the tenant's. The broker then calls
+-- log_ack_v3, which reports the reason for each message.
+CREATE OR REPLACE FUNCTION queen._complete(p_completions queen.completion[], p_once boolean, p_now timestamptz)
+RETURNS queen.ack_result[]
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_individual integer := 0;
+    v_results    queen.ack_result[] := '{}';
+BEGIN
+    FOR i IN 1..cardinality(p_completions) LOOP
+        v_individual := v_individual + (p_completions[i]).individual::integer;
+    END LOOP;
+    IF v_individual > 0 THEN
+        v_results := v_results || queen._complete_individually(p_completions, p_now);
+    END IF;
+    IF v_individual < cardinality(p_completions) THEN
+        v_results := array_cat(v_results, queen._complete_batches(p_completions, p_once, p_now));
+    END IF;
+    RETURN v_results;
+END $$;
+
+-- Calls _ack for each cursor, in the lock order. p_messages and p_final are for dead letters. p_unstarted has the
+-- positions of the acks whose jobs never started.
+--
+-- Without p_wait, it also skips acks by id without a lease on a cursor that nobody holds, because the search
+-- for their messages is not bounded.
+CREATE OR REPLACE FUNCTION queen.log_ack_v3(
+    p_acks queen.ack_v2[], p_wait boolean, p_messages queen.failed_message[], p_final boolean,
+    p_unstarted bigint[] DEFAULT '{}')
+RETURNS SETOF queen.ack_result
+LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+    v_at record;
+BEGIN
+    FOR v_at IN
+        SELECT (p_acks[i]).partition_id AS pid, (p_acks[i]).consumer_group AS grp, (p_acks[i]).tenant,
+               array_agg(p_acks[i] ORDER BY i) AS acks,
+               array_agg(p_acks[i]) FILTER (WHERE i = ANY (p_unstarted)) AS unstarted,
+               bool_or((p_acks[i]).lease = '' AND (p_acks[i])."offset" IS NULL) AS searches
+        FROM generate_subscripts(p_acks, 1) i GROUP BY 1, 2, 3 ORDER BY 1, 2, 3
+    LOOP
+        IF NOT p_wait THEN
+            IF v_at.searches THEN
+                CONTINUE WHEN NOT EXISTS (SELECT FROM queen._cursor(v_at.pid, v_at.grp) c
+                                          WHERE queen._is_leased(c.whole, queen._clock()));
+            END IF;
+            -- Another tenant's cursor is not locked, and _ack rejects its acks.
+            CONTINUE WHEN EXISTS (SELECT FROM queen._partition_names(v_at.pid) p
+                                  WHERE CASE WHEN p.tenant_id = v_at.tenant
+                                             THEN NOT queen._lock_cursor_now(v_at.pid, v_at.grp) END);
+        END IF;
+        IF v_at.unstarted IS NULL THEN
+            RETURN QUERY SELECT * FROM queen._ack(v_at.acks, p_messages, p_final, false);
+        ELSE
+            RETURN QUERY SELECT * FROM queen._ack_with_refunds(v_at.acks, v_at.unstarted, p_messages, p_final);
+        END IF;
+    END LOOP;
+END $$;
+
+-- _ack for acks among which p_unstarted say that their jobs never started. Such an ack gets a refund if it ends its
+-- message's live lease, so a resent one gets none.
+CREATE OR REPLACE FUNCTION queen._ack_with_refunds(
+    p_acks queen.ack_v2[], p_unstarted queen.ack_v2[], p_messages queen.failed_message[], p_final boolean)
+RETURNS SETOF queen.ack_result
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_at      record := queen._lock_for_ack((p_acks[1]).tenant, (p_acks[1]).partition_id, (p_acks[1]).consumer_group,
+                                            cardinality(p_messages) > 0);
+    v_queue   queen.queues := v_at.settings;
+    v_limits  queen.key_rules := queen._key_rules(v_queue, v_at.partition);
+    v_now     timestamptz := queen._clock();
+    v_offsets bigint[];
+    v_times   timestamptz[];  -- of their charges
+    v_refunds queen.charge[];
+    v_results queen.ack_result[];
+    v_result  queen.ack_result;
+BEGIN
+    IF (v_at.cursor).unfinished > 0 AND coalesce(v_queue.rate_gap, v_limits.gap) IS NOT NULL THEN
+        SELECT array_agg(a.pos), array_agg(r.charged_at) INTO v_offsets, v_times
+        FROM unnest(queen._run_offsets(v_at.cursor, v_queue, p_unstarted)) WITH ORDINALITY AS a (pos, n),
+             queen._run_at(v_at.cursor, a.pos) r
+        WHERE r.lease = (p_unstarted[a.n]).lease AND queen._run_is_leased(r, v_now) AND r.charged_at IS NOT NULL;
+    END IF;
+    v_results := ARRAY(SELECT r FROM queen._ack(p_acks, p_messages, p_final, false) r);
+    v_refunds := ARRAY(SELECT ROW(m.at, count(DISTINCT m.pos))::queen.charge
+                       FROM unnest(v_offsets, v_times) AS m (pos, at)
+                       WHERE (SELECT r.lease FROM queen._run_at(v_at.cursor, m.pos) r) IS NULL
+                       GROUP BY m.at ORDER BY m.at DESC);
+    IF v_refunds <> '{}' AND v_queue.rate_gap IS NOT NULL THEN
+        PERFORM queen._add_credit(v_queue.id, (v_at.cursor).consumer_group, 0, v_refunds);
+    END IF;
+    IF v_refunds <> '{}' AND v_limits.gap IS NOT NULL THEN
+        PERFORM queen._refund_key(v_at.cursor, v_limits, v_refunds, v_queue.rates_changed_at, v_now);
+    END IF;
+    FOREACH v_result IN ARRAY v_results LOOP
+        IF v_refunds <> '{}' THEN  -- pops that wait for a rate would sleep until its next token
+            v_result.freed := true;
+            v_result.covered := false;
+        END IF;
+        RETURN NEXT v_result;
+    END LOOP;
 END $$;

@@ -1,23 +1,5 @@
 -- Finds, extends and releases leases.
 
--- The cursors on which a worker holds a live lease. A null tenant matches any.
-CREATE OR REPLACE FUNCTION queen._leased_cursors(p_tenant uuid, p_worker text, p_now timestamptz)
-RETURNS TABLE (partition_id uuid, consumer_group text)
-LANGUAGE sql STABLE AS $$
-    SELECT l.partition_id, l.consumer_group
-    FROM queen.log_leases l,
-         queen._cursor(l.partition_id, l.consumer_group) c,
-         queen._partition_names(l.partition_id) p
-    WHERE l.worker_id = p_worker AND queen._is_leased_by(c.whole, p_worker, p_now)
-      AND p.tenant_id = coalesce(p_tenant, p.tenant_id)
-    UNION
-    SELECT l.partition_id, l.consumer_group
-    FROM (SELECT DISTINCT r.partition_id, r.consumer_group FROM queen.log_runs r
-          WHERE r.lease = p_worker AND queen._is_live(r.visible_at, p_now)) l,
-         queen._partition_names(l.partition_id) p
-    WHERE p.tenant_id = coalesce(p_tenant, p.tenant_id)
-$$;
-
 -- The messages of a lease whose jobs are cancelled. The planner inlines this.
 CREATE OR REPLACE FUNCTION queen._cancelled_under(p_tenant uuid, p_lease text)
 RETURNS TABLE (partition_id uuid, "offset" bigint)

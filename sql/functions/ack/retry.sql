@@ -27,3 +27,49 @@ LANGUAGE sql IMMUTABLE AS $$
         WHEN q.dead_letter_queue OR q.dlq_after_max_retries THEN 'dead_letter'
         ELSE 'drop' END
 $$;
+
+-- `postponed` needs the lease, so that a resend refunds nothing.
+CREATE OR REPLACE FUNCTION queen._lacks_lease(p_status text, p_lease text) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT p_status = 'postponed' AND p_lease = '' $$;
+
+-- Records the messages that acks have given up: the dead letters p_filed with the retries that they used, and
+-- p_dropped. p_offsets are those of the acks. The reason of a dead letter is its message's own error, or else
+-- that of the lowest nack p_head, or else the first one given.
+CREATE OR REPLACE FUNCTION queen._give_up(
+    p_cursor queen.log_consumers, p_queue queen.queues, p_acks queen.ack_v2[], p_offsets bigint[],
+    p_messages queen.failed_message[], p_filed bigint[], p_retries integer[], p_dropped bigint[], p_head bigint)
+RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_now timestamptz := queen._clock();
+BEGIN
+    IF p_dropped <> '{}' THEN
+        INSERT INTO queen.log_dropped SELECT p_queue.id, p_cursor.partition_id, unnest(p_dropped)
+        ON CONFLICT DO NOTHING;
+    END IF;
+    IF p_filed = '{}' THEN
+        RETURN;
+    END IF;
+    WITH reason AS (
+        SELECT p_offsets[a.ordinality] AS pos, nullif(a.error, '') AS error, a.task, a.error_type, a.ordinality AS n
+        FROM unnest(p_acks) WITH ORDINALITY a WHERE a.status <> 'completed')
+    INSERT INTO queen.log_dlq
+        (queue_id, partition_id, consumer_group, "offset", message_id, transaction_id, trace_id,
+         producer_sub, payload, encrypted, error, retry_count, created_at, failed_at, priority, job_id, task,
+         error_type)
+    SELECT p_queue.id, m.partition_id, p_cursor.consumer_group, f.pos, m.message_id, m.transaction_id,
+           nullif(m.trace_id, '00000000-0000-0000-0000-000000000000'), nullif(m.producer_sub, ''),
+           m.payload, m.encrypted,
+           coalesce(own.error,
+                    (SELECT r.error FROM reason r WHERE r.error IS NOT NULL
+                     ORDER BY r.pos IS DISTINCT FROM p_head, r.n LIMIT 1),
+                    'Retries exhausted'),
+           f.retries, m.created_at, v_now,
+           CASE WHEN p_cursor.top_priority > 0 THEN queen._priority_at(m.partition_id, f.pos) END,
+           queen._shown_job_id(j.job_id), coalesce(own.task, j.task), own.error_type
+    FROM unnest(p_filed, p_retries) AS f (pos, retries)
+    JOIN unnest(p_messages) m ON m."offset" = f.pos AND m.partition_id = p_cursor.partition_id
+    LEFT JOIN (SELECT DISTINCT ON (r.pos) * FROM reason r ORDER BY r.pos, r.error IS NULL, r.n) own ON own.pos = f.pos
+    LEFT JOIN LATERAL (SELECT * FROM queen._job_at(m.partition_id, f.pos) WHERE p_cursor.tracks) j ON true
+    ORDER BY f.pos;
+END $$;

@@ -1,4 +1,4 @@
--- Reports on the current state. They count partitions as queues/figures.sql does, and
+-- Reports on the current state. They count partitions as statistics/counts.sql does, and
 -- use its terms. Nothing here writes.
 
 -- Queen MQ's command-line client reads the message counts at the top level of a queue or partition.

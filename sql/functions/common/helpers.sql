@@ -38,14 +38,6 @@ LANGUAGE sql STABLE PARALLEL SAFE AS $$
     SELECT to_char(p_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"')
 $$;
 
--- The hashes of a sidecar row: idx from zero, h of 16 bytes.
-CREATE OR REPLACE FUNCTION queen.log_unnest_hashes(p_hashes bytea)
-RETURNS TABLE (idx integer, h bytea)
-LANGUAGE sql IMMUTABLE PARALLEL SAFE ROWS 100 AS $$
-    SELECT i, substring(p_hashes FROM i * 16 + 1 FOR 16)
-    FROM generate_series(0, octet_length(p_hashes) / 16 - 1) AS i
-$$;
-
 -- The labels of a queue that was not configured: the first two parts of its dotted name.
 CREATE OR REPLACE FUNCTION queen._labels(p_name text, OUT namespace text, OUT task text)
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
@@ -66,41 +58,9 @@ LANGUAGE sql STABLE STRICT AS $$
     FROM (SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint AS next) s
 $$;
 
--- Where a paged command continues, as the text that clients pass back.
-CREATE OR REPLACE FUNCTION queen._page_cursor(VARIADIC p_keys text[]) RETURNS text
-LANGUAGE sql STABLE AS $$ SELECT encode(convert_to(array_to_string(p_keys, E'\n'), 'UTF8'), 'hex') $$;
-
--- The keys of such a cursor, which must have the types p_types. Null for the first page.
-CREATE OR REPLACE FUNCTION queen._page_keys(p_cursor text, VARIADIC p_types regtype[]) RETURNS text[]
-LANGUAGE plpgsql STABLE STRICT AS $$
-DECLARE
-    v_keys text[];
-BEGIN
-    v_keys := string_to_array(convert_from(decode(p_cursor, 'hex'), 'UTF8'), E'\n');
-    IF cardinality(v_keys) <> cardinality(p_types) THEN
-        RAISE data_exception;
-    END IF;
-    FOR i IN 1..cardinality(v_keys) LOOP
-        EXECUTE format('SELECT %L::%s', v_keys[i], p_types[i]);
-    END LOOP;
-    RETURN v_keys;
-EXCEPTION WHEN data_exception THEN
-    RAISE EXCEPTION 'after must be the next value of a previous response' USING ERRCODE = 'QARG0';
-END $$;
-
--- A null filter selects every name, and an empty one selects a missing name.
-CREATE OR REPLACE FUNCTION queen._selects_name(p_wanted text, p_name text) RETURNS boolean
-LANGUAGE sql IMMUTABLE AS $$ SELECT p_wanted IS NULL OR p_wanted = coalesce(p_name, '') $$;
-
--- Whether the last failure of a message is among those selected.
-CREATE OR REPLACE FUNCTION queen._selects_failure(s queen.selection_v2, p_task text, p_error_type text, p_error text)
-RETURNS boolean
-LANGUAGE sql IMMUTABLE AS $$
-    SELECT queen._selects_name(s.task, p_task) AND queen._selects_name(s.error_type, p_error_type)
-           AND (s.error IS NULL OR strpos(coalesce(p_error, ''), s.error) > 0)
-           AND (s.error_place IS NULL OR s.error_place = coalesce(queen._error_place(p_error), ''))
+-- Whole seconds since p_then, none below zero: a clock that was set back is no lag.
+CREATE OR REPLACE FUNCTION queen._seconds_since(p_then timestamptz, p_now timestamptz)
+RETURNS bigint
+LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
+    SELECT greatest(floor(extract(epoch FROM p_now - p_then)), 0)::bigint
 $$;
-
--- How many rows one page of a selection examines. Searching the errors costs several times as much.
-CREATE OR REPLACE FUNCTION queen._page_budget(s queen.selection_v2) RETURNS integer
-LANGUAGE sql IMMUTABLE AS $$ SELECT CASE WHEN s.error IS NULL AND s.error_place IS NULL THEN 10000 ELSE 2000 END $$;

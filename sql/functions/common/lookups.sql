@@ -45,71 +45,36 @@ LANGUAGE sql STABLE AS $$
     ORDER BY c.consumer_group DESC LIMIT 1
 $$;
 
--- Hashes of transaction ids are stored in the row of their segment. They are in log_txns instead if
--- retention has removed the segment, or if an earlier release wrote it.
-
--- The row of hashes that holds an offset.
-CREATE OR REPLACE FUNCTION queen._hash_row(p_pid uuid, p_offset bigint)
-RETURNS TABLE (base_offset bigint, created_at timestamptz)
+-- The id of one queue, or with a null name those of all queues of the tenant.
+CREATE OR REPLACE FUNCTION queen._queue_ids(p_tenant uuid, p_name text) RETURNS uuid[]
 LANGUAGE sql STABLE AS $$
-    (SELECT s.base_offset, s.created_at FROM queen.log_segments s
-     WHERE s.partition_id = p_pid AND s.base_offset <= p_offset
-     ORDER BY s.base_offset DESC LIMIT 1)
+    SELECT ARRAY(SELECT q.id FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_name
+                 UNION ALL
+                 SELECT q.id FROM queen.queues q WHERE q.tenant_id = p_tenant AND p_name IS NULL)
+$$;
+
+-- The id of a partition, or null. Without statistics every index that begins with queue_id looks
+-- equally good; the range and the order leave only the one on the name.
+CREATE OR REPLACE FUNCTION queen._partition_id(p_qid uuid, p_name text) RETURNS uuid
+LANGUAGE sql STABLE STRICT SET enable_sort = off AS $$
+    SELECT p.id FROM queen._partition_by_name(p_qid, p_name) p
+$$;
+
+-- The partitions of a queue. If p_pids is not null, only those, which must belong to the queue.
+CREATE OR REPLACE FUNCTION queen._partitions_of(p_qid uuid, p_pids uuid[])
+RETURNS SETOF queen.log_partitions
+LANGUAGE sql STABLE AS $$
+    SELECT * FROM queen.log_partitions l WHERE p_pids IS NULL AND l.queue_id = p_qid
     UNION ALL
-    (SELECT t.base_offset, t.created_at FROM queen.log_txns t
-     WHERE t.partition_id = p_pid AND t.base_offset <= p_offset
-     ORDER BY t.base_offset DESC LIMIT 1)
-    LIMIT 1
+    SELECT l.* FROM unnest(p_pids) AS u (id),
+                    LATERAL (SELECT * FROM queen.log_partitions l WHERE l.id = u.id OFFSET 0) l
+    WHERE p_pids IS NOT NULL
 $$;
 
--- The rows of hashes that begin in a range of offsets, in no particular order.
-CREATE OR REPLACE FUNCTION queen._hash_rows_from(p_pid uuid, p_first bigint, p_last bigint)
-RETURNS SETOF queen.log_txns
+CREATE OR REPLACE FUNCTION queen._find_partition(p_tenant uuid, p_queue text, p_name text)
+RETURNS TABLE (id uuid, last_offset bigint, log_start bigint)
 LANGUAGE sql STABLE AS $$
-    SELECT * FROM queen.log_txns t
-    WHERE t.partition_id = p_pid AND t.base_offset BETWEEN p_first AND p_last
-    UNION ALL
-    SELECT s.partition_id, s.base_offset, s.end_offset, s.created_at, s.hashes FROM queen.log_segments s
-    WHERE s.partition_id = p_pid AND s.base_offset BETWEEN p_first AND p_last AND s.hashes IS NOT NULL
+    SELECT p.id, p.last_offset, p.log_start
+    FROM queen.queues q, queen._partition_by_name(q.id, p_name) p
+    WHERE q.tenant_id = p_tenant AND q.name = p_queue
 $$;
-
--- The first segment that holds p_offset or a later offset. Each branch takes one index step, so the
--- cost does not depend on how much of the partition has been consumed.
-CREATE OR REPLACE FUNCTION queen._next_segment(p_pid uuid, p_offset bigint)
-RETURNS TABLE (base_offset bigint, created_at timestamptz)
-LANGUAGE sql STABLE AS $$
-    (SELECT h.base_offset, h.created_at
-     FROM (SELECT s.base_offset, s.end_offset, s.created_at FROM queen.log_segments s
-           WHERE s.partition_id = p_pid AND s.base_offset <= p_offset
-           ORDER BY s.base_offset DESC LIMIT 1) h
-     WHERE h.end_offset >= p_offset)
-    UNION ALL
-    (SELECT s.base_offset, s.created_at FROM queen.log_segments s
-     WHERE s.partition_id = p_pid AND s.base_offset > p_offset
-     ORDER BY s.base_offset LIMIT 1)
-    LIMIT 1
-$$;
-
--- Retention leaves the row of a freed segment in place, as an empty one that is meant for no group.
-CREATE OR REPLACE FUNCTION queen._is_freed(p_only_group text) RETURNS boolean
-LANGUAGE sql IMMUTABLE AS $$ SELECT p_only_group IS NOT DISTINCT FROM '' $$;
-
--- The segment that holds an offset, or no row once retention took it.
-CREATE OR REPLACE FUNCTION queen.log_segment_at_v1(p_pid uuid, p_offset bigint)
-RETURNS TABLE (base_offset bigint, end_offset bigint, created_at timestamptz, blob bytea)
-LANGUAGE sql STABLE AS $$
-    SELECT s.base_offset, s.end_offset, s.created_at, s.blob
-    FROM (SELECT * FROM queen.log_segments l
-          WHERE l.partition_id = p_pid AND l.base_offset <= p_offset
-          ORDER BY l.base_offset DESC LIMIT 1) s
-    WHERE s.end_offset >= p_offset AND NOT queen._is_freed(s.only_group)
-$$;
-
--- log_segment_at_v1 for several offsets. The rows are numbered by their position in the input.
-CREATE OR REPLACE FUNCTION queen.log_segments_at_v1(p_pids uuid[], p_offsets bigint[])
-RETURNS TABLE (n integer, base_offset bigint, end_offset bigint, created_at timestamptz, blob bytea)
-LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
-BEGIN
-    RETURN QUERY SELECT i, s.* FROM generate_subscripts(p_pids, 1) i,
-                                    queen.log_segment_at_v1(p_pids[i], p_offsets[i]) s;
-END $$;

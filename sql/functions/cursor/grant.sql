@@ -1,25 +1,8 @@
--- The write stage of a claim; see functions/claim/round.sql.
+-- The write stage of a claim; see functions/claim/individual/round.sql.
 
 -- Whether the messages of a claim stay unfinished. The others were taken with auto-ack.
 CREATE OR REPLACE FUNCTION queen._is_lease(c queen.granted, p_pops queen.pop[]) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$ SELECT NOT (p_pops[c.pop]).auto_ack OR c.kind = 'exhausted' $$;
-
--- The first run of a cursor that has any.
-CREATE OR REPLACE FUNCTION queen._first_run(p_pid uuid, p_group text, p_top_priority integer, p_committed bigint)
-RETURNS queen.log_runs
-LANGUAGE plpgsql STABLE AS $$
-DECLARE
-    v_first queen.log_runs;
-    v_run   queen.log_runs;
-BEGIN
-    FOR v_priority IN 0..coalesce(p_top_priority, 0) LOOP
-        SELECT * INTO v_run FROM queen._runs_from(p_pid, p_group, v_priority, p_committed + 1) LIMIT 1;
-        IF v_first.offsets IS NULL OR v_run.offsets < v_first.offsets THEN
-            v_first := v_run;
-        END IF;
-    END LOOP;
-    RETURN v_first;
-END $$;
 
 -- Takes the claims out of their stored runs, and stores their leases. Claims take a run from its start, and an offset
 -- that they have passed has no message for the group. Returns, by key, how many offsets have left those runs.

@@ -1,11 +1,5 @@
 -- Starts leases.
 
--- The length of a lease: what the pop asks for, else the queue's setting, else a minute.
-CREATE OR REPLACE FUNCTION queen._lease_seconds(p_asked integer, p_queue integer) RETURNS integer
-LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
-    SELECT coalesce(nullif(greatest(p_asked, 0), 0), nullif(greatest(p_queue, 0), 0), 60)
-$$;
-
 -- Leases the batches of the claims with the verdict `took`, and returns those claims with their attempt. If
 -- two pops took the same cursor, only one of them is returned. A claim without a batch_start is empty, and is
 -- not a delivery.

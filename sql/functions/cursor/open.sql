@@ -52,26 +52,6 @@ BEGIN
     RETURN true;
 END $$;
 
--- Prepares a locked cursor for a claim: it passes the messages that have expired since their last delivery,
--- fills in the columns that are null without runs, and sorts the new messages up to p_jobs_to by priority.
-CREATE OR REPLACE FUNCTION queen._open_cursor(
-    INOUT p_cursor queen.log_consumers, p_queue queen.queues, p_jobs_to bigint, p_now timestamptz)
-LANGUAGE plpgsql AS $$
-BEGIN
-    IF p_cursor.unfinished > 0 AND queen._may_redeliver(p_cursor, p_now) AND queen._lifetime(p_queue) > 0 THEN
-        p_cursor := queen._drop_expired(
-            p_cursor, queen._expired_until(p_cursor.partition_id, queen._lifetime(p_queue), p_cursor.committed,
-                                           p_cursor.delivered_to, p_now),
-            CASE WHEN queen._max_wait(p_queue) = queen._lifetime(p_queue) THEN p_queue END);
-    END IF;
-    IF p_cursor.unfinished IS NULL THEN
-        p_cursor := queen._opened(p_cursor, p_queue.ordering = 'none');
-    END IF;
-    IF p_jobs_to > p_cursor.delivered_to AND p_cursor.shared AND queen._takes_new(p_cursor, p_queue) THEN
-        p_cursor := queen._sort_by_priority(p_cursor, queen._last_due(p_cursor, p_queue, p_jobs_to, p_now), p_now);
-    END IF;
-END $$;
-
 -- The last offset up to p_last that the queue's delay lets an open cursor deliver.
 CREATE OR REPLACE FUNCTION queen._last_due(c queen.log_consumers, q queen.queues, p_last bigint, p_now timestamptz)
 RETURNS bigint
@@ -79,7 +59,3 @@ LANGUAGE sql STABLE AS $$
     SELECT CASE WHEN q.delayed_processing = 0 OR p_last <= c.delivered_to THEN p_last ELSE queen._offset_until(
         c.partition_id, queen._older(p_now, q.delayed_processing), c.delivered_to, p_last) END
 $$;
-
--- Whether a cursor delivers new messages. After a change of mode, those of the old mode finish first.
-CREATE OR REPLACE FUNCTION queen._takes_new(c queen.log_consumers, q queen.queues) RETURNS boolean
-LANGUAGE sql IMMUTABLE AS $$ SELECT q.ack_mode = 'individual' AND c.shared = (q.ordering = 'none') $$;

@@ -60,3 +60,26 @@ BEGIN
     p_cursor.total_consumed := p_cursor.total_consumed + p_count;
     p_cursor.full_until := NULL;
 END $$;
+
+-- Cuts each run down to its part of p_rests, and counts p_counts messages of each cursor as finished.
+CREATE OR REPLACE FUNCTION queen._write_completions(
+    p_cursors tid[], p_counts integer[], p_runs tid[], p_rests int8multirange[])
+RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF '{}' <> ANY (p_rests) THEN  -- these rows move, so the DELETE passes them
+        UPDATE queen.log_runs r SET offsets = r.offsets * u.rest FROM unnest(p_runs, p_rests) AS u (tid, rest)
+        WHERE r.ctid = u.tid AND r.offsets && u.rest;
+    END IF;
+    DELETE FROM queen.log_runs r WHERE r.ctid = ANY (p_runs);
+    UPDATE queen.log_consumers k SET
+        committed = CASE WHEN k.unfinished = u.count THEN k.delivered_to ELSE lower((queen._first_run(
+            k.partition_id, k.consumer_group, k.top_priority, k.committed)).offsets) - 1 END,
+        lease_expires_at = CASE WHEN k.unfinished > u.count THEN k.lease_expires_at END,
+        delivered_to = CASE WHEN k.unfinished > u.count THEN k.delivered_to END,
+        shared = CASE WHEN k.unfinished > u.count THEN k.shared END,
+        top_priority = CASE WHEN k.unfinished > u.count THEN k.top_priority END,
+        tracks = CASE WHEN k.unfinished > u.count THEN k.tracks END,
+        unfinished = nullif(k.unfinished - u.count, 0), total_consumed = k.total_consumed + u.count, full_until = NULL
+    FROM unnest(p_cursors, p_counts) AS u (tid, count) WHERE k.ctid = u.tid;
+END $$;

@@ -106,3 +106,13 @@ BEGIN
           AND k.expired_to IS DISTINCT FROM p_offset
         FOR NO KEY UPDATE SKIP LOCKED));
 END $$;
+
+-- Copies the counts of a run to its jobs among p_offsets, whose messages leave it without an ack.
+CREATE OR REPLACE FUNCTION queen._keep_attempts(p_run queen.log_runs, p_offsets int8multirange) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF p_run.first_at IS NOT NULL THEN
+        UPDATE queen.jobs j SET started_at = least(j.started_at, p_run.first_at), attempts = p_run.attempts
+        WHERE j.ctid = ANY (ARRAY(SELECT a.tid FROM queen._jobs_in(p_run.partition_id, p_offsets) a));
+    END IF;
+END $$;

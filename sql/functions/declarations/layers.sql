@@ -12,14 +12,6 @@ $$;
 CREATE OR REPLACE FUNCTION queen._structural_options() RETURNS text[]
 LANGUAGE sql IMMUTABLE AS $$ SELECT ARRAY['ordering', 'ackMode', 'keyed', 'encryptionEnabled'] $$;
 
-CREATE OR REPLACE FUNCTION queen._option_names(p_options jsonb) RETURNS text[]
-LANGUAGE sql IMMUTABLE AS $$ SELECT ARRAY(SELECT jsonb_object_keys(p_options) ORDER BY 1) $$;
-
-CREATE OR REPLACE FUNCTION queen._only_options(p_options jsonb, p_names text[]) RETURNS jsonb
-LANGUAGE sql STABLE AS $$
-    SELECT coalesce(jsonb_object_agg(o.key, o.value), '{}') FROM jsonb_each(p_options) o WHERE o.key = ANY (p_names)
-$$;
-
 -- The names of those of p_options that p_others lacks, or has with another value.
 CREATE OR REPLACE FUNCTION queen._differing_options(p_options jsonb, p_others jsonb) RETURNS text[]
 LANGUAGE sql IMMUTABLE AS $$

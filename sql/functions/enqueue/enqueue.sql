@@ -82,6 +82,7 @@ BEGIN
         PERFORM queen._raise_frozen('55006');
     END IF;
 END $$;
+
 REVOKE ALL ON FUNCTION queen.enqueue(text, jsonb, text, text, jsonb) FROM PUBLIC;
 
 -- The elements of a batch as columns, numbered from 0.
@@ -201,6 +202,7 @@ BEGIN
     FROM queen._enqueue_items(items) i ORDER BY i.n;
     PERFORM queen._raise_frozen('55006') FROM queen.frozen_tenants f WHERE f.tenant_id = tenant;
 END $$;
+
 REVOKE ALL ON FUNCTION queen.enqueue_for_tenant(uuid, jsonb) FROM PUBLIC;
 
 -- Enqueues an array of push items for the default tenant.

@@ -12,27 +12,6 @@
 -- Assumes READ COMMITTED. Raises 22023 for an unknown subscription mode, and 22007 or 22008 for an
 -- invalid time.
 
--- What a pop says about where a new group begins. Modes: all, new, timestamp; at: their time.
-CREATE OR REPLACE FUNCTION queen._subscription(
-    p_mode text, p_from text, OUT mode text, OUT at timestamptz)
-LANGUAGE plpgsql AS $$
-BEGIN
-    IF coalesce(p_mode, '') NOT IN ('', 'all', 'new', 'new-only', 'new_only', 'newonly') THEN
-        RAISE EXCEPTION 'unknown subscriptionMode "%"; allowed: all, new', p_mode
-            USING ERRCODE = '22023';
-    END IF;
-    IF coalesce(p_from, '') NOT IN ('', 'now') THEN
-        mode := 'timestamp';
-        at := p_from::timestamptz;
-    ELSIF p_from = 'now' OR p_mode IN ('new', 'new-only', 'new_only', 'newonly') THEN
-        mode := 'new';
-        at := queen._clock();
-    ELSE
-        mode := 'all';
-        at := 'epoch';
-    END IF;
-END $$;
-
 -- A subscription to new messages is a time, and must hold when the clock is set back. Its time is
 -- therefore later than every stored message, and no later message gets an earlier timestamp. These two
 -- functions give the bounds. Ordinarily the clock is later than both.
@@ -61,25 +40,6 @@ CREATE OR REPLACE FUNCTION queen._conflates(p_group text, p_asked boolean) RETUR
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
     SELECT p_group <> '__QUEUE_MODE__' AND coalesce(p_asked, false)
 $$;
-
--- The cursor of a group that begins at p_at: just before the first segment that is not older, or at
--- the end. Most groups begin at one of the two ends; the others need a binary search. The partition's
--- values are the caller's snapshot, so a later push stays ahead of the cursor.
-CREATE OR REPLACE FUNCTION queen._offset_before(
-    p_pid uuid, p_at timestamptz, p_log_start bigint, p_last_offset bigint, p_newest timestamptz)
-RETURNS bigint
-LANGUAGE plpgsql STABLE AS $$
-BEGIN
-    IF p_newest < p_at THEN
-        RETURN p_last_offset;
-    END IF;
-    RETURN coalesce((SELECT CASE WHEN s.created_at >= p_at THEN s.base_offset - 1
-                                 ELSE queen._offset_until(p_pid, p_at - interval '1 microsecond',
-                                                          s.base_offset - 1, p_last_offset) END
-                     FROM queen.log_segments s
-                     WHERE s.partition_id = p_pid AND s.base_offset >= p_log_start
-                     ORDER BY s.base_offset LIMIT 1), p_last_offset);
-END $$;
 
 -- Registers a group with a queue and creates its cursor in every partition. This happens once, on
 -- the group's first wildcard or discovery pop. Returns whether the group conflates, as that pop
@@ -131,43 +91,6 @@ BEGIN
           FOR KEY SHARE SKIP LOCKED) p
     ON CONFLICT (partition_id, consumer_group) DO NOTHING;
     RETURN v_is;
-END $$;
-
--- Creates a group's cursor in one partition. Returns false if that would require waiting for a lock.
--- The cursor starts at the stored subscription, or else at the one that this pop requests, or else
--- at the beginning. Queue mode always starts at the beginning.
-CREATE OR REPLACE FUNCTION queen._create_cursor(
-    p_qid uuid, p_pid uuid, p_group text, p_mode text, p_at timestamptz)
-RETURNS boolean
-LANGUAGE plpgsql AS $$
-DECLARE
-    v_part   record;
-    v_stored timestamptz;
-    v_seed   bigint := -1;
-BEGIN
-    IF NOT queen._try_lock_new_cursor(p_qid, p_pid, p_group) THEN
-        RETURN false;
-    END IF;
-    SELECT p.log_start, p.last_offset, p.newest_at INTO v_part
-    FROM queen.log_partitions p WHERE p.id = p_pid FOR KEY SHARE SKIP LOCKED;
-    IF NOT FOUND THEN
-        RETURN false;
-    END IF;
-    IF p_group <> '__QUEUE_MODE__' THEN
-        SELECT m.subscription_timestamp INTO v_stored
-        FROM queen.consumer_groups_metadata m
-        WHERE m.queue_id = p_qid AND m.consumer_group = p_group AND m.partition_name = '';
-        IF FOUND OR p_mode = 'timestamp' THEN
-            v_seed := queen._offset_before(p_pid, coalesce(v_stored, p_at), v_part.log_start,
-                                           v_part.last_offset, v_part.newest_at);
-        ELSIF p_mode = 'new' THEN
-            v_seed := v_part.last_offset;
-        END IF;
-    END IF;
-    INSERT INTO queen.log_consumers (partition_id, consumer_group, committed)
-    VALUES (p_pid, p_group, v_seed)
-    ON CONFLICT (partition_id, consumer_group) DO NOTHING;
-    RETURN true;
 END $$;
 
 -- Registers a group with a queue, creating the queue if necessary: a group may subscribe before the

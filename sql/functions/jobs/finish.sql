@@ -16,16 +16,6 @@ BEGIN
       AND p_offsets @> j."offset";
 END $$;
 
--- Copies the counts of a run to its jobs among p_offsets, whose messages leave it without an ack.
-CREATE OR REPLACE FUNCTION queen._keep_attempts(p_run queen.log_runs, p_offsets int8multirange) RETURNS void
-LANGUAGE plpgsql AS $$
-BEGIN
-    IF p_run.first_at IS NOT NULL THEN
-        UPDATE queen.jobs j SET started_at = least(j.started_at, p_run.first_at), attempts = p_run.attempts
-        WHERE j.ctid = ANY (ARRAY(SELECT a.tid FROM queen._jobs_in(p_run.partition_id, p_offsets) a));
-    END IF;
-END $$;
-
 -- The part of an error that is kept as a message's last one; null if there is none.
 CREATE OR REPLACE FUNCTION queen._kept_error(a queen.ack_v2) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$
@@ -112,3 +102,25 @@ END $$;
 -- The number of a partition's stored messages that have moved, or else were cancelled. The planner inlines this.
 CREATE OR REPLACE FUNCTION queen._withdrawn_count(p_pid uuid, p_has_jobs boolean, p_moved boolean) RETURNS bigint
 LANGUAGE sql STABLE AS $$ SELECT CASE WHEN p_has_jobs THEN queen._count_withdrawn(p_pid, p_moved) ELSE 0 END $$;
+
+-- Makes the timer of a suspended job, or a parked call, due. It may run against the lock order, so it never waits.
+CREATE OR REPLACE FUNCTION queen._make_due(p_qid uuid, p_key text) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_at record;
+BEGIN
+    SELECT (SELECT l.ctid FROM queen.log_timers l
+            WHERE (l.tenant_id, l.queue, l.timer_key) = (t.tenant_id, t.queue, t.timer_key)
+            FOR UPDATE SKIP LOCKED) AS tid
+    INTO v_at FROM queen.queues q, queen.log_timers t
+    WHERE q.id = p_qid AND t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C"
+      AND t.timer_key = p_key COLLATE "C";
+    IF FOUND AND v_at.tid IS NULL THEN
+        INSERT INTO queen.job_checks VALUES (queen._clock() + interval '20 ms', gen_random_uuid(), false, p_qid, NULL,
+                                             p_key);
+    ELSIF FOUND THEN
+        UPDATE queen.log_timers t SET deliver_at = least(t.deliver_at, queen._clock()), claimed_until = NULL,
+            parked = NULL
+        WHERE t.ctid = v_at.tid AND t.claim_token IS NULL AND (t.parked OR t.latest_at IS NULL);
+    END IF;
+END $$;

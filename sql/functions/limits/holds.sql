@@ -18,17 +18,3 @@ BEGIN
     WHERE p.id = p_pid;
     RETURN p_now + CASE WHEN FOUND THEN interval '24 hours' ELSE interval '1 s' END;
 END $$;
-
--- Stores a hold in a locked queue. Returns a validation error, or null.
-CREATE OR REPLACE FUNCTION queen._set_hold(q queen.queues, p_key text, p_prefix boolean) RETURNS text
-LANGUAGE plpgsql AS $$
-BEGIN
-    IF p_prefix THEN
-        RETURN 'a hold needs one key, not a prefix';
-    ELSIF q.ack_mode <> 'individual' THEN
-        RETURN 'holds need ackMode "individual"';
-    END IF;
-    INSERT INTO queen.key_holds VALUES (q.id, p_key, queen._clock()) ON CONFLICT DO NOTHING;
-    PERFORM queen._hold_cursors(queen._partition_id(q.id, p_key));
-    RETURN NULL;
-END $$;

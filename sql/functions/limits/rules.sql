@@ -59,17 +59,6 @@ LANGUAGE sql STABLE AS $$
                 ELSE least(l.running - p_running, queen._rate_room(ROW(c.rate_at, c.charges), l, p_now)) END
 $$;
 
--- How many messages of a shared cursor are leased, and when the first of these leases ends.
-CREATE OR REPLACE FUNCTION queen._leased_in(
-    p_cursor queen.log_consumers, p_now timestamptz, OUT o_messages bigint, OUT o_until timestamptz)
-LANGUAGE plpgsql STABLE AS $$
-BEGIN
-    SELECT coalesce(sum(queen._size(r.offsets)), 0), min(r.visible_at) INTO o_messages, o_until
-    FROM generate_series(0, coalesce(p_cursor.top_priority, 0)) p,
-         LATERAL (SELECT * FROM queen._runs_visible(p_cursor, p, 'leased', p_now + interval '1 microsecond', 'infinity')
-                  OFFSET 0) r;
-END $$;
-
 -- For each partition of an unordered queue, how many messages are leased.
 CREATE OR REPLACE FUNCTION queen.log_running_v1(p_pids uuid[], p_group text) RETURNS bigint[]
 LANGUAGE plpgsql STABLE STRICT SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
@@ -90,4 +79,15 @@ BEGIN
                                           WHERE queen._is_limited(c.whole, v_now)), 0)
                          FROM unnest(p_pids) AS u (pid))
             FROM queen.queues q WHERE q.id = p_qid AND q.ordering = 'none' AND (q.keyed OR queen._limits_keys(q)));
+END $$;
+
+-- Records in a locked queue which of the tables for single keys its claims must read.
+CREATE OR REPLACE FUNCTION queen._update_key_flags(p_qid uuid) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    UPDATE queen.queues q SET has_overrides = f.overrides, has_weights = f.weights, has_holds = f.holds
+    FROM (SELECT EXISTS (SELECT FROM queen.limit_overrides o WHERE o.queue_id = p_qid) AS overrides,
+                 EXISTS (SELECT FROM queen.key_weights w WHERE w.queue_id = p_qid) AS weights,
+                 EXISTS (SELECT FROM queen.key_holds h WHERE h.queue_id = p_qid) AS holds OFFSET 0) f
+    WHERE q.id = p_qid AND (q.has_overrides, q.has_weights, q.has_holds) <> (f.overrides, f.weights, f.holds);
 END $$;

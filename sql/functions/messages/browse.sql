@@ -9,7 +9,7 @@
 -- ties, so paging neither repeats nor skips a message. A position is the (created_at, partition,
 -- offset) of the last message seen.
 --
--- A message's status agrees with the counts in queues/figures.sql. It is completed at or below its
+-- A message's status agrees with the counts in statistics/counts.sql. It is completed at or below its
 -- partition's `done` offset, processing above that within a live lease, and otherwise pending. A
 -- dead letter at its offset takes precedence over all three.
 --

@@ -1,13 +1,5 @@
 -- Reading the log by offset, without a consumer group. Nothing here writes or locks.
 
-CREATE OR REPLACE FUNCTION queen._find_partition(p_tenant uuid, p_queue text, p_name text)
-RETURNS TABLE (id uuid, last_offset bigint, log_start bigint)
-LANGUAGE sql STABLE AS $$
-    SELECT p.id, p.last_offset, p.log_start
-    FROM queen.queues q, queen._partition_by_name(q.id, p_name) p
-    WHERE q.tenant_id = p_tenant AND q.name = p_queue
-$$;
-
 -- The bounds of each named partition that exists. `n` is the position in the input. A partition
 -- that is named several times is read once.
 CREATE OR REPLACE FUNCTION queen.log_bounds_v1(p_tenants uuid[], p_queues text[], p_partitions text[])

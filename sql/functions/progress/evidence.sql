@@ -128,3 +128,60 @@ LANGUAGE sql STABLE AS $$
           FROM queen.group_progress g WHERE g.queue_id = p_qid AND g.conditions <> '{}') u
     GROUP BY u.consumer_group HAVING max(u.backlog) IS NOT NULL
 $$;
+
+-- The conditions, worst first. Some are events that count for `lasts`.
+CREATE OR REPLACE FUNCTION queen._condition_kinds()
+RETURNS TABLE (ord integer, reason text, needs_action boolean, lasts interval, message text, next_step text)
+LANGUAGE sql IMMUTABLE AS $$
+    VALUES
+    (1, 'paused', true, NULL::interval, 'The queue is paused.', 'Resume it to deliver its messages.'),
+    (2, 'maintenance', true, NULL, 'Pop maintenance is on, so no queue delivers messages.',
+     'Switch pop maintenance off.'),
+    (3, 'frozen', true, NULL, 'The tenant is frozen for a move.', 'Lift that once the move is done.'),
+    (4, 'no_worker', true, NULL, 'Jobs are waiting, and all workers of the queue are lost or have stopped.',
+     'Start a worker, and read the log of the last one.'),
+    (5, 'no_consumer', true, NULL, 'Messages are waiting, and no consumer has asked for them in two minutes.',
+     'Start a consumer.'),
+    (6, 'jobs_unread', true, NULL, 'Tracked jobs are waiting, and only named groups consume. A job finishes only '
+                                   'through a pop without consumerGroup.', 'Start a worker without a consumer group.'),
+    (7, 'crashing', true, NULL, 'Leases keep expiring, so a task may be killing or blocking its workers.',
+     'Look for crashes and memory kills in the workers'' logs, and fix or cancel those jobs.'),
+    (8, 'unknown_task', true, '6 minutes', 'Jobs are postponed because no worker knows their task.',
+     'Deploy a worker that has the task, or give the renamed task an alias.'),
+    (9, 'stalled', true, NULL, 'Work has stalled.', NULL),
+    (10, 'failing', true, NULL, 'Jobs keep failing.', 'Read their errors, fix the cause, and retry them.'),
+    (11, 'falling_behind', true, NULL, 'The queue is falling behind.', NULL),
+    (12, 'locked', true, NULL, 'A database transaction keeps a partition locked.', 'End that transaction.'),
+    (13, 'staged', true, NULL, 'Messages from queen.enqueue have not been relayed.',
+     'Check push maintenance, enqueue.poll_interval and the log.'),
+    (14, 'rejected', true, '5 minutes', 'Pushes were rejected because the queue had reached maxPending.',
+     'Add consumers, or raise maxPending.'),
+    (15, 'undecryptable', true, '5 minutes', 'Messages, steps or results cannot be decrypted.',
+     'Add the key that encrypted them to encryption.decryption_keys.'),
+    (16, 'corrupt', true, '5 minutes', 'A stored segment is damaged. The errors in the pop response name it.',
+     'Restore the segment from a backup, or skip it.'),
+    (17, 'dropped', true, '5 minutes', 'Messages were given up without a dead letter.',
+     'Enable deadLetterQueue to keep such messages.'),
+    (18, 'expired', true, '5 minutes', 'Messages expired before they were processed.',
+     'Add consumers, or keep messages for longer.'),
+    (19, 'dead_letters', true, NULL, 'Messages are dead-lettered. They stay there until they are replayed.',
+     'Read their errors, and replay or delete them.'),
+    (20, 'weights_ignored', true, '2 minutes', 'The queue has weights, and its candidate source ignores them.',
+     'Give its tasks a key and let fairshare serve it, or remove the weights.'),
+    (21, 'declaration_failed', true, NULL, 'The queue does not have the options that a worker declares.',
+     'Correct the code or the worker''s role, or set the values with queenctl configure.'),
+    (22, 'declaration_conflict', true, NULL, 'Two applications declare different values, so the stored one stays.',
+     'Declare the option in only one of them.'),
+    (23, 'declaration_waiting', false, NULL, 'A worker declares options or a schedule that newer code has replaced.',
+     NULL),
+    (24, 'declaration_differs', false, NULL, 'The queue has other values than a worker''s code.', NULL),
+    (25, 'leased', false, NULL, 'Consumers are working on messages. With ordering, the rest of their partitions '
+                                'waits for them.', NULL),
+    (26, 'backing_off', false, NULL, 'Messages are waiting for a retry.', NULL),
+    (27, 'in_flight_limit', false, NULL, 'Partitions have reached maxInFlight.', NULL),
+    (28, 'limited', false, NULL, 'Messages are waiting for a limit of the queue or of their keys.', NULL),
+    (29, 'throttled', false, '1 minute', 'The candidate source is holding messages back, for example to keep a '
+                                         'rate limit.', NULL),
+    (30, 'delayed', false, NULL, 'delayedProcessing or windowBuffer is holding recent messages back.', NULL),
+    (31, 'scheduled', false, NULL, 'Timers or delayed messages have not fired yet.', NULL)
+$$;

@@ -420,3 +420,11 @@ BEGIN
                  WHERE r.tenant_id = p_tenant AND r.queue_name = p_name
                    AND r.xmin = xid(pg_current_xact_id_if_assigned()));
 END $$;
+
+CREATE OR REPLACE FUNCTION queen._only_options(p_options jsonb, p_names text[]) RETURNS jsonb
+LANGUAGE sql STABLE AS $$
+    SELECT coalesce(jsonb_object_agg(o.key, o.value), '{}') FROM jsonb_each(p_options) o WHERE o.key = ANY (p_names)
+$$;
+
+CREATE OR REPLACE FUNCTION queen._option_names(p_options jsonb) RETURNS text[]
+LANGUAGE sql IMMUTABLE AS $$ SELECT ARRAY(SELECT jsonb_object_keys(p_options) ORDER BY 1) $$;

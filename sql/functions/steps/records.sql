@@ -11,7 +11,7 @@
 -- The keys of signals, messages and interruptions differ from every name, so they cannot stand in for a step.
 --
 -- Whoever writes one holds the lock of the job's cursor or, while the job is a timer, that of the timer. The exception
--- is the bookkeeping of a list of children, which functions/jobs/checks.sql does.
+-- is the bookkeeping of a list of children, which functions/steps/checks.sql does.
 
 CREATE OR REPLACE FUNCTION queen._is_entry(p_kind text) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
@@ -128,7 +128,3 @@ BEGIN
                  EXCEPT
                  SELECT s.name FROM queen.job_steps s WHERE s.run_id = p_uid AND s.kind = 'step' ORDER BY 1);
 END $$;
-
--- The step at which the latest failed attempt has failed, if its worker named one.
-CREATE OR REPLACE FUNCTION queen._failed_step(j queen.jobs) RETURNS text
-LANGUAGE sql IMMUTABLE AS $$ SELECT j.errors -> -1 ->> 'step' $$;

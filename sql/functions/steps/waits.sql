@@ -224,3 +224,22 @@ BEGIN
     END IF;
     RETURN NEXT;
 END $$;
+
+-- Records that a job has suspended after it ran for p_ran. It writes rarely, and waits for no other suspension.
+CREATE OR REPLACE FUNCTION queen._note_suspension(p_qid uuid, p_task text, p_ran interval, p_now timestamptz)
+RETURNS void
+LANGUAGE plpgsql STRICT AS $$
+BEGIN
+    IF EXISTS (SELECT FROM queen.task_suspensions s
+               WHERE s.queue_id = p_qid AND s.task = p_task AND s.at BETWEEN p_now - interval '5 s' AND p_now
+                 AND p_ran <= s.longest + interval '1 s')
+       OR NOT pg_try_advisory_xact_lock(778120061, hashtext(p_qid || p_task) & 127) THEN
+        RETURN;
+    END IF;
+    INSERT INTO queen.task_suspensions AS s
+    SELECT q.id, p_task, p_now, p_ran, p_now FROM queen.queues q WHERE q.id = p_qid FOR KEY SHARE SKIP LOCKED
+    ON CONFLICT (queue_id, task) DO UPDATE SET
+        at = p_now, (longest, longest_at) = (
+            SELECT * FROM (VALUES (p_ran, p_now), (s.longest, s.longest_at)) v (ran, at)
+            WHERE v.at > p_now - interval '2 days' ORDER BY v.ran DESC LIMIT 1);
+END $$;

@@ -3,18 +3,6 @@
 --
 -- Writers take no lock for this. One that began before the freeze may miss it, so the status counts those.
 
-CREATE OR REPLACE FUNCTION queen._raise_frozen(p_sqlstate text DEFAULT 'QFRZ0') RETURNS void
-LANGUAGE plpgsql AS $$
-BEGIN
-    RAISE EXCEPTION 'the tenant is frozen for a move; try again later' USING ERRCODE = p_sqlstate;
-END $$;
-
-CREATE OR REPLACE FUNCTION queen._reject_frozen(p_tenants uuid[]) RETURNS void
-LANGUAGE plpgsql AS $$
-BEGIN
-    PERFORM queen._raise_frozen() FROM queen.frozen_tenants f WHERE f.tenant_id = ANY (p_tenants);
-END $$;
-
 CREATE OR REPLACE FUNCTION queen.frozen_tenants_v1() RETURNS SETOF uuid
 LANGUAGE sql STABLE AS $$ SELECT f.tenant_id FROM queen.frozen_tenants f $$;
 

@@ -166,7 +166,7 @@ END $$;
 -- brings the payloads to p_bytes. Locked rows are skipped, and so is a tenant for which another claim
 -- is running. Order holds among the shards in p_shards.
 --
--- The timers of a frozen tenant wait. functions/jobs/debounce.sql decides on those whose job is still unfinished.
+-- The timers of a frozen tenant wait. functions/timers/debounce.sql decides on those whose job is still unfinished.
 CREATE OR REPLACE FUNCTION queen.log_timers_claim_v1(
     p_shards bigint, p_lease_ms bigint, p_rows integer, p_per_tenant integer,
     p_bytes bigint DEFAULT 33554432)

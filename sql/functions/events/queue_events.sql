@@ -1,0 +1,32 @@
+-- Records when something last happened to a queue, for its conditions.
+
+-- Records that something has just happened. It does not wait for another transaction that has updated the row.
+CREATE OR REPLACE FUNCTION queen._note_event(p_qid uuid, p_kind text, p_group text DEFAULT '') RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF EXISTS (SELECT FROM queen.queue_events e
+               WHERE (e.queue_id, e.kind, e.consumer_group) = (p_qid, p_kind, p_group)) THEN
+        UPDATE queen.queue_events e SET at = queen._clock()
+        WHERE e.ctid = (SELECT l.ctid FROM queen.queue_events l
+                        WHERE (l.queue_id, l.kind, l.consumer_group) = (p_qid, p_kind, p_group)
+                          AND l.at NOT BETWEEN queen._clock() - interval '1 s' AND queen._clock()
+                        FOR NO KEY UPDATE SKIP LOCKED);
+    ELSIF pg_try_advisory_xact_lock(778120031, hashtext(p_qid || p_kind || p_group) & 127) THEN
+        INSERT INTO queen.queue_events
+        SELECT q.id, p_kind, p_group, queen._clock() FROM queen.queues q WHERE q.id = p_qid FOR KEY SHARE SKIP LOCKED
+        ON CONFLICT DO NOTHING;
+    END IF;
+END $$;
+
+CREATE OR REPLACE FUNCTION queen.note_events_v1(p_events queen.queue_event[]) RETURNS void
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+BEGIN
+    PERFORM queen._note_event(q.id, e.kind, e.consumer_group)
+    FROM unnest(p_events) e,
+         LATERAL (SELECT q.id FROM queen.queues q WHERE q.tenant_id = e.tenant AND q.name = e.queue LIMIT 1) q;
+    -- These have a task in place of the group, and clients choose those names.
+    DELETE FROM queen.queue_events o WHERE o.ctid = ANY (ARRAY(
+        SELECT l.ctid FROM unnest(p_events) e, queen.queue_events l
+        WHERE e.kind = 'unknown_task' AND l.queue_id = (queen._queue(e.tenant, e.queue)).id AND l.kind = e.kind
+          AND l.at < queen._clock() - interval '1 hour' FOR UPDATE OF l SKIP LOCKED));
+END $$;

@@ -1,0 +1,137 @@
+-- The jobs of a queue as its workers see them: tracked or not, and in queue mode.
+
+-- Removes the jobs of a partition that are due and have never started, among p_reach offsets from p_first on. o_next is
+-- where to go on, or null.
+CREATE OR REPLACE FUNCTION queen._remove_waiting(
+    q queen.queues, p_pid uuid, p_until timestamptz, p_first bigint, p_reach integer,
+    OUT o_count bigint, OUT o_next bigint)
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_cursor  queen.log_consumers;
+    v_now     timestamptz;
+    v_part    record;
+    v_last    bigint;
+    v_offsets int8multirange;
+BEGIN
+    o_count := 0;
+    SELECT p.log_start, p.last_offset, p.jobs_to INTO v_part FROM queen.log_partitions p WHERE p.id = p_pid LIMIT 1;
+    IF NOT FOUND THEN
+        RETURN;
+    ELSIF NOT EXISTS (SELECT FROM queen._cursor(p_pid, '__QUEUE_MODE__')) THEN
+        PERFORM queen._create_cursor(q.id, p_pid, '__QUEUE_MODE__', 'all', NULL);
+    END IF;
+    v_cursor := (SELECT c FROM queen._locked_cursor(p_pid, '__QUEUE_MODE__') c);
+    v_now := queen._clock();
+    IF v_cursor.partition_id IS NULL THEN  -- another transaction is creating it
+        o_next := p_first;
+        RETURN;
+    ELSIF v_cursor.unfinished IS NULL AND NOT queen._is_idle(v_cursor, v_now) THEN  -- left over from cumulative acks
+        RETURN;
+    END IF;
+    v_cursor := queen._opened(v_cursor, q.ordering = 'none');
+    v_last := least(queen._offset_until(p_pid, p_until, v_part.log_start - 1, v_part.last_offset),
+                    CASE WHEN queen._takes_new(v_cursor, q) THEN queen._last_due(v_cursor, q, v_part.last_offset, v_now)
+                         ELSE v_cursor.delivered_to END);
+    p_first := greatest(p_first, v_part.log_start, v_cursor.committed + 1);
+    IF p_first + p_reach <= v_last THEN
+        o_next := p_first + p_reach;
+        v_last := o_next - 1;
+    ELSIF p_first > v_last THEN
+        RETURN;
+    END IF;
+
+    SELECT (coalesce(range_agg(r.offsets), '{}') + queen._span(least(v_cursor.delivered_to, v_last) + 1, v_last))
+           * queen._span(p_first, v_last)
+    INTO v_offsets FROM queen._runs_between(v_cursor, p_first, v_last) r
+    WHERE r.attempts = 0 AND NOT queen._is_live(r.visible_at, v_now);
+    -- A workflow that has woken has a new message.
+    v_offsets := v_offsets - coalesce(queen._set_of(ARRAY(
+        SELECT j."offset" FROM queen.jobs j
+        WHERE j.partition_id = p_pid AND j."offset" BETWEEN p_first AND v_last AND j.started_at IS NOT NULL)), '{}');
+    IF isempty(v_offsets) THEN
+        RETURN;
+    END IF;
+    PERFORM queen._withdraw(v_cursor, q, v_offsets, v_now);
+    PERFORM queen._record_withdrawn(p_pid, ARRAY(SELECT generate_series(lower(r), upper(r) - 1)
+                                                 FROM unnest(v_offsets) r), false);
+    PERFORM queen._note_lost_messages(q.id, p_pid, p_first, v_last) WHERE v_part.jobs_to >= p_first;
+    o_count := queen._size(v_offsets);
+END $$;
+
+-- One step of removing the waiting jobs that a queue had at the first step. The first step passes nulls, and each later
+-- one the last three results of the step before. The last one returns a null `next`. There is no row for an unknown
+-- queue, and `removed` is null for one with cumulative acks.
+CREATE OR REPLACE FUNCTION queen.remove_waiting_step_v1(
+    p_tenant uuid, p_queue text, p_until timestamptz, p_from uuid, p_offset bigint)
+RETURNS TABLE (removed bigint, until timestamptz, next uuid, next_offset bigint)
+LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
+DECLARE
+    c_partitions CONSTANT integer := 100;   -- locked until the step commits; a guess
+    c_messages   CONSTANT integer := 5000;  -- a guess
+    v_queue queen.queues := queen._queue(p_tenant, p_queue);
+    v_page  uuid[];
+    v_done  record;
+BEGIN
+    IF v_queue.ack_mode IS DISTINCT FROM 'individual' THEN
+        RETURN QUERY SELECT removed, until, next, next_offset WHERE v_queue.id IS NOT NULL;
+        RETURN;
+    ELSIF p_until IS NULL THEN
+        DELETE FROM queen.log_staged s
+        WHERE s.id >= 0 AND s.tenant_id = p_tenant AND s.queue = p_queue AND s.deliver_at IS NULL;
+        GET DIAGNOSTICS removed = ROW_COUNT;
+    END IF;
+    removed := coalesce(removed, 0);
+    until := coalesce(p_until, queen._after_stored(ARRAY[v_queue.id], queen._clock()));
+    v_page := ARRAY(SELECT p.id FROM queen.log_partitions p
+                    WHERE (p.queue_id, p.id) >= (v_queue.id, coalesce(p_from, '00000000-0000-0000-0000-000000000000'))
+                      AND p.queue_id <= v_queue.id AND p.segment_count > 0
+                    ORDER BY p.queue_id, p.id LIMIT c_partitions + 1);
+    PERFORM FROM queen.log_partitions p WHERE p.id = ANY (v_page[:c_partitions]) ORDER BY p.id FOR KEY SHARE;
+    FOR i IN 1..least(cardinality(v_page), c_partitions) LOOP
+        v_done := queen._remove_waiting(v_queue, v_page[i], until,
+                                        coalesce(CASE WHEN v_page[i] = p_from THEN p_offset END, 0), c_messages);
+        removed := removed + v_done.o_count;
+        next_offset := v_done.o_next;
+        next := v_page[CASE WHEN next_offset IS NULL THEN i + 1 ELSE i END];
+        EXIT WHEN next_offset IS NOT NULL OR removed >= c_messages;
+    END LOOP;
+    RETURN NEXT;
+END $$;
+
+-- Ends the retry delays of the selected messages in one page of p_budget runs. Returns how many had one, and their
+-- groups; no row if there is no such queue. Other brokers learn of the groups from hotlist_repairs.
+CREATE OR REPLACE FUNCTION queen.run_retries_v3(
+    p_tenant uuid, p_queue text, p_selection queen.selection_v2, p_after text, p_budget integer)
+RETURNS TABLE (messages bigint, groups text[], next text)
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
+SET enable_incremental_sort = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    v_qid   uuid := (queen._queue(p_tenant, p_queue)).id;
+    v_keys  text[] := queen._retrying_keys(p_after);
+    v_now   timestamptz := queen._clock();
+    v_at    record;
+    v_count bigint;
+BEGIN
+    IF v_qid IS NULL THEN
+        RETURN;
+    END IF;
+    PERFORM set_config('lock_timeout', queen._push_lock_timeout(), true);
+    messages := 0;
+    groups := '{}';
+    FOR v_at IN SELECT r.place[1]::uuid AS pid, r.place[2] AS grp, max(r.place) FILTER (WHERE r.n = p_budget) AS last,
+                       range_agg(r.offsets) FILTER (WHERE r.selected AND queen._run_is_delayed(r.run, v_now)) AS offsets
+                FROM queen._scan_retrying(v_qid, p_selection, v_keys, p_budget, v_now) r GROUP BY 1, 2 ORDER BY 1, 2
+    LOOP
+        IF v_at.last IS NOT NULL THEN
+            next := queen._page_cursor(VARIADIC v_at.last);
+        END IF;
+        CONTINUE WHEN v_at.offsets IS NULL;
+        SELECT queen._end_delays(c, v_at.offsets) INTO v_count FROM queen._locked_cursor(v_at.pid, v_at.grp) c;
+        CONTINUE WHEN coalesce(v_count, 0) = 0;
+        messages := messages + v_count;
+        groups := array_append(array_remove(groups, v_at.grp), v_at.grp);
+    END LOOP;
+    PERFORM queen._note_repair(p_tenant, p_queue, g, NULL, 'resumed') FROM unnest(groups) g;
+    PERFORM queen._prune_repairs(v_now);
+    RETURN NEXT;
+END $$;

@@ -1,0 +1,101 @@
+-- The commands that cancel, retry and delete tracked jobs.
+
+-- Cancels an unfinished job. Returns its partition if that may have held other messages back.
+CREATE OR REPLACE FUNCTION queen.cancel_job_v1(p_tenant uuid, p_queue text, p_id text)
+RETURNS TABLE (partition text, partition_id uuid)
+LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
+DECLARE
+    v_queue queen.queues := queen._queue(p_tenant, p_queue);
+    v_done  record := queen._cancel_jobs(v_queue, queen._lock_jobs(v_queue, ARRAY[p_id]));
+BEGIN
+    RETURN QUERY SELECT k.name COLLATE "default", k.id FROM queen.log_partition_keys k
+    WHERE k.id = v_done.o_partitions[1];
+END $$;
+
+-- Makes a scheduled or retrying job due now. Returns its state before that, and no row for an unknown job. For a
+-- dead job it returns the dead letter, if that exists, and the broker replays it.
+CREATE OR REPLACE FUNCTION queen.retry_job_v1(p_tenant uuid, p_queue text, p_id text)
+RETURNS TABLE (state text, partition text, partition_id uuid, dead_letter uuid)
+LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
+DECLARE
+    v_queue queen.queues := queen._queue(p_tenant, p_queue);
+    v_job   queen.jobs := (queen._lock_jobs(v_queue, ARRAY[p_id]))[1];
+BEGIN
+    IF v_job.job_id IS NULL THEN
+        RETURN;
+    END IF;
+    state := queen._listed_state(v_job, (queen._job_status(v_job)).state);
+    dead_letter := queen._dead_letter_of(v_job);
+    IF (queen._hasten_jobs(v_queue, ARRAY[v_job])).o_count > 0 THEN
+        SELECT k.name, k.id INTO partition, partition_id FROM queen.log_partition_keys k
+        WHERE k.id = v_job.partition_id;
+    END IF;
+    RETURN NEXT;
+END $$;
+
+-- Applies an action to one page of the selected jobs: cancel, retry, or delete, which forgets finished jobs with
+-- their dead letters. There is no row for an unknown queue. The broker replays `dead_letters`, and offers the
+-- partitions again.
+CREATE OR REPLACE FUNCTION queen.change_jobs_v2(
+    p_tenant uuid, p_queue text, p_action text, p_selection queen.selection_v2, p_after text, p_limit integer,
+    p_more jsonb DEFAULT NULL)
+RETURNS TABLE (changed bigint, next text, partitions text[], partition_ids uuid[], dead_letters uuid[])
+LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
+DECLARE
+    v_queue queen.queues := queen._queue(p_tenant, p_queue);
+    v_page  record := queen._page_of_jobs(v_queue, p_selection, p_more, p_after, p_limit);
+    v_jobs  queen.jobs[];
+BEGIN
+    IF v_queue.id IS NULL THEN
+        RETURN;
+    END IF;
+    v_jobs := queen._lock_jobs(v_queue, v_page.o_ids);
+    -- A job that has changed since it was selected must still be one of those that the caller means.
+    v_jobs := ARRAY(SELECT s.job FROM queen._with_states(v_jobs) s
+                    WHERE queen._selects_state(p_selection.state, queen._listed_state(s.job, s.state))
+                      AND queen._selects_failure(p_selection, (s.job).task, (s.job).error_type,
+                                                 (s.job).errors -> -1 ->> 'error')
+                      AND (p_more ->> 'waitsFor' IS NULL OR (s.job).waits_for IS NOT NULL));
+    dead_letters := ARRAY(SELECT queen._dead_letter_of(j) FROM unnest(v_jobs) j
+                          WHERE p_action <> 'cancel' AND queen._dead_letter_of(j) IS NOT NULL);
+    IF p_action = 'cancel' THEN
+        SELECT * INTO changed, partition_ids FROM queen._cancel_jobs(v_queue, v_jobs);
+    ELSIF p_action = 'retry' THEN
+        SELECT * INTO changed, partition_ids FROM queen._hasten_jobs(v_queue, v_jobs);
+    ELSE
+        DELETE FROM queen.jobs j WHERE j.ctid = ANY (ARRAY(
+            SELECT r.tid FROM unnest(v_jobs) d, queen._job_rows(v_queue, ARRAY[d.job_id]) r
+            WHERE NOT queen._is_needed(d)));
+        GET DIAGNOSTICS changed = ROW_COUNT;
+        PERFORM queen.delete_dead_letters_v1(p_tenant, dead_letters);
+        dead_letters := '{}';
+    END IF;
+    next := v_page.o_next;
+    partition_ids := coalesce(partition_ids, '{}');
+    partitions := ARRAY(SELECT (SELECT k.name FROM queen.log_partition_keys k WHERE k.id = u.id)
+                        FROM unnest(partition_ids) AS u (id));
+    RETURN NEXT;
+END $$;
+
+-- Makes the scheduled and retrying ones among some locked jobs due now, unless they are suspended or parked. Returns
+-- their number, and their partitions.
+CREATE OR REPLACE FUNCTION queen._hasten_jobs(
+    q queen.queues, p_jobs queen.jobs[], OUT o_count bigint, OUT o_partitions uuid[])
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_at record;
+BEGIN
+    UPDATE queen.log_timers t SET deliver_at = least(t.deliver_at, queen._clock()), claimed_until = NULL
+    WHERE t.claim_token IS NULL AND t.parked IS NULL AND t.ctid = ANY (queen._timer_rows(q, ARRAY(
+        SELECT s.job FROM queen._with_states(p_jobs) s WHERE s.state = 'scheduled' AND (s.job).waits_for IS NULL)));
+    GET DIAGNOSTICS o_count = ROW_COUNT;
+    o_partitions := '{}';
+    FOR v_at IN SELECT j.partition_id AS pid, queen._set_of(array_agg(j."offset")) AS offsets
+                FROM unnest(p_jobs) j WHERE j.partition_id IS NOT NULL GROUP BY 1 ORDER BY 1
+    LOOP
+        o_count := o_count + coalesce((SELECT queen._end_delays(c, v_at.offsets)
+                                       FROM queen._locked_cursor(v_at.pid, '__QUEUE_MODE__') c
+                                       WHERE c.unfinished > 0), 0);
+        o_partitions := array_append(o_partitions, v_at.pid);
+    END LOOP;
+END $$;

@@ -1,0 +1,75 @@
+-- The states of cursors and runs, as docs/internals/deliveries.md names them. The planner inlines these functions.
+-- Those of a cursor are false for a missing one.
+
+-- Whether a lease or a delay still holds. It has ended at its deadline.
+CREATE OR REPLACE FUNCTION queen._is_live(p_deadline timestamptz, p_now timestamptz) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT (p_deadline > p_now) IS TRUE $$;
+
+-- Whether a cursor has leased a cumulative batch.
+CREATE OR REPLACE FUNCTION queen._is_leased(c queen.log_consumers, p_now timestamptz) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT c.batch_end IS NOT NULL AND queen._is_live(c.lease_expires_at, p_now) $$;
+
+CREATE OR REPLACE FUNCTION queen._is_leased_by(c queen.log_consumers, p_lease text, p_now timestamptz) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT c.worker_id = p_lease AND queen._is_leased(c, p_now) $$;
+
+-- Whether a cursor without runs waits for a retry delay.
+CREATE OR REPLACE FUNCTION queen._is_delayed(c queen.log_consumers, p_now timestamptz) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT c.batch_end IS NULL AND c.unfinished IS NULL AND queen._is_live(c.lease_expires_at, p_now)
+$$;
+
+-- Whether a cursor can lease a cumulative batch.
+CREATE OR REPLACE FUNCTION queen._is_idle(c queen.log_consumers, p_now timestamptz) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT c.unfinished IS NULL AND NOT queen._is_live(c.lease_expires_at, p_now) $$;
+
+-- Whether a run of a cursor may be visible.
+CREATE OR REPLACE FUNCTION queen._may_redeliver(c queen.log_consumers, p_now timestamptz) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT c.lease_expires_at IS NOT NULL AND NOT queen._is_live(c.lease_expires_at, p_now) $$;
+
+-- Whether a limit of its key keeps a cursor from delivering.
+CREATE OR REPLACE FUNCTION queen._is_limited(c queen.log_consumers, p_now timestamptz) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT queen._is_live(greatest(c.full_until, c.limited_until), p_now) $$;
+
+-- Whether leases, retry delays or limits do.
+CREATE OR REPLACE FUNCTION queen._is_held(c queen.log_consumers, p_last_offset bigint, p_now timestamptz)
+RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT queen._is_live(c.lease_expires_at, p_now) AND (c.shared AND c.delivered_to < p_last_offset) IS NOT TRUE
+           OR queen._is_limited(c, p_now)
+$$;
+
+-- How long a cursor stays held, if nobody changes it.
+CREATE OR REPLACE FUNCTION queen._held_ms(c queen.log_consumers, p_now timestamptz) RETURNS bigint
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT greatest(ceil(extract(epoch FROM CASE WHEN queen._is_limited(c, p_now)
+                                                 THEN greatest(c.full_until, c.limited_until)
+                                                 ELSE c.lease_expires_at END - p_now) * 1000), 0)::bigint
+$$;
+
+CREATE OR REPLACE FUNCTION queen._run_is_leased(r queen.log_runs, p_now timestamptz) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT r.lease IS NOT NULL AND queen._is_live(r.visible_at, p_now) $$;
+
+CREATE OR REPLACE FUNCTION queen._run_is_delayed(r queen.log_runs, p_now timestamptz) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT r.lease IS NULL AND queen._is_live(r.visible_at, p_now) $$;
+
+-- The next message of a cursor without runs, as the run that it would be if it had failed individually.
+CREATE OR REPLACE FUNCTION queen._head_run(c queen.log_consumers, p_now timestamptz) RETURNS queen.log_runs
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT queen._new_run(
+        c, queen._span(c.committed + 1, c.committed + 1), p_last_offset => c.committed + 1, p_state => 'released',
+        p_visible_at => coalesce(c.lease_expires_at, p_now), p_attempts => c.attempt_count,
+        p_failures => CASE WHEN c.retry_offset = c.committed + 1 THEN c.batch_retry_count ELSE 0 END,
+        p_error => c.last_error)
+$$;
+
+-- Whether an ack goes to _ack_individually. A cumulative lease from before a change of mode, or of a
+-- conflating group, is acknowledged as it was delivered.
+CREATE OR REPLACE FUNCTION queen._acks_individually(p_cursor queen.log_consumers, p_queue queen.queues)
+RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT p_cursor.unfinished IS NOT NULL OR p_queue.ack_mode = 'individual' AND p_cursor.batch_end IS NULL
+$$;
+
+-- Whether a cursor delivers new messages. After a change of mode, those of the old mode finish first.
+CREATE OR REPLACE FUNCTION queen._takes_new(c queen.log_consumers, q queen.queues) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT q.ack_mode = 'individual' AND c.shared = (q.ordering = 'none') $$;

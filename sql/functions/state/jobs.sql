@@ -1,0 +1,31 @@
+-- Finds tracked jobs by id and by message.
+
+-- Takes the place of a finished job's id when a new job uses it. No request can name it.
+CREATE OR REPLACE FUNCTION queen._replaced_job_id() RETURNS text
+LANGUAGE sql VOLATILE AS $$ SELECT chr(1) || gen_random_uuid() $$;
+
+-- A stored id as the API shows it; null if it was replaced, or if the broker has made it for a debounced call.
+CREATE OR REPLACE FUNCTION queen._shown_job_id(p_id text) RETURNS text
+LANGUAGE sql IMMUTABLE AS $$ SELECT CASE WHEN ascii(p_id) > 1 THEN p_id END $$;
+
+CREATE OR REPLACE FUNCTION queen._job_at(p_pid uuid, p_offset bigint) RETURNS SETOF queen.jobs
+LANGUAGE sql STABLE AS $$ SELECT * FROM queen.jobs j WHERE j.partition_id = p_pid AND j."offset" = p_offset LIMIT 1 $$;
+
+-- The jobs among some messages of a partition. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._jobs_in(p_pid uuid, p_offsets int8multirange)
+RETURNS TABLE (tid tid, "offset" bigint, outcome text, follows boolean, claimed queen.claimed_job_v2)
+LANGUAGE sql STABLE AS $$
+    SELECT j.* FROM unnest(p_offsets) r,
+         LATERAL (SELECT j.ctid, j."offset", j.outcome, j.follows IS NOT NULL,
+                         ROW(j."offset", queen._shown_job_id(j.job_id), j.run_id IS NOT NULL,
+                             coalesce(j.earlier_attempts, 0), coalesce(j.earlier_failures, 0))::queen.claimed_job_v2
+                  FROM queen.jobs j
+                  WHERE j.partition_id = p_pid AND j."offset" >= lower(r) AND j."offset" < upper(r) OFFSET 0) j
+$$;
+
+CREATE OR REPLACE FUNCTION queen._find_job(p_tenant uuid, p_queue text, p_id text) RETURNS SETOF queen.jobs
+LANGUAGE sql STABLE AS $$
+    SELECT * FROM queen.jobs j
+    WHERE j.queue_id = (SELECT q.id FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_queue)
+      AND j.job_id = p_id COLLATE "C"
+$$;
