@@ -7,7 +7,7 @@ LANGUAGE sql STABLE AS $$
     SELECT r.partition_id, j."offset"
     FROM (SELECT * FROM queen.log_runs r WHERE r.lease = p_lease OFFSET 0) r,
          queen._jobs_in(r.partition_id, r.offsets) j, queen._partition_names(r.partition_id) p
-    WHERE r.consumer_group = '__QUEUE_MODE__' AND j.outcome = 'cancelled' AND p.tenant_id = p_tenant
+    WHERE r.consumer_group = queen._queue_mode() AND j.outcome = 'cancelled' AND p.tenant_id = p_tenant
 $$;
 
 -- The same for several leases, each with its position. It writes nothing.

@@ -1,4 +1,4 @@
--- When, and how often, a failed message is delivered again.
+-- The rules of a nack in either ack mode: when its message is delivered again, and when it is given up.
 
 -- The delay before the next delivery of a message that has failed p_failures times before. A growing
 -- delay is up to a fifth shorter at random, so that messages that failed together come back apart.

@@ -1,7 +1,7 @@
--- Pops that find their candidates by a scan.
+-- Finds the candidates of a pop by a scan.
 --
--- The scan's filter is coarse on purpose: the claim verifies under the row lock, so a stale
--- candidate costs one empty claim. Waiting, locks and errors: see functions/claim/cumulative/claim.sql.
+-- The filter is coarse on purpose. The claim checks again under the row lock, so a stale candidate costs only one empty
+-- claim.
 
 -- The oldest last_write_at a scan has to look at: the watermark less two minutes, which cover the
 -- second by which last_write_at is rounded and pushes that commit late. Epoch without a watermark,
@@ -37,7 +37,7 @@ BEGIN
             -- Somebody who moved cursors back has deleted it: the scan starts at the epoch again.
             v_locks := v_locks + 1;
             CONTINUE WHEN v_locks > queen._max_advisory_locks();
-            IF pg_try_advisory_xact_lock(hashtextextended(v_qid || '/' || p_group, 44)) THEN
+            IF pg_try_advisory_xact_lock(queen._lock_key('new_watermark', v_qid || '/' || p_group)) THEN
                 PERFORM 1 FROM queen.queues q WHERE q.id = v_qid FOR KEY SHARE SKIP LOCKED;
                 IF FOUND THEN
                     INSERT INTO queen.consumer_watermarks (queue_id, consumer_group, updated_at)

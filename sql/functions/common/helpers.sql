@@ -4,6 +4,10 @@
 CREATE OR REPLACE FUNCTION queen._clock() RETURNS timestamptz
 LANGUAGE sql VOLATILE PARALLEL SAFE AS $$ SELECT clock_timestamp() $$;
 
+-- The name of the consumer group of pops that name none. The planner replaces a call with its value.
+CREATE OR REPLACE FUNCTION queen._queue_mode() RETURNS text
+LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$ SELECT '__QUEUE_MODE__' $$;
+
 -- Makes the commit of this transaction wait for the synchronous standby even if it changes no row.
 -- After a cancelled replication wait, a row is visible that the standby does not have. A retry that
 -- finds such a row calls this before it reports success. setval() writes WAL and assigns a
@@ -42,13 +46,6 @@ $$;
 CREATE OR REPLACE FUNCTION queen._labels(p_name text, OUT namespace text, OUT task text)
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
     SELECT split_part(p_name, '.', 1), split_part(p_name, '.', 2)
-$$;
-
--- Key of the lock that whoever creates a queue holds: pushes and configure wait for it, a pop that
--- does not get it leaves. So no pop ever waits for another's insert of the same queue.
-CREATE OR REPLACE FUNCTION queen._queue_lock(p_tenant uuid, p_name text) RETURNS bigint
-LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
-    SELECT hashtextextended(p_tenant::text || '/' || p_name, 41)
 $$;
 
 -- A recent transaction id with its epoch, so that two can be compared.

@@ -60,7 +60,7 @@ BEGIN
     IF NOT FOUND THEN
         RETURN false;
     END IF;
-    IF p_group <> '__QUEUE_MODE__' THEN
+    IF p_group <> queen._queue_mode() THEN
         SELECT m.subscription_timestamp INTO v_stored
         FROM queen.consumer_groups_metadata m
         WHERE m.queue_id = p_qid AND m.consumer_group = p_group AND m.partition_name = '';
@@ -99,7 +99,7 @@ BEGIN
     INSERT INTO queen.log_consumers (partition_id, consumer_group)
     SELECT p.id, p_pop.consumer_group FROM unnest(p_names) AS u (name), queen._partition_by_name(p_qid, u.name) p
     WHERE CASE WHEN (SELECT true FROM queen._cursor(p.id, p_pop.consumer_group)) THEN false
-               WHEN p_pop.consumer_group <> '__QUEUE_MODE__'
+               WHEN p_pop.consumer_group <> queen._queue_mode()
                THEN (SELECT false FROM queen._lock_new_cursor(p_qid, p.id, p_pop))
                WHEN queen._try_lock_new_cursor(p_qid, p.id, p_pop.consumer_group)
                THEN (SELECT true FROM queen.log_partitions l WHERE l.id = p.id FOR KEY SHARE SKIP LOCKED) END

@@ -79,7 +79,7 @@ BEGIN
     PERFORM queen._note_lost_messages(p.queue_id, p.id, k.committed + 1, u.committed)
     FROM unnest(p_pids, p_committed) AS u (pid, committed), queen._cursor(u.pid, p_group) k,
          LATERAL (SELECT p.id, p.queue_id, p.jobs_to FROM queen.log_partitions p WHERE p.id = u.pid LIMIT 1) p
-    WHERE p_group = '__QUEUE_MODE__' AND k.committed < least(u.committed, coalesce(p.jobs_to, -1));
+    WHERE p_group = queen._queue_mode() AND k.committed < least(u.committed, coalesce(p.jobs_to, -1));
     UPDATE queen.log_consumers c SET
         committed = u.committed,
         worker_id = NULL, lease_expires_at = NULL, lease_acquired_at = NULL, batch_end = NULL,

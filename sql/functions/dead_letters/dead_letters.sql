@@ -37,7 +37,7 @@ $$;
 CREATE OR REPLACE FUNCTION queen._job_of_letter(p_stored text, p_pid uuid, p_group text, p_offset bigint) RETURNS text
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
-    IF p_stored IS NOT NULL OR p_group <> '__QUEUE_MODE__' THEN
+    IF p_stored IS NOT NULL OR p_group <> queen._queue_mode() THEN
         RETURN p_stored;
     END IF;
     RETURN (SELECT queen._shown_job_id(j.job_id) FROM queen._job_at(p_pid, p_offset) j WHERE j.outcome = 'dead');

@@ -22,7 +22,7 @@ CREATE OR REPLACE FUNCTION queen._has_cumulative_groups(q queen.queues) RETURNS 
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN q.ack_mode = 'cumulative'
-           AND EXISTS (SELECT FROM queen._consuming_groups(q.id) AS g (name) WHERE g.name <> '__QUEUE_MODE__');
+           AND EXISTS (SELECT FROM queen._consuming_groups(q.id) AS g (name) WHERE g.name <> queen._queue_mode());
 END $$;
 
 -- The defaults that a queue takes when it is created or adopted. Whoever has named partitions may rely on their order.

@@ -28,7 +28,7 @@ BEGIN
     IF queen._is_connected((SELECT b.seen_at FROM queen.brokers b WHERE b.process = p_process), p_now) THEN
         RETURN;
     END IF;
-    PERFORM pg_advisory_xact_lock(hashtextextended('outage', 180));  -- brokers return together, and one does this
+    PERFORM pg_advisory_xact_lock(queen._lock_key('outage', 'outage'));  -- brokers return together, and one does this
     v_beat := (SELECT max(b.seen_at) FROM queen.brokers b);
     UPDATE queen.declaring_workers w SET seen_at = least(w.seen_at + (p_now - v_beat), p_now)
     WHERE v_beat < p_now AND w.ctid = ANY (ARRAY(

@@ -113,7 +113,7 @@ BEGIN
         RETURN;
     END IF;
 
-    PERFORM pg_advisory_xact_lock(hashtextextended(p_tenant::text, 150));
+    PERFORM pg_advisory_xact_lock(queen._lock_key('schedules', p_tenant::text));
     IF p_stopped THEN
         PERFORM queen._stop_worker(p_tenant, '', 'schedules', p_owner, p_worker);
         PERFORM queen._stop_worker(p_tenant, n.queue, 'schedule', n.key, p_worker) FROM unnest(p_timers) n;

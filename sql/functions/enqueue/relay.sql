@@ -51,7 +51,7 @@ DECLARE
     v_locked  bigint;
     v_results queen.append_result[];
 BEGIN
-    IF pg_try_advisory_xact_lock(778120030, 0) THEN
+    IF pg_try_advisory_xact_lock(queen._lock_number('relay'), 0) THEN
         PERFORM FROM queen.log_staged s WHERE s.id = ANY (ARRAY(SELECT f.id FROM unnest(p_frames) f))
         FOR UPDATE SKIP LOCKED;
         GET DIAGNOSTICS v_locked = ROW_COUNT;

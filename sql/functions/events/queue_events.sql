@@ -11,7 +11,7 @@ BEGIN
                         WHERE (l.queue_id, l.kind, l.consumer_group) = (p_qid, p_kind, p_group)
                           AND l.at NOT BETWEEN queen._clock() - interval '1 s' AND queen._clock()
                         FOR NO KEY UPDATE SKIP LOCKED);
-    ELSIF pg_try_advisory_xact_lock(778120031, hashtext(p_qid || p_kind || p_group) & 127) THEN
+    ELSIF pg_try_advisory_xact_lock(queen._lock_number('queue_event'), hashtext(p_qid || p_kind || p_group) & 127) THEN
         INSERT INTO queen.queue_events
         SELECT q.id, p_kind, p_group, queen._clock() FROM queen.queues q WHERE q.id = p_qid FOR KEY SHARE SKIP LOCKED
         ON CONFLICT DO NOTHING;

@@ -163,7 +163,7 @@ BEGIN
               SELECT * FROM queen.consumer_groups_metadata m
               WHERE l.queue_id IS NULL AND m.tenant_id = p_tenant
                 AND m.consumer_group = l.consumer_group) m
-        WHERE l.consumer_group <> '__QUEUE_MODE__') s
+        WHERE l.consumer_group <> queen._queue_mode()) s
     WHERE l.place <= coalesce(p_limit, 10000);
     RETURN coalesce(v_rows, '[]');
 END $$;
@@ -451,7 +451,7 @@ DECLARE
     v_qids uuid[] := ARRAY(SELECT m.queue_id FROM queen.consumer_groups_metadata m
                            WHERE m.tenant_id = p_tenant AND m.consumer_group = p_group);
 BEGIN
-    IF p_group = '__QUEUE_MODE__' THEN
+    IF p_group = queen._queue_mode() THEN
         RETURN 0;  -- it begins at the start, always
     END IF;
     PERFORM 1 FROM queen.queues q WHERE q.id = ANY (v_qids) ORDER BY q.name FOR KEY SHARE;

@@ -38,7 +38,7 @@ END $$;
 -- Whether a group that is not registered conflates: as the pop wants it. Queue mode never does.
 CREATE OR REPLACE FUNCTION queen._conflates(p_group text, p_asked boolean) RETURNS boolean
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
-    SELECT p_group <> '__QUEUE_MODE__' AND coalesce(p_asked, false)
+    SELECT p_group <> queen._queue_mode() AND coalesce(p_asked, false)
 $$;
 
 -- Registers a group with a queue and creates its cursor in every partition. This happens once, on
@@ -50,8 +50,8 @@ CREATE OR REPLACE FUNCTION queen._register_group(
 RETURNS boolean
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_mode text := CASE WHEN p_group = '__QUEUE_MODE__' THEN 'all' ELSE p_mode END;
-    v_at   timestamptz := CASE WHEN p_group = '__QUEUE_MODE__' THEN 'epoch' ELSE p_at END;
+    v_mode text := CASE WHEN p_group = queen._queue_mode() THEN 'all' ELSE p_mode END;
+    v_at   timestamptz := CASE WHEN p_group = queen._queue_mode() THEN 'epoch' ELSE p_at END;
     v_is   boolean;
 BEGIN
     -- The marker is looked for again under the lock: its last holder may have committed one.
@@ -62,7 +62,7 @@ BEGIN
             RETURN v_is;
         END IF;
         IF v_try = 1 AND NOT pg_try_advisory_xact_lock(
-               hashtextextended(p_qid || '/' || p_group, 43)) THEN
+               queen._group_lock(p_qid, p_group)) THEN
             RETURN NULL;
         END IF;
     END LOOP;
@@ -162,8 +162,8 @@ BEGIN
             (tenant_id, consumer_group, namespace, task, subscription_mode,
              subscription_timestamp, conflation)
         VALUES (p_tenant, p_group, p_namespace, p_task,
-                CASE WHEN p_group = '__QUEUE_MODE__' THEN 'all' ELSE v_asked.mode END,
-                CASE WHEN p_group = '__QUEUE_MODE__' THEN 'epoch' ELSE v_asked.at END,
+                CASE WHEN p_group = queen._queue_mode() THEN 'all' ELSE v_asked.mode END,
+                CASE WHEN p_group = queen._queue_mode() THEN 'epoch' ELSE v_asked.at END,
                 queen._conflates(p_group, p_conflate))
         ON CONFLICT DO NOTHING;
     END LOOP;
@@ -228,7 +228,7 @@ BEGIN
     END IF;
     PERFORM queen._provision_queues(ARRAY[p_tenant], ARRAY[p_queue]);
     SELECT q.id INTO v_qid FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_queue;
-    PERFORM pg_advisory_xact_lock(hashtextextended(v_qid || '/' || p_group, 43));
+    PERFORM pg_advisory_xact_lock(queen._group_lock(v_qid, p_group));
     IF p_partition = '' THEN
         PERFORM queen._join_queue(p_tenant, p_queue, p_group, p_sub_mode, '', p_conflate);
     ELSE

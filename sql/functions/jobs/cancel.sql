@@ -1,4 +1,4 @@
--- Cancels, retries and deletes tracked jobs. Each function for one job calls the one for many.
+-- Locks and cancels tracked jobs, and takes their messages out of the cursors.
 
 -- The rows of some jobs. Here and for timers, a plan for `= ANY` that was made for a small table would filter the
 -- whole queue.
@@ -32,7 +32,7 @@ BEGIN
                           WHERE t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C" AND t.timer_key = s.timer_key
                           FOR UPDATE) t;
             PERFORM FROM (SELECT DISTINCT s.partition_id FROM unnest(v_seen) s ORDER BY 1) s,
-                         queen._locked_cursor(s.partition_id, '__QUEUE_MODE__');
+                         queen._locked_cursor(s.partition_id, queen._queue_mode());
             -- The row of a job that has moved may belong to a transaction that waits for this one.
             v_jobs := ARRAY(SELECT l.j FROM (SELECT * FROM unnest(v_seen) s ORDER BY s.job_id) s, LATERAL (
                                 SELECT j FROM queen.jobs j
@@ -143,12 +143,12 @@ BEGIN
         PERFORM queen._record_withdrawn(v_at.pid, v_at.offsets, false);
         PERFORM queen._notify_messages(q, v_at.pid, queen._set_of(v_at.offsets), 'cancelled', NULL, NULL, NULL, NULL)
         WHERE queen._has_notices(q, v_now);
-        v_cursor := (SELECT c FROM queen._locked_cursor(v_at.pid, '__QUEUE_MODE__') c);
+        v_cursor := (SELECT c FROM queen._locked_cursor(v_at.pid, queen._queue_mode()) c);
         -- Beside named groups, a cursor that nobody moves would hold back retention.
-        IF v_cursor.partition_id IS NULL AND (SELECT coalesce(bool_or(m.consumer_group = '__QUEUE_MODE__'), true)
+        IF v_cursor.partition_id IS NULL AND (SELECT coalesce(bool_or(m.consumer_group = queen._queue_mode()), true)
                                               FROM queen.consumer_groups_metadata m WHERE m.queue_id = q.id) THEN
-            PERFORM queen._create_cursor(q.id, v_at.pid, '__QUEUE_MODE__', 'all', NULL);
-            v_cursor := (SELECT c FROM queen._locked_cursor(v_at.pid, '__QUEUE_MODE__') c);
+            PERFORM queen._create_cursor(q.id, v_at.pid, queen._queue_mode(), 'all', NULL);
+            v_cursor := (SELECT c FROM queen._locked_cursor(v_at.pid, queen._queue_mode()) c);
         END IF;
         CONTINUE WHEN v_cursor.partition_id IS NULL
                       OR v_cursor.unfinished IS NULL AND NOT queen._is_idle(v_cursor, v_now);

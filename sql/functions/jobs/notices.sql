@@ -40,7 +40,7 @@ CREATE OR REPLACE FUNCTION queen._notify_messages(
 RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_cursor queen.log_consumers := (SELECT c.whole FROM queen._cursor(p_pid, '__QUEUE_MODE__') c);
+    v_cursor queen.log_consumers := (SELECT c.whole FROM queen._cursor(p_pid, queen._queue_mode()) c);
     v_name   text := (SELECT k.name FROM queen.log_partition_keys k WHERE k.id = p_pid);
 BEGIN
     WITH added AS (
@@ -56,7 +56,7 @@ BEGIN
              LATERAL (SELECT g.base_offset, g.end_offset FROM queen.log_segments g
                       WHERE g.partition_id = p_pid AND g.base_offset < upper(a)
                         AND g.base_offset >= (SELECT s.base_offset FROM queen._next_segment(p_pid, lower(a)) s)
-                        AND coalesce(g.only_group = '__QUEUE_MODE__', true) OFFSET 0) g,
+                        AND coalesce(g.only_group = queen._queue_mode(), true) OFFSET 0) g,
              generate_series(greatest(lower(a), g.base_offset), least(upper(a) - 1, g.end_offset)) AS o (pos)
         LEFT JOIN LATERAL queen._job_at(p_pid, o.pos) j ON true
         LEFT JOIN LATERAL queen._run_at(v_cursor, o.pos) r ON true
@@ -121,7 +121,7 @@ LANGUAGE plpgsql AS $$
 DECLARE
     v_now timestamptz := queen._clock();
 BEGIN
-    IF queen._has_notices(p_notified, v_now) AND p_cursor.consumer_group = '__QUEUE_MODE__'
+    IF queen._has_notices(p_notified, v_now) AND p_cursor.consumer_group = queen._queue_mode()
         AND p_last > p_cursor.committed THEN
         PERFORM queen._notify_messages(
             p_notified, p_cursor.partition_id,
@@ -174,7 +174,7 @@ BEGIN
                 FROM unnest(p_letters) AS u (id),
                      LATERAL (SELECT * FROM queen.log_dlq l WHERE l.id = u.id OFFSET 0) l,
                      LATERAL (SELECT * FROM queen.queues q WHERE q.id = l.queue_id OFFSET 0) q
-                WHERE q.notices_until IS NOT NULL AND l.consumer_group IN ('__QUEUE_MODE__', '__timer__') ORDER BY 3
+                WHERE q.notices_until IS NOT NULL AND l.consumer_group IN (queen._queue_mode(), '__timer__') ORDER BY 3
     LOOP
         PERFORM queen._revoke_notice(v_at.ending);
         UPDATE queen.jobs j SET retried = true

@@ -22,7 +22,7 @@ BEGIN
         state := CASE WHEN FOUND THEN 'scheduled' ELSE coalesce(p_job.outcome, 'removed') END;
         RETURN;
     END IF;
-    v_cursor := (SELECT c.whole FROM queen._cursor(p_job.partition_id, '__QUEUE_MODE__') c);
+    v_cursor := (SELECT c.whole FROM queen._cursor(p_job.partition_id, queen._queue_mode()) c);
     run := (SELECT r FROM queen._run_at(v_cursor, p_job."offset") r);
     state := CASE
         WHEN p_job.outcome = 'cancelled' THEN 'cancelled'
@@ -55,7 +55,7 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT p_state IN ('scheduled', 'waiting', 'running
 CREATE OR REPLACE FUNCTION queen._dead_letters_at(p_pid uuid, p_offset bigint) RETURNS TABLE (id uuid)
 LANGUAGE sql STABLE AS $$
     SELECT l.id FROM queen.log_dlq l
-    WHERE l.partition_id = p_pid AND l."offset" = p_offset AND l.consumer_group = '__QUEUE_MODE__'
+    WHERE l.partition_id = p_pid AND l."offset" = p_offset AND l.consumer_group = queen._queue_mode()
 $$;
 
 CREATE OR REPLACE FUNCTION queen._dead_letter_of(j queen.jobs) RETURNS uuid

@@ -73,7 +73,7 @@ BEGIN
     PERFORM queen._hide_messages(
         queen._with_runs_to(queen._opened(c, q.ordering = 'none'), q, upper(v_waiting) - 1, p_now), v_waiting,
         p_now + v_pause, p_now)
-    FROM queen._locked_cursor(p_pid, '__QUEUE_MODE__') c;
+    FROM queen._locked_cursor(p_pid, queen._queue_mode()) c;
     RETURN true;
 END $$;
 

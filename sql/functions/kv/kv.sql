@@ -32,7 +32,7 @@ DECLARE
     c_margin CONSTANT bigint := 100000;
     v_floor  bigint;
 BEGIN
-    PERFORM pg_advisory_xact_lock(778120020, -1);
+    PERFORM pg_advisory_xact_lock(queen._lock_number('kv'), -1);
     v_floor := least(extract(epoch FROM queen._clock()) * 1000000, 8e15);
     PERFORM setval('queen.kv_version', v_floor) FROM queen.kv_version s
     WHERE s.last_value < v_floor - c_margin;
@@ -51,7 +51,7 @@ BEGIN
        AND current_setting('queen.kv_version_raised', true) IS DISTINCT FROM v_sequence THEN
         PERFORM queen._kv_raise_version(), set_config('queen.kv_version_raised', v_sequence, false);
     END IF;
-    PERFORM pg_advisory_xact_lock(778120020, s.stripe)
+    PERFORM pg_advisory_xact_lock(queen._lock_number('kv'), s.stripe)
     FROM (SELECT DISTINCT unnest(p_stripes) AS stripe ORDER BY 1) s;
     RETURN queen._clock();
 END $$;

@@ -4,7 +4,7 @@
 -- acks never need it. running.sql counts its running messages, and credits.sql returns room to it.
 
 CREATE OR REPLACE FUNCTION queen._limit_lock(p_qid uuid, p_group text) RETURNS bigint
-LANGUAGE sql IMMUTABLE AS $$ SELECT hashtextextended(p_qid::text || '/' || p_group, 49) $$;
+LANGUAGE sql IMMUTABLE AS $$ SELECT queen._lock_key('limit', p_qid::text || '/' || p_group) $$;
 
 -- Waits briefly for the limits of some queues. The arrays are parallel.
 CREATE OR REPLACE FUNCTION queen._await_limits(p_qids uuid[], p_groups text[]) RETURNS void

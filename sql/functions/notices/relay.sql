@@ -55,13 +55,13 @@ BEGIN
         END IF;
         EXIT WHEN v_try = 2 OR queen._run_is_leased(v_at.run, queen._clock());
         -- An expired lease can still complete a message that has not left its cursor.
-        EXIT WHEN NOT queen._lock_cursor_now(p_pid, '__QUEUE_MODE__');
+        EXIT WHEN NOT queen._lock_cursor_now(p_pid, queen._queue_mode());
         PERFORM FROM queen.jobs j WHERE j.partition_id = p_pid AND j."offset" = p_offset FOR UPDATE SKIP LOCKED;
         EXIT WHEN NOT FOUND;
         UPDATE queen.jobs j SET finished_at = greatest(j.finished_at, least((v_at.run).visible_at, queen._clock()))
         WHERE j.partition_id = p_pid AND j."offset" = p_offset;  -- a successor's wait for the hook starts then
         PERFORM queen._skip_runs(c, queen._span(p_offset, p_offset), true)
-        FROM queen._locked_cursor(p_pid, '__QUEUE_MODE__') c;
+        FROM queen._locked_cursor(p_pid, queen._queue_mode()) c;
     END LOOP;
     RETURN 'held';
 END $$;

@@ -1,4 +1,4 @@
--- The jobs of a queue as its workers see them: tracked or not, and in queue mode.
+-- Removes the waiting jobs of a queue, tracked or not, and ends their retry delays.
 
 -- Removes the jobs of a partition that are due and have never started, among p_reach offsets from p_first on. o_next is
 -- where to go on, or null.
@@ -17,10 +17,10 @@ BEGIN
     SELECT p.log_start, p.last_offset, p.jobs_to INTO v_part FROM queen.log_partitions p WHERE p.id = p_pid LIMIT 1;
     IF NOT FOUND THEN
         RETURN;
-    ELSIF NOT EXISTS (SELECT FROM queen._cursor(p_pid, '__QUEUE_MODE__')) THEN
-        PERFORM queen._create_cursor(q.id, p_pid, '__QUEUE_MODE__', 'all', NULL);
+    ELSIF NOT EXISTS (SELECT FROM queen._cursor(p_pid, queen._queue_mode())) THEN
+        PERFORM queen._create_cursor(q.id, p_pid, queen._queue_mode(), 'all', NULL);
     END IF;
-    v_cursor := (SELECT c FROM queen._locked_cursor(p_pid, '__QUEUE_MODE__') c);
+    v_cursor := (SELECT c FROM queen._locked_cursor(p_pid, queen._queue_mode()) c);
     v_now := queen._clock();
     IF v_cursor.partition_id IS NULL THEN  -- another transaction is creating it
         o_next := p_first;

@@ -1,4 +1,4 @@
--- The commands that cancel, retry and delete tracked jobs.
+-- The commands that cancel, retry and delete tracked jobs. Each function for one job calls the one for many.
 
 -- Cancels an unfinished job. Returns its partition if that may have held other messages back.
 CREATE OR REPLACE FUNCTION queen.cancel_job_v1(p_tenant uuid, p_queue text, p_id text)
@@ -94,7 +94,7 @@ BEGIN
                 FROM unnest(p_jobs) j WHERE j.partition_id IS NOT NULL GROUP BY 1 ORDER BY 1
     LOOP
         o_count := o_count + coalesce((SELECT queen._end_delays(c, v_at.offsets)
-                                       FROM queen._locked_cursor(v_at.pid, '__QUEUE_MODE__') c
+                                       FROM queen._locked_cursor(v_at.pid, queen._queue_mode()) c
                                        WHERE c.unfinished > 0), 0);
         o_partitions := array_append(o_partitions, v_at.pid);
     END LOOP;

@@ -66,7 +66,8 @@ BEGIN
     FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_name;
     IF NOT FOUND THEN
         RETURN;
-    ELSIF EXISTS (SELECT FROM queen.group_stats g WHERE g.queue_id = v_qid AND g.consumer_group = '__QUEUE_MODE__') THEN
+    ELSIF EXISTS (SELECT FROM queen.group_stats g
+                  WHERE g.queue_id = v_qid AND g.consumer_group = queen._queue_mode()) THEN
         v_pids := queen._partitions_with_backlog(v_qid, v_now);
     END IF;
     SELECT coalesce(sum(c.pending - c.held), 0), coalesce(sum(c.processing), 0), coalesce(sum(c.held), 0), count(*)
@@ -74,7 +75,7 @@ BEGIN
     FROM (SELECT f.processing, f.backlog - f.processing AS pending,
                  least(f.backlog - f.processing, f.delayed + CASE WHEN f.newest_at > v_until THEN
                      f.last_offset - queen._offset_until(f.pid, v_until, f.done, f.last_offset) ELSE 0 END) AS held
-          FROM queen._group_figures(v_qid, '__QUEUE_MODE__', v_now, v_pids) f OFFSET 0) c;
+          FROM queen._group_figures(v_qid, queen._queue_mode(), v_now, v_pids) f OFFSET 0) c;
     delayed := delayed + (SELECT count(*) FROM queen._delayed_pushes(p_tenant, p_name));
     RETURN NEXT;
 END $$;

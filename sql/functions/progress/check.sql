@@ -12,7 +12,7 @@ CREATE OR REPLACE FUNCTION queen._progress_time(
 RETURNS timestamptz
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
-    v_named timestamptz := CASE WHEN g.consumer_group = '__QUEUE_MODE__' THEN queen._last_progress(q.id, NULL) END;
+    v_named timestamptz := CASE WHEN g.consumer_group = queen._queue_mode() THEN queen._last_progress(q.id, NULL) END;
 BEGIN
     RETURN least(p_now, CASE
         WHEN g.checked_at IS NULL THEN coalesce(v_named, CASE WHEN p_finished > 0 THEN s.counted_at END, 'epoch')
@@ -42,7 +42,7 @@ BEGIN
                         AND (e.consumer_group = g.consumer_group OR e.kind = 'throttled'));
     RETURN 'throttled' = ANY (v_events) OR 'polled' <> ALL (v_events) AND NOT EXISTS (
         SELECT FROM queen.workers w
-        WHERE g.consumer_group = '__QUEUE_MODE__' AND w.tenant_id = q.tenant_id AND q.name = ANY (w.queues)
+        WHERE g.consumer_group = queen._queue_mode() AND w.tenant_id = q.tenant_id AND q.name = ANY (w.queues)
           AND queen._worker_state(w, p_now) = 'live');
 END $$;
 
@@ -135,7 +135,7 @@ DECLARE
     v_queue         queen.queues;
     v_row           queen.group_progress;
 BEGIN
-    PERFORM pg_advisory_xact_lock(778120060);
+    PERFORM pg_advisory_xact_lock(queen._lock_number('progress'));
     v_now := queen._clock();
     FOR v_at IN
         WITH due AS (

@@ -106,7 +106,8 @@ CREATE OR REPLACE FUNCTION queen._progress_conditions(p_qids uuid[])
 RETURNS TABLE (queue_id uuid, reason text, task text, shown jsonb)
 LANGUAGE sql STABLE AS $$
     SELECT g.queue_id, k.reason, c ->> 'taskName', jsonb_build_object(
-               'needsAction', true, 'group', nullif(g.consumer_group, '__QUEUE_MODE__'), 'messages', NULL, 'at', NULL,
+               'needsAction', true, 'group', nullif(g.consumer_group, queen._queue_mode()),
+               'messages', NULL, 'at', NULL,
                'message', k.message || ' ' || (c ->> 'detail')) || (c - 'detail')
     FROM queen.group_progress g, unnest(g.conditions) c JOIN queen._condition_kinds() k ON k.reason = c ->> 'reason'
     WHERE g.queue_id = ANY (p_qids)

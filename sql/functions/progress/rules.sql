@@ -22,7 +22,7 @@ CREATE OR REPLACE FUNCTION queen._waiting_work(
 RETURNS SETOF queen.waiting_work
 LANGUAGE sql STABLE AS $$
     SELECT w.cause, w.task,
-           greatest(w.since, CASE WHEN w.task IS NULL OR g.consumer_group <> '__QUEUE_MODE__' THEN g.progress_at
+           greatest(w.since, CASE WHEN w.task IS NULL OR g.consumer_group <> queen._queue_mode() THEN g.progress_at
                                   ELSE queen._last_progress(q.id, w.task) END),
            nullif(d.jobs, 0), w.timeout, jsonb_build_object('hold', CASE WHEN w.cause = 'hold' THEN d.hold END)
     FROM (SELECT CASE WHEN d.since IS NOT NULL THEN greatest(d.since, g.progress_at) END AS since) idle,
@@ -45,7 +45,7 @@ LANGUAGE sql STABLE AS $$
     SELECT * FROM queen._failing_hooks(q, g.consumer_group, d.open) h
     WHERE q.name LIKE queen._notice_queue('%') AND h.since IS NOT NULL
     UNION ALL
-    SELECT * FROM queen._skipping_schedules(q, p_running) WHERE g.consumer_group = '__QUEUE_MODE__'
+    SELECT * FROM queen._skipping_schedules(q, p_running) WHERE g.consumer_group = queen._queue_mode()
 $$;
 
 -- False if _waiting_work cannot have a row that is old enough. This spares a healthy backlog half the cost of a check.
@@ -120,7 +120,7 @@ LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN greatest(0, g.finished - s.finished, (
         SELECT sum(m.completed) FROM queen.task_minutes m
-        WHERE g.consumer_group = '__QUEUE_MODE__' AND m.queue_id = g.queue_id AND m.minute >= s.at));
+        WHERE g.consumer_group = queen._queue_mode() AND m.queue_id = g.queue_id AND m.minute >= s.at));
 END $$;
 
 -- Since when a group has been falling behind; null if it is not.

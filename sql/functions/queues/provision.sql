@@ -22,7 +22,7 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT (uuid_hash(p_tenant) # hashtext(p_queue)) & 
 -- client does, would otherwise bring it back with other settings. Configuring the queue lifts this.
 CREATE OR REPLACE FUNCTION queen.keep_deleted_v1(p_tenant uuid, p_queue text) RETURNS void
 LANGUAGE sql SET lock_timeout = '1s' AS $$
-    SELECT pg_advisory_xact_lock(778120032, queen._deletion_stripe(p_tenant, p_queue));
+    SELECT pg_advisory_xact_lock(queen._lock_number('deletion'), queen._deletion_stripe(p_tenant, p_queue));
     INSERT INTO queen.deleted_queues VALUES (p_tenant, p_queue, queen._clock() + interval '1 minute')
     ON CONFLICT (tenant_id, name) DO UPDATE SET until = excluded.until
 $$;

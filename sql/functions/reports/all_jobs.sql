@@ -43,7 +43,8 @@ BEGIN
     -- These have no run: they are new, or in a cumulative batch.
     v_offsets := v_offsets + queen._span(
         coalesce(c.delivered_to, c.committed, -1) + 1,
-        CASE WHEN queen._selects_state(p_state, 'waiting') THEN v_last ELSE coalesce(c.batch_end, c.attempt_offset) END);
+        CASE WHEN queen._selects_state(p_state, 'waiting') THEN v_last
+             ELSE coalesce(c.batch_end, c.attempt_offset) END);
     RETURN v_offsets * queen._span(p.log_start, v_last)
            - coalesce((SELECT f.offsets FROM queen.log_freed f WHERE f.partition_id = p.id), '{}');
 END $$;
@@ -82,7 +83,7 @@ BEGIN
     RETURN QUERY
     WITH unfinished AS MATERIALIZED (
         SELECT p.id, p.name, c.whole, queen._offsets_to_list(p, c.whole, p_state, p_at, p_key, v_now) AS offsets
-        FROM queen._partitions_of(p_qid, NULL) p LEFT JOIN queen._cursor(p.id, '__QUEUE_MODE__') c ON true
+        FROM queen._partitions_of(p_qid, NULL) p LEFT JOIN queen._cursor(p.id, queen._queue_mode()) c ON true
         WHERE p.last_offset >= greatest(p.log_start, c.committed + 1)),
     ranked AS (
         SELECT u.*, row_number() OVER (ORDER BY s.created_at DESC, u.id DESC) AS n
@@ -99,7 +100,7 @@ BEGIN
                       WHERE s.partition_id = r.id AND s.base_offset <= o.pos ORDER BY s.base_offset DESC LIMIT 1) s
         ORDER BY n LIMIT p_most)
     SELECT m.created_at, queen._untracked_message_key(m.id, m.pos), m.has_more OR m.n = p_most,
-           CASE WHEN coalesce(m.only_group = '__QUEUE_MODE__', true) AND queen._is_untracked(m.id, m.pos)
+           CASE WHEN coalesce(m.only_group = queen._queue_mode(), true) AND queen._is_untracked(m.id, m.pos)
                 THEN queen._untracked_message_json(m.whole, m.pos, p_state, v_now) || jsonb_build_object(
                     'partition', m.name, 'partitionId', m.id, 'offset', m.pos, 'createdAt', queen._iso_ms(m.created_at))
            END
@@ -126,7 +127,7 @@ RETURNS TABLE (at timestamptz, key text, cut boolean, job jsonb)
 LANGUAGE sql STABLE AS $$
     SELECT l.failed_at, queen._untracked_key('dead', l.id::text),
            row_number() OVER (ORDER BY l.failed_at DESC, l.id DESC) = p_most,
-           CASE WHEN l.consumer_group = '__QUEUE_MODE__' AND queen._is_untracked(l.partition_id, l."offset")
+           CASE WHEN l.consumer_group = queen._queue_mode() AND queen._is_untracked(l.partition_id, l."offset")
            THEN jsonb_build_object(
                'state', 'dead', 'held', false, 'attempts', l.retry_count + 1, 'taskName', l.task,
                'partition', coalesce(l.partition_name,
@@ -161,7 +162,7 @@ LANGUAGE sql STABLE AS $$
     UNION ALL
     SELECT l.payload, l.encrypted, false FROM queen.log_dlq l
     WHERE p_job ->> 'state' = 'dead' AND l.partition_id = (p_job ->> 'partitionId')::uuid
-      AND l."offset" = (p_job ->> 'offset')::bigint AND l.consumer_group = '__QUEUE_MODE__'
+      AND l."offset" = (p_job ->> 'offset')::bigint AND l.consumer_group = queen._queue_mode()
     LIMIT 1
 $$;
 

@@ -37,7 +37,7 @@ $$;
 CREATE OR REPLACE FUNCTION queen._has_unread_jobs(p_qid uuid, p_now timestamptz) RETURNS boolean
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
-    RETURN (SELECT bool_and(e.consumer_group NOT IN ('', '__QUEUE_MODE__')) FROM queen.queue_events e
+    RETURN (SELECT bool_and(e.consumer_group NOT IN ('', queen._queue_mode())) FROM queen.queue_events e
             WHERE e.queue_id = p_qid AND e.kind = 'polled' AND e.at > p_now - interval '2 minutes')
        AND EXISTS (SELECT FROM (SELECT j FROM queen.jobs j WHERE j.queue_id = p_qid AND j.created_at > '-infinity'
                                 ORDER BY j.created_at DESC LIMIT 10) n
@@ -77,7 +77,7 @@ LANGUAGE sql STABLE AS $$
     CROSS JOIN LATERAL (
         SELECT s.backlog > 0 AND NOT r.live AND r.seen_at < p_now - interval '25 s' AND NOT EXISTS (
             SELECT FROM queen.queue_events e
-            WHERE e.queue_id = q.id AND e.kind = 'polled' AND e.consumer_group = '__QUEUE_MODE__'
+            WHERE e.queue_id = q.id AND e.kind = 'polled' AND e.consumer_group = queen._queue_mode()
               AND e.at > r.seen_at + interval '14 s') AS deserted OFFSET 0) d
     CROSS JOIN LATERAL (
         SELECT v.reason, NULL::text, v.messages, NULL::timestamptz
@@ -105,7 +105,7 @@ LANGUAGE sql STABLE AS $$
         ) v (reason, messages, holds) WHERE v.holds
         UNION ALL
         SELECT 'no_consumer', g.consumer_group, g.messages, NULL FROM queen._unread_groups(s, p_now) g
-        WHERE ((r.live OR d.deserted) AND coalesce(g.consumer_group = '__QUEUE_MODE__', true)) IS NOT TRUE
+        WHERE ((r.live OR d.deserted) AND coalesce(g.consumer_group = queen._queue_mode(), true)) IS NOT TRUE
         UNION ALL
         SELECT e.kind, nullif(e.consumer_group, ''), NULL, e.at
         FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind

@@ -70,7 +70,7 @@ CREATE OR REPLACE FUNCTION queen.job_counts_v1(p_tenant uuid, p_queue text) RETU
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
     v_queue   queen.queues := queen._queue(p_tenant, p_queue);
-    v_depth   jsonb := queen.log_queue_depth_v1(p_queue, '__QUEUE_MODE__', p_tenant, NULL, 1);
+    v_depth   jsonb := queen.log_queue_depth_v1(p_queue, queen._queue_mode(), p_tenant, NULL, 1);
     v_tracked jsonb := '{"suspended": 0, "completed": 0, "cancelled": 0, "removed": 0}';
 BEGIN
     IF v_queue.id IS NULL OR v_depth IS NULL THEN
@@ -84,5 +84,5 @@ BEGIN
         'scheduled', (SELECT greatest(count(*) - (v_tracked -> 'suspended')::bigint, 0) FROM queen.log_timers t
                       WHERE t.tenant_id = p_tenant AND t.queue = p_queue COLLATE "C" AND t.recurrence IS NULL),
         'dead', (SELECT count(*) FROM queen.log_dlq l
-                 WHERE l.queue_id = v_queue.id AND l.consumer_group = '__QUEUE_MODE__'));
+                 WHERE l.queue_id = v_queue.id AND l.consumer_group = queen._queue_mode()));
 END $$;

@@ -23,7 +23,8 @@ BEGIN
                       - coalesce((SELECT f.offsets FROM queen.log_freed f WHERE f.partition_id = p.id), '{}'))
                   )::queen.live_offsets
         FROM queen._partitions_of(p_qid, p_pids) p
-        LEFT JOIN LATERAL (SELECT * FROM queen._cursor(p.id, '__QUEUE_MODE__') WHERE p.jobs_to >= p.log_start) c ON true
+        LEFT JOIN LATERAL (SELECT * FROM queen._cursor(p.id, queen._queue_mode())
+                           WHERE p.jobs_to >= p.log_start) c ON true
         LEFT JOIN LATERAL (
             SELECT range_agg(r.offsets) FILTER (WHERE queen._run_is_leased(r, v_now)) AS running,
                    range_agg(r.offsets) FILTER (WHERE r.attempts > 0) AS retrying, range_agg(r.offsets) AS waiting
@@ -96,7 +97,8 @@ BEGIN
         IF cardinality(v_pids) < c_rare / 5 AND c_rare > (
                SELECT coalesce(sum(coalesce((c.whole).unfinished, 0) + CASE WHEN s.state = 'waiting'
                           THEN p.last_offset - coalesce(c.delivered_to, c.committed, -1) ELSE 0 END), 0)
-               FROM queen._partitions_of(q.id, v_pids) p LEFT JOIN queen._cursor(p.id, '__QUEUE_MODE__') c ON true) THEN
+               FROM queen._partitions_of(q.id, v_pids) p
+               LEFT JOIN queen._cursor(p.id, queen._queue_mode()) c ON true) THEN
             RETURN ARRAY(SELECT j.tid FROM unnest(queen._live_offsets(q.id, v_pids, 0, NULL)) l,
                               queen._jobs_in(l.partition_id, CASE s.state WHEN 'waiting' THEN l.waiting
                                              WHEN 'running' THEN l.running ELSE l.retrying END) j);

@@ -1,4 +1,4 @@
--- Reports on queues, their depth and sizes, namespaces and tasks. figures.sql defines their counts.
+-- Reports on queues, their depth and sizes, namespaces and tasks. statistics/counts.sql defines their counts.
 
 -- The message counts of the contract. pending is net of processing; failed is not counted: what
 -- failed is pending again, a dead letter or dropped. The default serves callers that an upgrade has
@@ -186,7 +186,7 @@ BEGIN
     END IF;
     v_qids := ARRAY[v_queue.id];
     v_group := coalesce(p_group, (SELECT min(m.consumer_group) FROM queen.consumer_groups_metadata m
-                                  WHERE m.queue_id = v_queue.id HAVING count(*) = 1), '__QUEUE_MODE__');
+                                  WHERE m.queue_id = v_queue.id HAVING count(*) = 1), queen._queue_mode());
     IF queen._limits_groups(v_queue.whole, v_now) THEN
         v_room := (queen._queue_room(v_queue.whole, queen._group_limit(v_queue.whole, v_group), false, v_now)).o_room;
     END IF;

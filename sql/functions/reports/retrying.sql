@@ -1,4 +1,4 @@
--- Lists, counts and releases the messages of a queue that wait for another delivery.
+-- Lists and counts the messages of a queue that wait for another delivery.
 
 -- Whether a cursor without runs has delivered its next message, and nobody holds that now.
 CREATE OR REPLACE FUNCTION queen._head_is_retrying(c queen.log_consumers, p_now timestamptz) RETURNS boolean
@@ -16,7 +16,7 @@ CREATE OR REPLACE FUNCTION queen._retrying_json(p_partition text, r queen.log_ru
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_job queen.jobs := (SELECT j FROM queen._job_at(r.partition_id, p_offset) j
-                         WHERE r.consumer_group = '__QUEUE_MODE__');
+                         WHERE r.consumer_group = queen._queue_mode());
 BEGIN
     RETURN jsonb_build_object(
         'partition', p_partition, 'partitionId', r.partition_id, 'offset', p_offset, 'consumerGroup', r.consumer_group,

@@ -26,7 +26,7 @@ BEGIN
         FROM queen.read_switches_v1() m
         LEFT JOIN queen.group_limits l ON l.queue_id = q.id AND l.consumer_group = p_group;
     END IF;
-    IF q.notices_until IS NOT NULL AND p_group = '__QUEUE_MODE__' THEN
+    IF q.notices_until IS NOT NULL AND p_group = queen._queue_mode() THEN
         v_slots := v_slots + coalesce((queen.log_queue_depth_v1(
             queen._notice_queue(q.name), p_group, q.tenant_id, NULL, 1) ->> 'slotsWanted')::bigint, 0);
     END IF;

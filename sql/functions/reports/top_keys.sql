@@ -25,7 +25,7 @@ BEGIN
     RETURN (
         WITH keys AS MATERIALIZED (
             SELECT f.name, f.backlog, f.processing, queen._runnable_since(f.pid, f.cursor, f.done, v_now, true) AS since
-            FROM queen._group_figures(v_qid, '__QUEUE_MODE__', v_now, v_pids) f WHERE f.backlog > 0),
+            FROM queen._group_figures(v_qid, queen._queue_mode(), v_now, v_pids) f WHERE f.backlog > 0),
         ranked AS (
             SELECT k.*, row_number() OVER (ORDER BY k.backlog DESC, k.name) AS by_backlog,
                    CASE WHEN k.since IS NOT NULL THEN row_number() OVER (ORDER BY k.since, k.name) END AS by_wait

@@ -76,7 +76,7 @@ BEGIN
     RETURN queen._is_unfinished(v_status.state) OR (v_status.run).state IS NOT NULL
            OR (v_status.state = 'cancelled'
                AND queen._is_undelivered(j, (SELECT c.whole
-                                             FROM queen._cursor(j.partition_id, '__QUEUE_MODE__') c))) IS TRUE
+                                             FROM queen._cursor(j.partition_id, queen._queue_mode()) c))) IS TRUE
            OR EXISTS (SELECT FROM queen.job_children c WHERE c.run_id = j.run_id AND c.outcome IS NULL)
               AND (queen._cancels_children(j) OR EXISTS (
                        SELECT FROM queen.job_steps s

@@ -30,7 +30,7 @@ LANGUAGE sql STABLE AS $$
                      OR c.created_at >= p_cutoff OR c.lease_acquired_at >= p_cutoff
                      OR c.lease_expires_at >= p_cutoff
                      OR queen._is_live(greatest(c.rate_at, c.limited_until), queen._clock())
-                     OR (c.consumer_group <> '__QUEUE_MODE__'
+                     OR (c.consumer_group <> queen._queue_mode()
                          AND NOT EXISTS (SELECT 1 FROM queen.consumer_groups_metadata m
                                          WHERE m.queue_id = p.queue_id
                                            AND m.consumer_group = c.consumer_group

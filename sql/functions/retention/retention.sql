@@ -293,7 +293,8 @@ BEGIN
     IF v_walk.segments > 0 THEN
         IF queen._has_notices(v_notified, queen._clock()) THEN
             PERFORM queen._notify_messages(v_notified, p_pid, queen._from(queen._span(0, v_walk.start - 1), coalesce(
-                (SELECT coalesce(c.delivered_to, c.committed) + 1 FROM queen._cursor(p_pid, '__QUEUE_MODE__') c), 0)),
+                (SELECT coalesce(c.delivered_to, c.committed) + 1
+                 FROM queen._cursor(p_pid, queen._queue_mode()) c), 0)),
                 'expired', NULL, NULL, NULL, NULL);
         END IF;
         -- Hashes move to log_txns, unless they have expired too and no older ones are left there.

@@ -1,5 +1,4 @@
--- Locks cursors. The other files of this folder hold every change of an existing cursor, and expect it to be
--- locked. docs/internals/locks.md has the lock order.
+-- Locks cursors, so that functions/cursor may change them. docs/internals/locks.md has the lock order.
 
 -- Locks a cursor, and waits for it if necessary.
 CREATE OR REPLACE FUNCTION queen._locked_cursor(p_pid uuid, p_group text)

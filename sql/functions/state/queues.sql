@@ -11,7 +11,7 @@ $$;
 CREATE OR REPLACE FUNCTION queen._is_stopped(q queen.queues) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$ SELECT q.paused OR q.frozen $$;
 
--- The ages, in seconds, at which the two rules of retention.sql expire messages; null for a rule that is off.
+-- The ages, in seconds, at which the two rules of functions/retention expire messages; null for a rule that is off.
 CREATE OR REPLACE FUNCTION queen._retention_age(q queen.queues) RETURNS integer
 LANGUAGE sql IMMUTABLE AS $$ SELECT CASE WHEN q.retention_enabled THEN nullif(q.retention_seconds, 0) END $$;
 

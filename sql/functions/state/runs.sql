@@ -1,8 +1,7 @@
 -- Finds and counts the runs of a cursor. functions/cursor/runs.sql describes runs. The planner inlines the SQL
 -- functions.
 
--- The runs of one priority that end at p_first or later, in offset order. The planner inlines this function
--- and the next five.
+-- The runs of one priority that end at p_first or later, in offset order.
 CREATE OR REPLACE FUNCTION queen._runs_from(p_pid uuid, p_group text, p_priority integer, p_first bigint)
 RETURNS SETOF queen.log_runs
 LANGUAGE sql STABLE AS $$

@@ -36,14 +36,14 @@
 CREATE OR REPLACE FUNCTION queen._uncounted_group(p_qid uuid) RETURNS text
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
-    IF (SELECT count(*) > 1 AND bool_or(m.consumer_group = '__QUEUE_MODE__')
+    IF (SELECT count(*) > 1 AND bool_or(m.consumer_group = queen._queue_mode())
         FROM queen.consumer_groups_metadata m WHERE m.queue_id = p_qid) THEN
         PERFORM FROM (SELECT p.id, row_number() OVER () AS n FROM queen.log_partitions p WHERE p.queue_id = p_qid) p
         WHERE p.n > 100 OR (SELECT c.total_consumed > 0 FROM queen.log_consumers c
-                            WHERE c.partition_id = p.id AND c.consumer_group = '__QUEUE_MODE__')
+                            WHERE c.partition_id = p.id AND c.consumer_group = queen._queue_mode())
         LIMIT 1;
     END IF;
-    RETURN CASE WHEN FOUND THEN '' ELSE '__QUEUE_MODE__' END;
+    RETURN CASE WHEN FOUND THEN '' ELSE queen._queue_mode() END;
 END $$;
 
 -- The partitions of some queues, each as its queue as a whole sees it. done: the offset that the
@@ -145,7 +145,7 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
     FROM (SELECT min(m.subscription_timestamp) AS at
           FROM queen.consumer_groups_metadata m
           WHERE m.queue_id = p_qid AND m.consumer_group = p_group
-            AND p_group <> '__QUEUE_MODE__') g
+            AND p_group <> queen._queue_mode()) g
     CROSS JOIN LATERAL (
         SELECT * FROM queen._partitions_of(p_qid, p_pids) OFFSET 0) p
     LEFT JOIN LATERAL (

@@ -154,7 +154,7 @@ BEGIN
               SELECT unnest(s.groups), NULL FROM (SELECT DISTINCT s.groups FROM scanned s) s
               UNION ALL
               SELECT m.consumer_group, m.subscription_timestamp FROM queen.consumer_groups_metadata m
-              WHERE m.queue_id = p_qid AND m.consumer_group <> '__QUEUE_MODE__') g (name, since)
+              WHERE m.queue_id = p_qid AND m.consumer_group <> queen._queue_mode()) g (name, since)
         GROUP BY g.name),
     classified AS MATERIALIZED (
         SELECT s.id, s.segment_count AS segments, s.stored_bytes AS bytes,

@@ -8,7 +8,7 @@ BEGIN
 END $$;
 
 -- How many more messages may be pending in a queue; null if it has no limit. Pending messages are defined in
--- figures.sql, and the cost is that of the queue's partitions.
+-- statistics/counts.sql, and the cost is that of the queue's partitions.
 CREATE OR REPLACE FUNCTION queen._room_for_pending(q queen.queues) RETURNS bigint
 LANGUAGE plpgsql STABLE AS $$
 DECLARE

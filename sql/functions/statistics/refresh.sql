@@ -232,7 +232,7 @@ BEGIN
         SELECT m.queue_id, m.consumer_group
         FROM queen.consumer_groups_metadata m
         WHERE m.queue_id = ANY (v_qids)
-          AND m.consumer_group <> '__QUEUE_MODE__'
+          AND m.consumer_group <> queen._queue_mode()
         UNION SELECT v_large.id, unnest(v_groups)
         EXCEPT
         SELECT w.queue_id, w.consumer_group FROM whole w),

@@ -195,7 +195,7 @@ DECLARE
 BEGIN
     woken := false;
     more := false;
-    IF NOT pg_try_advisory_xact_lock(778120051) THEN
+    IF NOT pg_try_advisory_xact_lock(queen._lock_number('job_checks')) THEN
         RETURN;
     END IF;
     FOREACH v_cleanup IN ARRAY ARRAY[false, true] LOOP

@@ -64,7 +64,7 @@ DECLARE
     v_at    record;
     v_taken integer[];
 BEGIN
-    PERFORM pg_advisory_xact_lock_shared(778120032, s.stripe)
+    PERFORM pg_advisory_xact_lock_shared(queen._lock_number('deletion'), s.stripe)
     FROM (SELECT DISTINCT queen._deletion_stripe(p_tenant, o.queue) AS stripe FROM unnest(p_timers) o ORDER BY 1) s;
     FOR v_at IN SELECT queen._queue(p_tenant, o.queue) AS queue, bool_and(o.encrypted) AS encrypted,
                        array_agg(ROW(o.ordinality, o.priority, o.job_id, o.transaction_id,
@@ -128,7 +128,7 @@ BEGIN
     ELSIF v_adds AND cardinality(p_segments) > 0 THEN
         SELECT * INTO results, v_taken FROM queen._append_children(p_segments);
     END IF;
-    v_at := queen._lock_for_ack(p_tenant, w.partition_id, '__QUEUE_MODE__', false);
+    v_at := queen._lock_for_ack(p_tenant, w.partition_id, queen._queue_mode(), false);
     v_held := queen._fenced_job(v_at.cursor, w."offset", w.lease);
     PERFORM queen._reject_children(v_held.o_status, v_held.o_error) WHERE v_held.o_status IS NOT NULL;
     v_job := queen._with_run(v_held.o_job);
@@ -251,7 +251,8 @@ DECLARE
     v_at     record;
     v_parked text[];
 BEGIN
-    PERFORM pg_advisory_xact_lock(778120052, uuid_hash(p_uid));  -- a slower call would discard the next list
+    -- A slower call would discard the next list.
+    PERFORM pg_advisory_xact_lock(queen._lock_number('discard_children'), uuid_hash(p_uid));
     IF NOT EXISTS (SELECT FROM queen._step(p_uid, p_step) s WHERE s.list = queen._discarded_list())
        AND EXISTS (SELECT FROM queen.jobs j WHERE j.run_id = p_uid) THEN
         RETURN false;

@@ -19,7 +19,8 @@ LANGUAGE sql STABLE AS $$
       AND ((j.parent_run, j.parent_step COLLATE "C", j.parent_index) = (c.run_id, c.step, c.n)) IS TRUE
 $$;
 
--- The steps of a job that have children, apart from those whose list has not won.
+-- The steps of a job that have children. It leaves out a step whose list of children is still being stored or was
+-- discarded, because those children have not started.
 CREATE OR REPLACE FUNCTION queen._fan_outs(p_uid uuid) RETURNS queen.fan_out[]
 LANGUAGE plpgsql STABLE STRICT AS $$
 BEGIN

@@ -233,7 +233,7 @@ BEGIN
     IF EXISTS (SELECT FROM queen.task_suspensions s
                WHERE s.queue_id = p_qid AND s.task = p_task AND s.at BETWEEN p_now - interval '5 s' AND p_now
                  AND p_ran <= s.longest + interval '1 s')
-       OR NOT pg_try_advisory_xact_lock(778120061, hashtext(p_qid || p_task) & 127) THEN
+       OR NOT pg_try_advisory_xact_lock(queen._lock_number('suspension'), hashtext(p_qid || p_task) & 127) THEN
         RETURN;
     END IF;
     INSERT INTO queen.task_suspensions AS s

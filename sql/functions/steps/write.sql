@@ -185,14 +185,14 @@ DECLARE
 BEGIN
     PERFORM set_config('lock_timeout', queen._push_lock_timeout(), true);
     -- Deleting a queue must not miss a timer.
-    PERFORM pg_advisory_xact_lock_shared(778120032, s.stripe)
+    PERFORM pg_advisory_xact_lock_shared(queen._lock_number('deletion'), s.stripe)
     FROM (SELECT DISTINCT queen._deletion_stripe(p_tenant, k.queue) AS stripe
           FROM (SELECT DISTINCT w.partition_id FROM unnest(p_requests) w WHERE w.kind IN ('suspend', 'wait')) w,
                queen._partition_names(w.partition_id) k ORDER BY 1) s;
     FOR v_partition IN SELECT w.partition_id AS id, array_agg(w.ordinality::integer ORDER BY w.ordinality) AS requests
                        FROM unnest(p_requests) WITH ORDINALITY w GROUP BY 1 ORDER BY 1
     LOOP
-        v_at := queen._lock_for_ack(p_tenant, v_partition.id, '__QUEUE_MODE__', false);
+        v_at := queen._lock_for_ack(p_tenant, v_partition.id, queen._queue_mode(), false);
         FOREACH n IN ARRAY v_partition.requests LOOP
             v_request := p_requests[n];
             v_done := queen._apply_step_request(v_at.cursor, v_at.settings, v_at.partition, v_request);
@@ -202,7 +202,7 @@ BEGIN
             records := CASE WHEN status IN ('saved', 'exists', 'suspended', 'cancelled') THEN v_done.o_records END;
             ack := NULL;
             IF status = 'ready' THEN
-                ack := queen._ack(ARRAY[queen._new_ack(p_tenant, v_partition.id, '__QUEUE_MODE__', v_request.lease,
+                ack := queen._ack(ARRAY[queen._new_ack(p_tenant, v_partition.id, queen._queue_mode(), v_request.lease,
                                                        'postponed', n, p_offset => v_request."offset")], '{}', true,
                                                        false);
             ELSIF status = 'suspended' THEN
@@ -211,10 +211,11 @@ BEGIN
                     p_freed => (v_at.cursor).full_until IS NOT NULL OR (v_at.settings).max_running > 0,
                     p_covered => (v_at.cursor).full_until IS NULL,
                     p_released => NOT EXISTS (SELECT
-                                              FROM queen._runs_of(v_request.lease, v_partition.id, '__QUEUE_MODE__')));
+                                              FROM queen._runs_of(v_request.lease, v_partition.id,
+                                                                  queen._queue_mode())));
             END IF;
             IF status IN ('ready', 'suspended') THEN  -- the cursor has changed
-                v_at := queen._lock_for_ack(p_tenant, v_partition.id, '__QUEUE_MODE__', false);
+                v_at := queen._lock_for_ack(p_tenant, v_partition.id, queen._queue_mode(), false);
             END IF;
             RETURN NEXT;
         END LOOP;

@@ -36,7 +36,7 @@ BEGIN
 END $$;
 
 CREATE OR REPLACE FUNCTION queen._stream_lock(p_query uuid, p_pid uuid) RETURNS bigint
-LANGUAGE sql IMMUTABLE AS $$ SELECT hashtextextended(p_query::text || '/' || p_pid::text, 46) $$;
+LANGUAGE sql IMMUTABLE AS $$ SELECT queen._lock_key('stream', p_query::text || '/' || p_pid::text) $$;
 
 -- Orders the reads and cycles of a query in a partition, so that none sees another half done.
 CREATE OR REPLACE FUNCTION queen._lock_stream(p_query uuid, p_pid uuid) RETURNS void

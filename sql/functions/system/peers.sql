@@ -29,7 +29,7 @@ BEGIN
     END IF;
     RETURN QUERY
     SELECT w.ordinality, v_now - interval '3 s', found.*,
-           queen.log_waiting_priorities_v1(q.id, found.ids, '__QUEUE_MODE__'),
+           queen.log_waiting_priorities_v1(q.id, found.ids, queen._queue_mode()),
            (SELECT max(r.repair_at) FROM queen.hotlist_repairs r)
     FROM unnest(p_queues) WITH ORDINALITY w,
          LATERAL (SELECT q.id FROM queen.queues q WHERE q.tenant_id = w.tenant AND q.name = w.queue LIMIT 1) q,

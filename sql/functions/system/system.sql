@@ -37,7 +37,7 @@ LANGUAGE sql AS $$
     ON CONFLICT (key) DO UPDATE SET value = excluded.value, updated_at = excluded.updated_at
 $$;
 
--- A refresh that took so long reached its end now.
+-- Records that a refresh of the statistics has just finished, and took p_took_ms.
 CREATE OR REPLACE FUNCTION queen.stats_refreshed_v1(p_took_ms bigint) RETURNS void
 LANGUAGE sql AS $$
     INSERT INTO queen.stats_state AS s (started_at, took_ms)
@@ -45,8 +45,7 @@ LANGUAGE sql AS $$
     ON CONFLICT (only_row) DO UPDATE SET started_at = excluded.started_at, took_ms = excluded.took_ms
 $$;
 
--- For how long there have been the statistics that there are, and how long they took to make; a
--- null age when nobody has made any.
+-- The age of the statistics, and the duration of their last refresh. The age is null before the first refresh.
 CREATE OR REPLACE FUNCTION queen.stats_state_v1(OUT age_ms bigint, OUT took_ms bigint)
 LANGUAGE sql STABLE AS $$
     SELECT (SELECT floor(extract(epoch FROM queen._clock() - s.started_at) * 1000)::bigint
@@ -54,7 +53,7 @@ LANGUAGE sql STABLE AS $$
            coalesce((SELECT s.took_ms FROM queen.stats_state s), 0)
 $$;
 
--- Seconds since the statistics were made, -1 for never, as answers have it.
+-- The age of the statistics in seconds, as responses show it: -1 before the first refresh.
 CREATE OR REPLACE FUNCTION queen._stats_age(p_now timestamptz) RETURNS numeric
 LANGUAGE sql STABLE AS $$
     SELECT coalesce((SELECT trim_scale(greatest(

@@ -46,7 +46,7 @@ DECLARE
     v_changed boolean;
     v_qids    uuid[];
 BEGIN
-    PERFORM pg_advisory_xact_lock(hashtextextended(p_tenant::text, 49));
+    PERFORM pg_advisory_xact_lock(queen._lock_key('freeze', p_tenant::text));
     IF p_frozen THEN
         INSERT INTO queen.frozen_tenants VALUES (p_tenant, queen._clock()) ON CONFLICT DO NOTHING;
     ELSE

@@ -190,7 +190,7 @@ BEGIN
         FROM (SELECT u.tenant FROM unnest(queen._due_tenants(p_shards, v_now)) AS u (tenant)
               WHERE u.tenant NOT IN (SELECT f.tenant_id FROM queen.frozen_tenants f)
               ORDER BY random() LIMIT 200) d
-        WHERE pg_try_advisory_xact_lock(778120026, uuid_hash(d.tenant)));
+        WHERE pg_try_advisory_xact_lock(queen._lock_number('timer_claim'), uuid_hash(d.tenant)));
     IF cardinality(v_locked) = 0 THEN
         RETURN;
     END IF;

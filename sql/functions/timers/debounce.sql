@@ -19,7 +19,7 @@ $$;
 CREATE OR REPLACE FUNCTION queen._replace_job(j queen.jobs, t queen.log_timers) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_cursor queen.log_consumers := queen._locked_cursor(j.partition_id, '__QUEUE_MODE__');
+    v_cursor queen.log_consumers := queen._locked_cursor(j.partition_id, queen._queue_mode());
 BEGIN
     UPDATE queen.jobs k SET
         partition_id = NULL, "offset" = NULL, timer_key = t.timer_key, transaction_id = t.txn,
@@ -30,7 +30,7 @@ BEGIN
     WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id;
     PERFORM queen._leave_message(v_cursor, j."offset");
     -- Candidate sources hold an ordered partition back until the delay ends, unless they learn of the change.
-    PERFORM queen._note_repair(n.tenant_id, n.queue, '__QUEUE_MODE__', n.partition, 'resumed')
+    PERFORM queen._note_repair(n.tenant_id, n.queue, queen._queue_mode(), n.partition, 'resumed')
     FROM queen._partition_names(j.partition_id) n WHERE NOT v_cursor.shared;
 END $$;
 
@@ -49,13 +49,13 @@ BEGIN
     IF v_id IS NULL AND v_queue.ack_mode = 'individual' THEN
         v_groups := ARRAY(SELECT m.consumer_group FROM queen.consumer_groups_metadata m WHERE m.queue_id = v_queue.id
                           LIMIT 2);
-        v_id := CASE WHEN v_groups <@ '{__QUEUE_MODE__}' THEN chr(1) || v_timer.timer_key END;
+        v_id := CASE WHEN v_groups <@ ARRAY[queen._queue_mode()] THEN chr(1) || v_timer.timer_key END;
     END IF;
     IF queen._repeats_job(v_timer.tenant_id, v_timer.queue, v_timer.timer_key, v_id) THEN
         v_job := (SELECT j FROM queen._find_job(v_timer.tenant_id, v_queue.name, v_id) j);
         IF v_groups = '{}' THEN  -- nobody has consumed yet, and the first consumer may be a named group
             v_id := NULL;
-        ELSIF NOT queen._lock_cursor_now(v_job.partition_id, '__QUEUE_MODE__')
+        ELSIF NOT queen._lock_cursor_now(v_job.partition_id, queen._queue_mode())
               OR (SELECT j FROM queen.jobs j WHERE j.queue_id = v_job.queue_id AND j.job_id = v_job.job_id
                   FOR UPDATE SKIP LOCKED) IS DISTINCT FROM v_job THEN
             UPDATE queen.log_timers t SET deliver_at = v_now + interval '50 ms' WHERE t.ctid = p_row;

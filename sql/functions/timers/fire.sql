@@ -165,7 +165,8 @@ BEGIN
 
     -- The append comes last, because pushes to these partitions wait from here to the commit.
     v_results := CASE WHEN v_places IS NOT NULL THEN queen._append_fired(v_segments, v_timeout) END;
-    PERFORM queen._restrict_to_group(v_results[array_position(v_places, n)], '__QUEUE_MODE__') FROM unnest(v_resumed) n;
+    PERFORM queen._restrict_to_group(v_results[array_position(v_places, n)], queen._queue_mode())
+    FROM unnest(v_resumed) n;
     RETURN QUERY
     SELECT r.status, r.id, r.base_offset
     FROM (SELECT v_places[a.n] AS n, 'fired' AS status, a.partition_id AS id, a.base_offset

@@ -173,7 +173,7 @@ BEGIN
         RAISE EXCEPTION 'QTIMER: no tenant' USING ERRCODE = '22023';
     END IF;
     PERFORM queen._check_timer_operations(p_operations);
-    PERFORM pg_advisory_xact_lock_shared(778120032, s.stripe)
+    PERFORM pg_advisory_xact_lock_shared(queen._lock_number('deletion'), s.stripe)
     FROM (SELECT DISTINCT queen._deletion_stripe(p_tenant, o.queue) AS stripe FROM unnest(p_operations) o ORDER BY 1) s;
     PERFORM queen._reject_frozen(ARRAY[p_tenant]);
     PERFORM queen._reject_deleted(p_tenant, ARRAY(SELECT o.queue FROM unnest(p_operations) o WHERE o.kind <> 'cancel'));
@@ -280,7 +280,7 @@ DECLARE
 BEGIN
     IF EXISTS (SELECT FROM queen.timer_stats s
                WHERE s.counted_at > v_now - interval '5 minutes' AND s.counted_at <= v_now)
-       OR NOT pg_try_advisory_xact_lock(778120025, 64) THEN -- those below it are of the shards
+       OR NOT pg_try_advisory_xact_lock(queen._lock_number('timer_statistics'), 64) THEN
         RETURN false;
     END IF;
     WITH counted AS (

@@ -108,7 +108,7 @@ BEGIN
             v_changed := array_append(v_changed, p_positions[v_op.n + 1]);
         END IF;
         -- Pops create the group's other cursors from this subscription.
-        IF v_op.mode <> '' AND v_op.next_offset IS NOT NULL AND v_op.grp <> '__QUEUE_MODE__' THEN
+        IF v_op.mode <> '' AND v_op.next_offset IS NOT NULL AND v_op.grp <> queen._queue_mode() THEN
             INSERT INTO queen.consumer_groups_metadata
                 (tenant_id, consumer_group, queue_id, subscription_mode, subscription_timestamp)
             SELECT p_tenant, v_op.grp, v_op.qid, s.mode,

@@ -1,7 +1,4 @@
--- The acks and lease extensions of many consumers in one statement.
---
--- A statement that tenants share never waits. It returns no result for a request whose cursor is locked, and
--- the broker sends that request again in a statement that may wait.
+-- Completes cumulative batches, for many cursors at once.
 
 -- Whether the messages from p_first to p_last are unacknowledged and were delivered under the live
 -- lease p_worker. A conflated batch delivered only its last message.

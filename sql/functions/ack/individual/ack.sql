@@ -148,7 +148,7 @@ BEGIN
               FROM unnest(v_offsets) WITH ORDINALITY AS u (pos, n) WHERE u.pos >= 0 OFFSET 0) a
         GROUP BY (a.run).last_offset, (a.run).priority ORDER BY (a.run).last_offset
     LOOP
-        IF v_jobs IS NULL AND p_cursor.consumer_group = '__QUEUE_MODE__'
+        IF v_jobs IS NULL AND p_cursor.consumer_group = queen._queue_mode()
            AND (p_cursor.tracks OR (v_at.run).state IS NULL) THEN
             v_jobs := ARRAY(SELECT (SELECT j FROM queen._job_at(p_cursor.partition_id, o) j) FROM unnest(v_offsets) o);
         END IF;
@@ -194,7 +194,7 @@ BEGIN
     END IF;
     PERFORM queen._give_up(p_cursor, p_queue, p_acks, v_offsets, p_messages, v_filed, v_retries, v_dropped,
                            v_filed[1]);
-    IF queen._has_notices(p_queue, v_now) AND p_cursor.consumer_group = '__QUEUE_MODE__' THEN
+    IF queen._has_notices(p_queue, v_now) AND p_cursor.consumer_group = queen._queue_mode() THEN
         PERFORM queen._notify_given_up(p_queue, p_acks, v_offsets, o_outcomes, v_runs, p_messages);
     END IF;
     o_outcomes := array_replace(o_outcomes, 'withdrawn', 'applied');

@@ -87,7 +87,7 @@ BEGIN
         PERFORM queen._finish_jobs(r, r.offsets - u.rest, 'completed', NULL, NULL)
         FROM unnest(v_runs, v_rests) AS u (tid, rest),
              LATERAL (SELECT * FROM queen.log_runs r WHERE r.ctid = u.tid OFFSET 0) r
-        WHERE r.consumer_group = '__QUEUE_MODE__';
+        WHERE r.consumer_group = queen._queue_mode();
     END IF;
     IF v_queues IS NOT NULL THEN
         PERFORM queen._credit_completions(v_queues, v_runs, v_rests);

@@ -115,7 +115,7 @@ CREATE OR REPLACE FUNCTION queen._locked_key(
 RETURNS queen.reached_key
 LANGUAGE sql IMMUTABLE AS $$
     SELECT ROW(c.partition_id, p_last, p_jobs_to, true, p_tid, coalesce(c.shared, q.ordering = 'none'),
-               (p_jobs_to > c.committed OR c.delivered_to > p_last) IS TRUE AND c.consumer_group = '__QUEUE_MODE__',
+               (p_jobs_to > c.committed OR c.delivered_to > p_last) IS TRUE AND c.consumer_group = queen._queue_mode(),
                coalesce(c.delivered_to, c.committed) + 1, coalesce(c.unfinished, 0),
                CASE WHEN coalesce(c.unfinished, 0) = 0 AND q.ordering = 'none' THEN 0 END, NULL, p_room,
                CASE WHEN queen._takes_new(c, q) IS FALSE OR NOT c.shared AND c.unfinished > 0 THEN 0

@@ -88,7 +88,7 @@ BEGIN
         END IF;
         IF v_at.cancelled IS NOT NULL THEN
             PERFORM queen._drop_cancelled(queen._opened(c, q.ordering = 'none'), q, v_at.cancelled, p_now)
-            FROM queen._locked_cursor(v_claim.partition_id, '__QUEUE_MODE__') c;
+            FROM queen._locked_cursor(v_claim.partition_id, queen._queue_mode()) c;
             o_withdrawn := true;
         ELSIF v_at.follows THEN
             o_withdrawn := queen._hide_successors(q, v_claim.partition_id, v_claim.offsets, p_now) OR o_withdrawn;
