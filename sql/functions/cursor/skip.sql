@@ -22,17 +22,16 @@ END $$;
 -- Takes some messages out of the runs of a cursor without an ack, and returns the cursor. With p_spare_leased,
 -- those under a live lease stay. It also skips undelivered messages if they come next.
 CREATE OR REPLACE FUNCTION queen._skip_runs(
-    p_cursor queen.log_consumers, p_skipped int8multirange, p_spare_leased boolean)
+    p_cursor queen.log_consumers, p_skipped int8multirange, p_spare_leased boolean, p_now timestamptz)
 RETURNS queen.log_consumers
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_now  timestamptz := queen._clock();
     v_run  queen.log_runs;
     v_runs queen.log_runs[] := '{}';
     v_next int8range := (SELECT r FROM unnest(p_skipped) r WHERE r @> p_cursor.delivered_to + 1);
 BEGIN
     FOR v_run IN SELECT * FROM queen._runs_among(p_cursor, p_skipped) r
-                 WHERE NOT (p_spare_leased AND queen._run_is_leased(r, v_now))
+                 WHERE NOT (p_spare_leased AND queen._run_is_leased(r, p_now))
     LOOP
         IF p_cursor.tracks THEN
             PERFORM queen._keep_attempts(v_run, v_run.offsets * p_skipped);
@@ -48,19 +47,18 @@ BEGIN
         RETURN p_cursor;
     END IF;
     p_cursor.delivered_to := coalesce(upper(v_next) - 1, p_cursor.delivered_to);
-    PERFORM queen._write_runs(ARRAY[p_cursor], v_runs, v_now);
+    PERFORM queen._write_runs(ARRAY[p_cursor], v_runs, p_now);
     RETURN queen._locked_cursor(p_cursor.partition_id, p_cursor.consumer_group);
 END $$;
 
 -- Finishes the messages from p_first to p_last without an ack, and returns the cursor. A cumulative cursor
--- moves to p_last, and keeps a lease that reaches further. p_spare_leased is that of _skip_runs.
-CREATE OR REPLACE FUNCTION queen._skip(
-    p_cursor queen.log_consumers, p_first bigint, p_last bigint, p_spare_leased boolean DEFAULT false)
+-- moves to p_last, and keeps a lease that reaches further.
+CREATE OR REPLACE FUNCTION queen._skip(p_cursor queen.log_consumers, p_first bigint, p_last bigint)
 RETURNS queen.log_consumers
 LANGUAGE plpgsql AS $$
 BEGIN
     IF p_cursor.unfinished IS NOT NULL THEN
-        RETURN queen._skip_runs(p_cursor, queen._span(p_first, p_last), p_spare_leased);
+        RETURN queen._skip_runs(p_cursor, queen._span(p_first, p_last), false, queen._clock());
     END IF;
     PERFORM queen._settle(ARRAY[queen._new_settlement(
         p_cursor.partition_id, p_cursor.consumer_group, p_last,

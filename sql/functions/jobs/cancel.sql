@@ -92,7 +92,7 @@ RETURNS queen.log_consumers
 LANGUAGE plpgsql AS $$
 BEGIN
     p_cursor := queen._with_runs_to(p_cursor, p_queue, upper(p_offsets) - 1, p_now);
-    RETURN queen._skip_runs(p_cursor, p_offsets * queen._span(0, p_cursor.delivered_to), true);
+    RETURN queen._skip_runs(p_cursor, p_offsets * queen._span(0, p_cursor.delivered_to), true, p_now);
 END $$;
 
 -- For a claim that must not deliver the message at p_first: withdraws it, and those like it that follow closely.

@@ -89,7 +89,7 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._leave_message(p_cursor queen.log_consumers, p_offset bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
-    PERFORM queen._skip_runs(p_cursor, queen._span(p_offset, p_offset), false);
+    PERFORM queen._skip_runs(p_cursor, queen._span(p_offset, p_offset), false, queen._clock());
     PERFORM queen._record_withdrawn(p_cursor.partition_id, ARRAY[p_offset], true);
 END $$;
 

@@ -120,10 +120,9 @@ END $$;
 -- changes only its own message. o_cursor is the cursor afterwards. With o_wanted set, nothing was changed.
 CREATE OR REPLACE FUNCTION queen._ack_runs(
     p_cursor queen.log_consumers, p_queue queen.queues, p_acks queen.ack_v2[], p_messages queen.failed_message[],
-    p_final boolean, OUT o_outcomes text[], OUT o_wanted bigint[], OUT o_cursor queen.log_consumers)
+    p_final boolean, p_now timestamptz, OUT o_outcomes text[], OUT o_wanted bigint[], OUT o_cursor queen.log_consumers)
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_now       timestamptz := queen._clock();
     v_offsets   bigint[] := queen._run_offsets(p_cursor, p_queue, p_acks);
     v_available bigint[] := ARRAY(SELECT m."offset" FROM unnest(p_messages) m
                                   WHERE m.partition_id = p_cursor.partition_id);
@@ -153,7 +152,7 @@ BEGIN
             v_jobs := ARRAY(SELECT (SELECT j FROM queen._job_at(p_cursor.partition_id, o) j) FROM unnest(v_offsets) o);
         END IF;
         v_done := queen._ack_run(p_cursor, p_queue, v_at.run, p_acks, v_offsets, v_jobs, v_at.items,
-                                 CASE WHEN p_final THEN v_available END, v_now);
+                                 CASE WHEN p_final THEN v_available END, p_now);
         FOREACH v_row IN ARRAY v_done.parts LOOP
             v_rows := array_append(v_rows, v_row);
         END LOOP;
@@ -183,7 +182,7 @@ BEGIN
     ELSIF v_rows = '{}' THEN
         RETURN;
     END IF;
-    o_cursor := queen._store_runs(v_after, v_rows, v_now);
+    o_cursor := queen._store_runs(v_after, v_rows, p_now);
     IF queen._counts_endings(p_queue.max_running) THEN
         PERFORM queen._credit_endings(p_queue.id, v_replaced, v_rows);
     END IF;
@@ -194,7 +193,7 @@ BEGIN
     END IF;
     PERFORM queen._give_up(p_cursor, p_queue, p_acks, v_offsets, p_messages, v_filed, v_retries, v_dropped,
                            v_filed[1]);
-    IF queen._has_notices(p_queue, v_now) AND p_cursor.consumer_group = queen._queue_mode() THEN
+    IF queen._has_notices(p_queue, p_now) AND p_cursor.consumer_group = queen._queue_mode() THEN
         PERFORM queen._notify_given_up(p_queue, p_acks, v_offsets, o_outcomes, v_runs, p_messages);
     END IF;
     o_outcomes := array_replace(o_outcomes, 'withdrawn', 'applied');
@@ -211,9 +210,9 @@ CREATE OR REPLACE FUNCTION queen._ack_individually(
 RETURNS SETOF queen.ack_result
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_done    record := queen._ack_runs(p_cursor, p_queue, p_acks, p_messages, p_final);
-    v_after   queen.log_consumers := v_done.o_cursor;
     v_now     timestamptz := queen._clock();
+    v_done    record := queen._ack_runs(p_cursor, p_queue, p_acks, p_messages, p_final, v_now);
+    v_after   queen.log_consumers := v_done.o_cursor;
     v_shared  boolean := p_cursor.shared IS TRUE AND p_queue.ordering = 'none';
     v_earlier boolean := (v_after.lease_expires_at < p_cursor.lease_expires_at) IS TRUE
                          OR NOT v_shared AND queen._is_live(p_cursor.lease_expires_at, v_now)
