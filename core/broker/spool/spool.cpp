@@ -55,7 +55,10 @@ void Spool::maintenance_changed() {
 
 void Spool::queues_changed() {
     if (running_ && !bypass_) {
-        post([this] { next_refresh_ = {}; });
+        post([this] {
+            next_refresh_ = {};
+            list_is_stale_ = true;
+        });
     }
 }
 
@@ -172,7 +175,10 @@ void Spool::start_refresh() {
 
 Task<> Spool::refresh() {
     QUEEN_RUN(rules_.refresh());
-    post([this] { refresh_started_.reset(); });
+    post([this] {
+        refresh_started_.reset();
+        list_is_stale_ = list_is_stale_ && next_refresh_ == SteadyTime{};
+    });
 }
 
 /// Sends each waiting job to the database or to disk, or lets it wait longer.
@@ -192,8 +198,9 @@ void Spool::dispatch() {
     const auto now = with_.clock.now();
     const bool draining = replay_in_flight_ && backoff_ == 0ms && !with_.maintenance();
     auto write_at = draining ? deadline : now;
-    if (refresh_started_) { // the list may be old when maintenance begins
-        write_at = std::max<SteadyTime>(write_at, *refresh_started_ + kDrainWait);
+    if (refresh_started_) { // a stale list could miss a queue that was just encrypted
+        const Nanoseconds wait = list_is_stale_ ? WriteRules::kRefreshInterval : kDrainWait;
+        write_at = std::max<SteadyTime>(write_at, *refresh_started_ + wait);
     }
     if (write_at <= now) {
         write(std::exchange(waiting_, {}));

@@ -126,6 +126,7 @@ private:
     SteadyTime next_replay_{};
     std::optional<SteadyTime> refresh_started_; ///< set while a refresh is in flight
     SteadyTime next_refresh_{};
+    bool list_is_stale_ = false; ///< the queues have changed since the last refresh that has ended
     std::optional<std::pair<SteadyTime, Ticker::Id>> timer_;
     std::optional<Resume<void>> stopped_;
 };

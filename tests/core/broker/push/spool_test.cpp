@@ -364,6 +364,23 @@ TEST_F(SpoolTest, WithoutAKeyOnlyQueuesKnownToBeUnencryptedAreSpooled) {
     EXPECT_EQ(usage().messages, 1u);
 }
 
+TEST_F(SpoolTest, AfterAQueueChangeAPushWaitsForASlowListOfEncryptedQueues) {
+    ASSERT_TRUE(start());
+    run();
+    rules_ = "select 't', 'a'";
+    spool_->queues_changed();
+    const auto response = send({"a1"});
+    for (int i = 0; i < 4; ++i) {
+        thread_->run_due();
+        workers_->run_all();
+        clock_.advance(Spool::kDrainWait);
+    }
+    EXPECT_THAT(*response, IsEmpty());
+    run_threads();
+    EXPECT_EQ(response->at(0).cause, Errc::conflict);
+    EXPECT_EQ(usage().messages, 0u);
+}
+
 TEST_F(SpoolTest, ALockedDirectoryPreventsTheStartOnlyWithOutageSpooling) {
     Files other(options_.directory, nullptr);
     ASSERT_TRUE(other.open());
