@@ -20,6 +20,10 @@ constexpr auto kHexValues = [] {
     return values;
 }();
 
+/// Where the digits of each byte are in the text of a UUID.
+constexpr std::array<std::size_t, 16> kUuidPositions{0,  2,  4,  6,  9,  11, 14, 16,
+                                                     19, 21, 24, 26, 28, 30, 32, 34};
+
 int hex_value(char c) {
     return kHexValues[static_cast<unsigned char>(c)];
 }
@@ -67,36 +71,28 @@ std::optional<std::string> from_hex(std::string_view text) {
 }
 
 std::string to_string(const Uuid& id) {
-    std::string out(36, '-');
-    std::size_t at = 0;
+    std::array<char, 36> text{};
+    text.fill('-');
     for (std::size_t i = 0; i < id.bytes.size(); ++i) {
-        if (i == 4 || i == 6 || i == 8 || i == 10) {
-            ++at;
-        }
-        out[at++] = kHexDigits[id.bytes[i] >> 4];
-        out[at++] = kHexDigits[id.bytes[i] & 15];
+        text[kUuidPositions[i]] = kHexDigits[id.bytes[i] >> 4];
+        text[kUuidPositions[i] + 1] = kHexDigits[id.bytes[i] & 15];
     }
-    return out;
+    return {text.data(), text.size()};
 }
 
 std::optional<Uuid> parse_uuid(std::string_view text) {
-    if (text.size() != 36) {
+    if (text.size() != 36 || text[8] != '-' || text[13] != '-' || text[18] != '-' ||
+        text[23] != '-') {
         return std::nullopt;
     }
     Uuid id;
-    std::size_t at = 0;
     for (std::size_t i = 0; i < id.bytes.size(); ++i) {
-        if (i == 4 || i == 6 || i == 8 || i == 10) {
-            if (text[at++] != '-') {
-                return std::nullopt;
-            }
-        }
-        const int byte = hex_byte(text, at);
-        if (byte < 0) {
+        const int high = hex_value(text[kUuidPositions[i]]);
+        const int low = hex_value(text[kUuidPositions[i] + 1]);
+        if ((high | low) < 0) {
             return std::nullopt;
         }
-        id.bytes[i] = static_cast<std::uint8_t>(byte);
-        at += 2;
+        id.bytes[i] = static_cast<std::uint8_t>(high * 16 + low);
     }
     return id;
 }

@@ -3,6 +3,7 @@
 #include "http/messaging/ack_fields.hpp"
 #include "http/parsing/request_names.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace queen::http {
@@ -117,6 +118,11 @@ Result<broker::AckRequest> read_ack_batch(std::string_view tenant, std::string_v
     for (const auto& item : items) {
         if (!root.ok()) {
             break;
+        }
+        if (item.index == 0) { // the items are large, and growing the vector would move them all
+            constexpr std::size_t kMaxReserved = 1024;
+            request.items.reserve(
+                std::min(items.bytes().size() / item.value.bytes().size(), kMaxReserved));
         }
         if (const auto added = add_item(item.value, request); !added) {
             root.reject("item " + std::to_string(item.index) + ": " + added.error().message);

@@ -8,8 +8,13 @@
 namespace queen::http {
 namespace {
 
+/// Many names have the same length, so comparing one character first saves most calls of memcmp.
 auto find_member(auto& members, std::string_view name) {
-    return std::ranges::find_if(members, [&](const auto& member) { return member.first == name; });
+    return std::ranges::find_if(members, [&](const auto& member) {
+        const std::string_view known = member.first;
+        return known.size() == name.size() && (known.data() == name.data() || name.empty() ||
+                                               (known[0] == name[0] && known == name));
+    });
 }
 
 } // namespace

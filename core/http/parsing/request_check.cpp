@@ -101,7 +101,7 @@ void RequestCheck::value(std::string_view bytes, std::string_view text) {
         unknown_.reset();
     } else if (object.field != nullptr) {
         const Shape::Field& field = *object.field;
-        if (field.name == "op" || field.name == "type") {
+        if (const std::string_view name = field.name; name == "op" || name == "type") {
             object.op = text.substr(0, kMaxNameBytes);
         } else if (!field.ops.empty() && bytes != "null" && bytes != "false") {
             object.given.set(static_cast<std::size_t>(&field - object.shape->fields.data()));
