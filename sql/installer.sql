@@ -106,9 +106,14 @@ BEGIN
             EXECUTE v_definition;
         END;
     END LOOP;
+    -- Only SQL calls an internal function, and the types of its rows select one signature.
     PERFORM queen._drop_old_functions(ARRAY(
-        SELECT p.proname::text FROM pg_proc p WHERE p.pronamespace = 'queen'::regnamespace AND p.proname = ANY (v_names)
-        GROUP BY 1 HAVING max(p.pronargdefaults) > 0 OR count(*) > count(DISTINCT p.pronargs)), v_old);
+        SELECT p.proname::text FROM pg_proc p,
+             LATERAL (SELECT array_agg(t.oid ORDER BY t.oid) AS row_types FROM pg_type t
+                      WHERE starts_with(p.proname, '_') AND t.oid = ANY (p.proargtypes)
+                        AND t.typnamespace = p.pronamespace) a
+        WHERE p.pronamespace = 'queen'::regnamespace AND p.proname = ANY (v_names)
+        GROUP BY 1 HAVING max(p.pronargdefaults) > 0 OR count(*) > count(DISTINCT (p.pronargs, a.row_types))), v_old);
     FOR v_definition IN
         SELECT format('COMMENT ON FUNCTION %s IS %L', p.oid::regprocedure, 'retired ' || p.xmin) FROM pg_proc p
         WHERE p.pronamespace = 'queen'::regnamespace AND p.oid || '/' || p.xmin = ANY (v_old)

@@ -88,6 +88,19 @@ CREATE TYPE applied_acks AS (
     result ack_result
 );
 
+CREATE TYPE batch_visits AS (
+    limits pop_limits[],
+    verdicts verdict[],
+    claims granted[],
+    sizes bigint[],
+    bytes bigint,
+    conflating integer[],
+    individual verdict[],
+    emptied settlement[],
+    restricted boolean,
+    consumes boolean
+);
+
 CREATE TYPE candidate AS (
     queue text,
     partition text
@@ -98,7 +111,7 @@ CREATE TYPE charge AS (
     starts integer
 );
 
-CREATE TYPE claim_round AS (
+CREATE TYPE claim_round_v2 AS (
     consumer_group text,
     at timestamp with time zone,
     individual boolean,
@@ -112,7 +125,7 @@ CREATE TYPE claim_round AS (
     spreads boolean,
     by_priority boolean,
     allowed bigint,
-    room bigint,
+    bytes_left bigint,
     started integer[]
 );
 
@@ -131,34 +144,6 @@ CREATE TYPE claimed_segment AS (
     created_at timestamp with time zone,
     server_start timestamp with time zone,
     blob bytea
-);
-
-CREATE TYPE claimed_v2 AS (
-    pop integer,
-    candidate integer,
-    queue text,
-    partition text,
-    partition_id uuid,
-    verdict text,
-    lease_ms bigint,
-    last_offset bigint,
-    registered boolean,
-    conflates boolean,
-    conflict boolean,
-    delay_s integer,
-    window_s integer,
-    min_wait_ms integer,
-    batch_start bigint,
-    batch_end bigint,
-    base_offset bigint,
-    messages integer,
-    bytes bigint,
-    attempt integer,
-    offsets int8multirange,
-    priority integer,
-    waiting_priority integer,
-    jobs claimed_job_v2[],
-    failures integer
 );
 
 CREATE TYPE completion AS (
@@ -497,18 +482,6 @@ CREATE TYPE segment_v2 AS (
     jobs job_frame_v2[]
 );
 
-CREATE TYPE selection AS (
-    consumer_group text,
-    partition text,
-    task text,
-    error_type text,
-    error text,
-    state text,
-    id_prefix text,
-    from_at timestamp with time zone,
-    to_at timestamp with time zone
-);
-
 CREATE TYPE selection_v2 AS (
     consumer_group text,
     partition text,
@@ -536,6 +509,21 @@ CREATE TYPE settlement AS (
     implied_lease text,
     error text,
     tid tid
+);
+
+CREATE TYPE short_key AS (
+    id uuid,
+    last_offset bigint,
+    jobs_to bigint,
+    tid tid,
+    first_new bigint,
+    unfinished integer,
+    due timestamp with time zone,
+    running bigint,
+    running_limit integer,
+    weight integer,
+    lease_time integer,
+    limits pop_limits
 );
 
 CREATE TYPE staged_frame AS (

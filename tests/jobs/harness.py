@@ -1,5 +1,6 @@
 """A broker that checks tokens, and a queue with shortcuts for tracked jobs."""
 import copy
+import os
 import subprocess
 import unittest
 import uuid
@@ -11,6 +12,7 @@ from support import eventually
 
 HOUR = 3_600_000
 DAY = 24 * HOUR
+slow = unittest.skipUnless(os.environ.get("QUEEN_TEST_SLOW"), "it has the label slow")
 
 
 def unique():

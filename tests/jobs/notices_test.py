@@ -38,6 +38,21 @@ def expire_while_retrying(queue):
 
 
 class Endings(Case):
+    def test_a_lease_that_ends_during_an_expiry_loses_no_notice(self):
+        queue, _ = subscribed(leaseTime=600)
+        queue.start()
+        outcomes = {broker.sql(f"""
+            begin;
+            create temporary sequence readings;
+            create or replace function queen._clock() returns timestamptz language sql
+                as $$ select now() + interval '11 minutes' * (nextval('readings') > {reading})::integer $$;
+            select from {queue.partitions} p,
+                queen.log_retention_step_v1(id, now() + interval '1 s', null, 1000, 'max_wait_time_eviction');
+            select (select count(*) from queen.log_runs where partition_id in {queue.partitions}) || ' left, '
+                   || count(*) || ' notices' from queen.notices where queue_id = {queue.id};
+            rollback""") for reading in range(8)}
+        self.assertEqual(outcomes, {"1 left, 0 notices", "0 left, 1 notices"})
+
     def test_each_ending_has_one_notice_with_the_arguments(self):
         endings = [
             ({}, lambda queue: broker.ack(queue.take(), "dlq", error="boom", errorType="E"),

@@ -139,14 +139,10 @@ class Uncertain(Case):
             queue = Queue(broker)
             message = queue.start()
             send(queue, "t", 1)
-            older_broker = ("select records from queen.queues q, queen.job_steps_v2(q.tenant_id, q.name, 'j', null) "
-                            f"where q.id = {queue.id}")
-            self.assertEqual(broker.sql(older_broker), "{}")
             self.assert_has(listing(queue, sagas="false"), status=None, steps=[], signals=[])
             write(message)
             for version in (1, 2):
                 self.assert_has(listing(queue, sagas="false", version=version), status="lost", steps=[])
-            self.assertIn("40001", broker.sql_error(older_broker))
 
 
 class Messages(Case):

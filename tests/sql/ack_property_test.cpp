@@ -24,18 +24,18 @@ namespace {
 
 const Breaks kBreaks{
     {"clamp", {"least(v_completed, v_nack.pos - 1)", "v_completed"}},
-    {"gap", {" OR passed AND target < v_nack.pos - 1", ""}},
-    {"retry_charges", {"IF v_nack.status = 'retry' OR passed", "IF passed"}},
+    {"gap", {" OR o_plan.passed AND o_plan.target < v_nack.pos - 1", ""}},
+    {"retry_charges", {"IF v_nack.status = 'retry' OR o_plan.passed", "IF o_plan.passed"}},
     {"tie", {"'{dlq,failed,retry}'", "'{failed,dlq,retry}'"}},
-    {"budget", {"WHEN passed OR target >= p_cursor.retry_offset", "WHEN false"}},
+    {"budget", {"WHEN o_plan.passed OR o_plan.target >= p_cursor.retry_offset", "WHEN false"}},
     {"fresh", {"OR s.committed >= least(c.batch_end, c.retry_offset) THEN 0", "THEN 0"}},
     {"charged_head", {"ELSE c.retry_offset END)", "ELSE NULL::bigint END)"}},
     {"expired",
      {"boolean := queen._is_leased(p_cursor, v_now)", "boolean := p_cursor.batch_end IS NOT NULL"}},
     {"owner", {"AND NOT (p_held AND p_cursor.worker_id = v_lease)", "AND NOT p_held"}},
     {"half_done", {"IF v_plan.missing THEN", "IF false THEN"}},
-    {"unasked", {"missing := missing OR NOT v_nack.available", "missing := false"}},
-    {"stays", {"rejected := v_nack.pos;\n            RETURN;", "rejected := v_nack.pos;"}},
+    {"unasked", {"missing := o_plan.missing OR NOT v_nack.available", "missing := false"}},
+    {"stays", {"rejected := v_nack.pos;\n            EXIT;", "rejected := v_nack.pos;"}},
     {"delay", {"WHEN v_delayed THEN v_plan.charge IS NOT NULL", "WHEN v_delayed THEN true"}},
     {"undelayed", {"WHEN s.release THEN s.hold", "WHEN s.release THEN NULL"}},
     {"attempt", {"THEN s.committed + 1 END", "THEN s.committed END"}},
@@ -94,7 +94,7 @@ public:
         };
         const auto lean =
             effect("unnest(queen._complete(array[tests.completion($2, 'g', $3, $4, $5, "
-                   "$1)], $6, queen._clock()))");
+                   "$1)], $6, queen._clock(), false))");
         const bool holds = model_.held() && model_.worker == by && first > model_.committed &&
                            last <= model_.batch_end;
         RC_ASSERT(lean.empty() != holds);

@@ -187,7 +187,7 @@ TEST_F(Batch, AnAckCompletesOnlyOpenRunsOfLiveBatchesAndSkipsLockedCursors) {
     other.script("begin; select from queen.log_consumers where partition_id = '" + pid("2-locked") +
                  "' for update");
     EXPECT_EQ(sql.query(R"(
-        select (ack).n || '=' || (ack).completed from queen.log_consume_v3(
+        select (ack).n || '=' || (ack).completed from tests.consume(
             array(select tests.completion(id, 'g', 'w', 0, 1) from queen.log_partitions order by name),
             '{}', '{}', false, null))")
                   .column(0),

@@ -223,14 +223,14 @@ TEST_P(BrokenConflation, IsCaught) {
 INSTANTIATE_TEST_SUITE_P(
     Procedures, BrokenConflation,
     ::testing::Values(
-        Broken{"DeliversTheOldest", "_walk_candidates", "THEN t.last_offset", "THEN 0"},
-        Broken{"IgnoresTheDelay", "_walk_candidates", "AND t.due = 'infinity'", ""},
+        Broken{"DeliversTheOldest", "_visit_candidates", "THEN t.last_offset", "THEN 0"},
+        Broken{"IgnoresTheDelay", "_visit_candidates", "AND t.due = 'infinity'", ""},
         Broken{"FindsAnEarlierTwin", "_ack_offsets", "WHEN p_cursor.lease_conflated", "WHEN false"},
         Broken{"CountsWhatItSkipped", "_ack_batch", "v_acked - p_result.conflated,", "v_acked,"},
         Broken{"ChargesTheNewForTheOld", "_plan_ack",
                "OR p_newest AND v_nack.pos > p_cursor.retry_offset", ""},
-        Broken{"ForgetsWhoseLeaseItIs", "_lease_batches", "lease_conflated = c.conflates",
-               "lease_conflated = false"},
+        Broken{"ForgetsWhoseLeaseItIs", "_lease_batches", "c.candidate = ANY (p_conflating)",
+               "false"},
         Broken{"CountsAttemptsOfTheSpan", "_lease_batches",
                "attempt_offset = coalesce(c.batch_start, k.attempt_offset),",
                "attempt_offset = k.committed + 1,"}),

@@ -1,4 +1,4 @@
-// The shortcuts of log_consume_v3 against the general functions.
+// The short paths of log_consume_v4 against the general functions.
 #include "sql/deliveries_fixture.hpp"
 
 #include <algorithm>
@@ -18,12 +18,11 @@ protected:
         std::vector<Run> runs;
         std::vector<BatchedPop> pops;
         bool shared = false;
-        bool whole_hint = true; ///< given whenever it can be true
     };
 
     Consume() {
         sql.script(R"(
-            create temporary table result (ack queen.ack_result, claim queen.claimed_v2);
+            create temporary table result (ack queen.ack_result, claim tests.claim_row);
             create temporary view acks as select (ack).* from result where (ack).n > 0;
             create temporary view claims as select (claim).*, bases, ends, times
                 from tests.claim_results(array(select claim from result where (claim).pop > 0)))");
@@ -31,18 +30,14 @@ protected:
 
     /// Runs the statement, and leaves its rows in the table `result`.
     void consume(const Request& request) {
-        Strings workers;
         const auto completions = sql_array("queen.completion", request.runs, [&](const Run& run) {
-            workers.push_back(run.worker);
             return sql_row("tests.completion",
                            {run.partition_id, "g", run.worker, run.first, run.last});
         });
         sql.script("delete from result");
-        sql.query("insert into result select ack, claim from queen.log_consume_v3(" + completions +
-                      ", " + pops_and_candidates(request.pops) +
-                      ", $1, null, $1, $2 and not exists (select from queen.log_runs where lease = "
-                      "any ($3::text[]) group by lease, partition_id having count(*) > 1))",
-                  {request.shared, request.whole_hint, workers});
+        sql.query("insert into result select ack, claim from tests.consume(" + completions + ", " +
+                      pops_and_candidates(request.pops) + ", $1, null, $1)",
+                  {request.shared});
     }
     /// "pop:verdict" for a run, and "pop:verdict first-last" for a pop.
     std::string summary() {
@@ -56,7 +51,7 @@ protected:
     }
     /// Until the rollback, a statement that needs the general claim fails.
     void begin_without_general_claim() {
-        sql.script("begin; alter function queen._claim_among rename to absent");
+        sql.script("begin; alter function queen._claim_batches rename to absent");
     }
     void register_group() {
         sql.query("select queen.log_subscribe_v1($1, 'q', '', '', '', 'g', 'all', null)",
@@ -90,7 +85,7 @@ TEST_F(Consume, AFirstIndividualDeliveryNeedsNoGeneralClaim) {
     fill(0, 3);
     register_group();
     consume({.pops = {{"first"}}});
-    sql.script("begin; alter function queen._claim_among rename to absent");
+    begin_without_general_claim();
     consume({.runs = {{pid(), "first", 0, 0}}, .pops = {{"second", {"p"}, 5}}});
     EXPECT_EQ(summary(), "1:released 1:individual 1-2");
     EXPECT_EQ(unfinished(), "1 2");
@@ -121,10 +116,7 @@ TEST_F(Consume, AllAcksAndAllFirstDeliveriesUpdateAnUnorderedCursorOnceEach) {
         "select pg_stat_get_xact_tuples_updated('queen.log_consumers'::regclass)";
     begin_without_general_claim();
     const auto before = sql.integer(updates);
-    consume({.runs = {{pid(), "a", 0, 0}},
-             .pops = {{"c"}, {"d"}},
-             .shared = true,
-             .whole_hint = false});
+    consume({.runs = {{pid(), "a", 0, 0}}, .pops = {{"c"}, {"d"}}, .shared = true});
     EXPECT_EQ(sql.integer(updates) - before, 2);
     EXPECT_EQ(unfinished(), "1 2 3");
 }
@@ -146,7 +138,7 @@ TEST_F(Consume, ASegmentIsSentOnceAndOnlyIfTheBrokerLacksItsContents) {
     const auto blobs = [&](const std::string& time_shift, const std::string& server_shift) {
         return sql
             .query(
-                R"(select (segment).blob is not null from queen.log_segments g, queen.log_consume_v3('{}',
+                R"(select (segment).blob is not null from queen.log_segments g, tests.consume('{}',
             array(select ($1, 'g', gen_random_uuid(), 1, 1, 999, 0, false, 'all', '', null, false, 1, 1)::queen.pop
                   from generate_series(1, 2)), array[('q', 'p')::queen.candidate], false,
             uuid_send(g.partition_id) || int8send(g.base_offset) || timestamptz_send(g.created_at + $2::interval)
@@ -176,8 +168,7 @@ protected:
     }
 
     Request random_request() {
-        const bool whole_hint = below(3) != 0;
-        Request request{.shared = below(10) == 0 ? !shared_ : shared_, .whole_hint = whole_hint};
+        Request request{.shared = below(10) == 0 ? !shared_ : shared_};
         for (int i = below(4); i > 0 && !held_.empty(); --i) {
             const auto place = held_.end() - 1 - below(std::min<std::size_t>(held_.size(), 4));
             Run run = *place;

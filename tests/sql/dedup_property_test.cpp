@@ -16,9 +16,9 @@ using broker::PushSegment;
 // Leaving out the id alone changes nothing here, since no two segments bear one stamp: that both
 // are asked for is tested in push_vouch_test.cpp.
 const Breaks kBreaks{
-    {"from", {"w.range_from < p.lowest", "true"}},
+    {"from", {"s.range_from < p_lowest", "true"}},
     {"end", {"greatest(v_upto, p_lowest - 1)", "v_last"}},
-    {"stamp", {"(w.range_upto, w.range_at)", "(w.range_upto, p.newest_at)"}},
+    {"stamp", {"(s.range_upto, s.range_at)", "(s.range_upto, p.newest_at)"}},
     {"suspects", {"v_suspects * '{[0,)}' + v_below.compare", "v_below.compare"}},
     {"index", {"coalesce(range_agg(m.suspects), '{}') *", "'{}'::int8multirange *"}},
 };

@@ -34,7 +34,7 @@ protected:
                 pops.bytes,   pops.lease,      pops.auto_ack};
     }
 
-    /// The messages of the claim, each as a row of queen.claimed_v2 with the offset `o`.
+    /// The messages of the claim, each as a row of tests.claim_row with the offset `o`.
     static std::string claimed_messages() {
         return std::string("unnest(") + kClaim +
                ") c, queen._each(coalesce(c.offsets, queen._span(c.batch_start, c.batch_end))) e "

@@ -395,7 +395,7 @@ TEST_F(GroupsProperty, EveryBrokenVariantIsFalsified) {
         {"update_consumer_group_subscription_v1", "AND m.consumer_group = p_group\n", ""},
         {"update_consumer_group_subscription_v1", "subscription_timestamp = p_at",
          "subscription_timestamp = m.subscription_timestamp"},
-        {"update_consumer_group_subscription_v1", "IF p_group = '__QUEUE_MODE__'", "IF false"},
+        {"update_consumer_group_subscription_v1", "IF p_group = queen._queue_mode()", "IF false"},
         // figures
         {"_cursor_figures", "greatest(g.at, p.log_start - 1)", "g.at"},
         {"_cursor_figures", "s.base_offset <= d.done + 1", "s.base_offset <= d.done"},

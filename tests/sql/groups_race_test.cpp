@@ -215,7 +215,7 @@ TEST_F(GroupsRace, MovesAmongPopsAcksAndDeletesEnd) {
         "select count(*) from tests.claim_queue('q', 'g', 100, 1, 'w', false, 50)",
         "select count(*) from tests.claim_queue('q', 'g', 100, 1, 'w', true, 50)",
         "select count(*) from tests.claim('q', 'g', '{p9,p3,p7}', 9, 1, 'w')",
-        "select queen.log_consume_v3(array(select tests.completion(partition_id, consumer_group, "
+        "select tests.consume(array(select tests.completion(partition_id, consumer_group, "
         "worker_id, committed + 1, batch_end) from queen.log_consumers where worker_id is not "
         "null), '{}', '{}', false, null)"};
     for (int round = 0; round < 60; ++round) {

@@ -118,6 +118,19 @@ TEST_F(Install, AnOlderSignatureIsRemoved) {
               2);
 }
 
+// A statement that is running during an upgrade may still call it.
+TEST_F(Install, AnInternalFunctionWithOtherRowTypesIsRetiredBeforeItIsDropped) {
+    const std::string signatures = "select count(*) from pg_proc where proname = '_f'";
+    for (const std::string type : {"pop", "candidate"}) {
+        sql.query(
+            "select queen._install_functions(1, '', $1)",
+            {"CREATE OR REPLACE FUNCTION queen._f(queen." + type + ") RETURNS int RETURN 1;"});
+    }
+    EXPECT_EQ(sql.integer(signatures), 2);
+    install_schema(sql);
+    EXPECT_EQ(sql.integer(signatures), 0);
+}
+
 TEST_F(Install, AFunctionOfThePreviousRevisionIsRemovedAndAnOperatorsStays) {
     sql.script("create function queen.retired() returns integer return 1; "
                "create function queen.custom() returns integer return 1; "

@@ -157,9 +157,9 @@ protected:
                                          (status == "failed" && message.failures >= kJobRetries));
         std::vector<SqlArg> names{kTenant, pid(), message.lease, static_cast<std::int64_t>(offset)};
         const bool shortcut = status == "completed" && pick(0, 1) == 0 &&
-                              sql.yes(R"(select count(*) = 1 from queen.log_consume_v3(
+                              sql.yes(R"(select count(*) = 1 from tests.consume(
                            array[($1, $2, '__QUEUE_MODE__', $3, queen._span($4, $4), true)::queen.completion],
-                           '{}', '{}', false, null, true, false))",
+                           '{}', '{}', false, null, true))",
                                       names);
         names.insert(names.end(), {status, 1000 * delay, kJobRetries});
         if (!shortcut) {

@@ -29,7 +29,7 @@ protected:
             sql.one("select range_agg(int8range(o, o + 1)) from " + claimed_messages(),
                     arguments({.workers = {lease}, .messages = 10, .group = "__QUEUE_MODE__"}));
         EXPECT_EQ(
-            sql.one("select (ack).completed from queen.log_consume_v3(array[($1, $2, "
+            sql.one("select (ack).completed from tests.consume(array[($1, $2, "
                     "'__QUEUE_MODE__', $3, $4, true)::queen.completion], '{}', '{}', false, null)",
                     {kTenant, pid(), lease, offsets}),
             "10");

@@ -278,7 +278,7 @@ TEST_F(PopRace, AStormOfMixedOrdersHasNoDeadlock) {
     };
     const auto send_pop = [&](SqlSession& session, int i) {
         // Leased and acked at once, in one transaction, in the list's order.
-        session.send("select queen.log_consume_v3(array(select tests.completion("
+        session.send("select tests.consume(array(select tests.completion("
                      "(claim).partition_id, $1, $2, (claim).batch_start, (claim).batch_end) from "
                      "tests.claim('q', $1, $3, 50, 0, $2) where (claim).verdict = 'took'), "
                      "'{}', '{}', false, null)",

@@ -19,9 +19,6 @@ void break_functions(SqlSession& session, const Break& broken) {
         std::string text = functions.get(i, 0);
         session.script(text.replace(text.find(broken.from), broken.from.size(), broken.to));
     }
-    if (functions.size() == 0) {
-        throw std::runtime_error("the broken copy has to follow the code: " + broken.from);
-    }
 }
 
 } // namespace
@@ -31,6 +28,12 @@ SqlSession property_session(const Breaks& breaks, const std::string& origin,
     SqlSession session(
         TestPostgres::shared().conninfo(TestPostgres::shared().create_installed_database()));
     install_short_calls(session);
+    for (const auto& [name, broken] : breaks) {
+        if (!session.yes("select exists (select from pg_proc where strpos(prosrc, $1) > 0)",
+                         {broken.from})) {
+            throw std::runtime_error("the broken copy has to follow the code: " + broken.from);
+        }
+    }
     if (const char* broken = std::getenv("QUEEN_BREAK"); broken != nullptr) {
         break_functions(session, breaks.at(broken));
     }

@@ -2,6 +2,9 @@
 -- result. They have defaults for the arguments that most tests leave alone.
 CREATE SCHEMA tests;
 
+-- The microseconds that SqlTest::clock sets.
+CREATE UNLOGGED SEQUENCE tests.time MINVALUE -9223372036854775808;
+
 CREATE FUNCTION tests.tenant() RETURNS uuid
 LANGUAGE sql IMMUTABLE AS $$ SELECT '00000000-0000-0000-0000-000000000001'::uuid $$;
 
@@ -78,21 +81,71 @@ BEGIN
            ELSE jsonb_build_object('dups', ARRAY(SELECT d FROM unnest(r.frames, r.offsets) d (i, off))) END;
 END $$;
 
--- The general claim, with the settings that it inherits from log_consume_v4. Tests read results in the flat rows of
--- schema 8, which have a claim with its verdict and settings.
+-- A claim with its verdict and settings. 0.2.0 returned these fields, so its functions can serve as an oracle.
+CREATE TYPE tests.claim_row AS (
+    pop integer, candidate integer, queue text, partition text, partition_id uuid, verdict text, lease_ms bigint,
+    last_offset bigint, registered boolean, conflates boolean, conflict boolean, delay_s integer, window_s integer,
+    min_wait_ms integer, batch_start bigint, batch_end bigint, base_offset bigint, messages integer, bytes bigint,
+    attempt integer, offsets int8multirange, priority integer, waiting_priority integer, jobs queen.claimed_job_v2[],
+    failures integer);
+
+-- A row for each claim of a result, and for each verdict without one. With p_header, a row with the candidate 0 and
+-- the pop's settings comes first.
+CREATE FUNCTION tests.claim_rows(p_result queen.pop_result, p_header boolean = false) RETURNS tests.claim_row[]
+LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan SET enable_hashjoin = on SET enable_sort = on AS $$
+BEGIN
+    IF p_header THEN
+        p_result.verdicts := queen._new_verdict(1, 0, NULL, NULL, NULL, NULL, NULL) || p_result.verdicts;
+    END IF;
+    RETURN ARRAY(
+        SELECT ROW(v.pop, v.candidate, v.queue, v.partition, v.partition_id,
+                   CASE WHEN c.kind = 'exhausted' THEN c.kind WHEN c.offsets IS NULL THEN v.state
+                        WHEN c.kind = 'last' THEN CASE WHEN v.shared THEN 'last_shared' ELSE 'last' END
+                        WHEN v.shared THEN 'shared' ELSE 'individual' END,
+                   coalesce(c.lease_ms, v.wait_ms), v.last_offset, l.registered, l.conflates, l.conflict, l.delay_s,
+                   l.window_s, l.min_wait_ms, c.batch_start, c.batch_end, c.base_offset, c.messages, 0, c.attempt,
+                   c.offsets, c.priority, v.waiting_priority, c.jobs, c.failures)::tests.claim_row
+        FROM unnest(p_result.verdicts) WITH ORDINALITY v
+        JOIN (SELECT DISTINCT ON (l.pop) * FROM unnest(p_result.limits) WITH ORDINALITY l
+              ORDER BY l.pop, l.ordinality) l USING (pop)
+        LEFT JOIN unnest(p_result.claims) WITH ORDINALITY c USING (pop, candidate)
+        ORDER BY v.ordinality, c.ordinality);
+END $$;
+
+-- log_consume_v4, with a row for each ack, claim and segment.
+CREATE FUNCTION tests.consume(
+    p_completions queen.completion[], p_pops queen.pop[], p_candidates queen.candidate[], p_wait boolean,
+    p_cached bytea, p_shared boolean = false)
+RETURNS TABLE (ack queen.ack_result, claim tests.claim_row, segment queen.claimed_segment)
+LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    RETURN QUERY
+    SELECT o.*
+    FROM queen.log_consume_v4(p_completions, p_pops, p_candidates, NULL, p_wait, p_cached, p_shared) r, LATERAL (
+        SELECT unnest(r.acks), NULL::tests.claim_row, NULL::queen.claimed_segment
+        UNION ALL
+        SELECT NULL, unnest(tests.claim_rows(r.result)), NULL WHERE (r.result).limits IS NOT NULL
+        UNION ALL
+        SELECT NULL, NULL, r.segment WHERE (r.segment).partition_id IS NOT NULL) o;
+END $$;
+
+-- The general claims without the short paths, with the settings that they inherit from log_consume_v4.
 CREATE FUNCTION tests.claims(p_pops queen.pop[], p_candidates queen.candidate[])
-RETURNS queen.claimed_v2[] LANGUAGE sql
+RETURNS tests.claim_row[] LANGUAGE plpgsql
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
 SET enable_hashjoin = off SET enable_mergejoin = off SET enable_memoize = off SET work_mem = '256MB' AS $$
-    SELECT queen._claims_v8(queen._claim_among(p_pops, p_candidates, ARRAY(SELECT generate_subscripts(p_pops, 1)), NULL),
-                            false)
-$$;
+DECLARE
+    b record := queen._claim_batches(p_pops, p_candidates, ARRAY(SELECT generate_subscripts(p_pops, 1)), NULL);
+BEGIN
+    RETURN tests.claim_rows(queen._merged(b.o_result, (queen._claim_in_stages(
+        b.p_pops, p_candidates, b.o_individual, NULL, queen._result_bytes() - b.o_bytes, false)).o_result));
+END $$;
 
 CREATE TYPE tests.claim_result AS (
-    claim queen.claimed_v2, attempt integer, bases bigint[], ends bigint[], times timestamptz[], blobs bytea[]);
+    claim tests.claim_row, attempt integer, bases bigint[], ends bigint[], times timestamptz[], blobs bytea[]);
 
 -- Flattens claims to a row for each stretch of consecutive messages, with its segments.
-CREATE FUNCTION tests.claim_results(p_claims queen.claimed_v2[]) RETURNS SETOF tests.claim_result
+CREATE FUNCTION tests.claim_results(p_claims tests.claim_row[]) RETURNS SETOF tests.claim_result
 LANGUAGE plpgsql SET enable_seqscan = off SET work_mem = '256MB' AS $$
 BEGIN
     RETURN QUERY
@@ -279,9 +332,9 @@ CREATE FUNCTION tests.claim_queue(
     p_auto_ack boolean = false, p_max_partitions integer = NULL, p_mode text = 'all',
     p_conflate boolean = NULL)
 RETURNS SETOF tests.claim_result LANGUAGE sql AS $$
-    SELECT * FROM tests.claim_results(queen.log_claim_queue_v3(p_queue, tests.pop(
+    SELECT * FROM tests.claim_results(tests.claim_rows(queen.log_claim_queue_v4(p_queue, tests.pop(
         p_group, p_worker, p_messages, p_max_partitions, p_lease_s, p_auto_ack, p_mode => p_mode,
-        p_conflate => p_conflate), 'full', true))
+        p_conflate => p_conflate), 'full', true), true))
 $$;
 
 CREATE FUNCTION tests.claim_labels(
@@ -289,9 +342,9 @@ CREATE FUNCTION tests.claim_labels(
     p_worker text, p_auto_ack boolean = false, p_max_partitions integer = NULL,
     p_mode text = 'all', p_conflate boolean = NULL)
 RETURNS SETOF tests.claim_result LANGUAGE sql AS $$
-    SELECT * FROM tests.claim_results(queen.log_claim_labels_v3(p_namespace, p_task, tests.pop(
+    SELECT * FROM tests.claim_results(tests.claim_rows(queen.log_claim_labels_v4(p_namespace, p_task, tests.pop(
         p_group, p_worker, p_messages, p_max_partitions, p_lease_s, p_auto_ack, p_mode => p_mode,
-        p_conflate => p_conflate), 'full'))
+        p_conflate => p_conflate), 'full'), true))
 $$;
 
 -- Completes the whole leased batch that ends at p_last. Returns no row if there is no such batch.
@@ -299,8 +352,8 @@ CREATE FUNCTION tests.ack_batch(p_pid uuid, p_group text, p_worker text, p_last 
 RETURNS TABLE (acked bigint, conflated bigint) LANGUAGE sql AS $$
     SELECT (r.ack).completed + (r.ack).conflated, (r.ack).conflated
     FROM queen.log_consumers c,
-         queen.log_consume_v3(ARRAY[tests.completion(c.partition_id, p_group, p_worker, c.batch_end, p_last)], '{}',
-                              '{}', false, NULL) r
+         tests.consume(ARRAY[tests.completion(c.partition_id, p_group, p_worker, c.batch_end, p_last)], '{}',
+                       '{}', false, NULL) r
     WHERE c.partition_id = p_pid AND c.consumer_group = p_group AND c.batch_end = p_last
 $$;
 

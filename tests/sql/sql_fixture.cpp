@@ -131,10 +131,14 @@ SqlSession SqlTest::connect() const {
     return SqlSession(server().conninfo(database_name));
 }
 
+// A sequence holds the time. Replacing the function each time would discard every cached plan.
 void SqlTest::clock(double seconds) {
-    sql.script("CREATE OR REPLACE FUNCTION queen._clock() RETURNS timestamptz LANGUAGE sql "
-               "VOLATILE AS $$ SELECT timestamptz '2030-01-01 00:00:00+00' + interval '" +
-               std::to_string(seconds) + " s' $$");
+    if (!sql.yes("select strpos(prosrc, 'tests.time') > 0 from pg_proc where proname = '_clock'")) {
+        sql.script("CREATE OR REPLACE FUNCTION queen._clock() RETURNS timestamptz LANGUAGE sql "
+                   "VOLATILE AS $$ SELECT timestamptz '2030-01-01 00:00:00+00' + "
+                   "pg_sequence_last_value('tests.time') * interval '1 us' $$");
+    }
+    sql.script("SELECT setval('tests.time', (" + std::to_string(seconds) + " * 1e6)::bigint)");
 }
 
 void SqlTest::run_clock() {
@@ -169,12 +173,13 @@ std::string SqlTest::pop(const PopCall& what, SqlSession* session) {
 
 std::string SqlTest::wildcard(const WildcardCall& what, SqlSession* session) {
     return (session != nullptr ? *session : sql)
-        .query("select (claim).partition || ':' || " + std::string(kSlice) +
-                   " from tests.claim_results(queen.log_claim_queue_v3($1, tests.pop($2, $3, $4, "
-                   "$5, $6, $7, p_mode => $8, p_from => $9), 'full', true)) " +
-                   kSlices + " order by 1",
-               {what.queue, what.group, what.worker, what.budget, what.partitions, what.lease,
-                what.auto_ack, what.mode, what.from})
+        .query(
+            "select (claim).partition || ':' || " + std::string(kSlice) +
+                " from tests.claim_results(tests.claim_rows(queen.log_claim_queue_v4($1, "
+                "tests.pop($2, $3, $4, $5, $6, $7, p_mode => $8, p_from => $9), 'full', true))) " +
+                kSlices + " order by 1",
+            {what.queue, what.group, what.worker, what.budget, what.partitions, what.lease,
+             what.auto_ack, what.mode, what.from})
         .column(0);
 }
 

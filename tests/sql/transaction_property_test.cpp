@@ -21,7 +21,7 @@ const Breaks kBreaks{
     {"batch_partly", {"IF v_lost && v_stored", "IF false"}},
     {"batch_segments", {"CONTINUE WHEN (p_segments[i]).unit = ANY (p_failed);", ""}},
     {"once", {"v_acks.offsets || v_acks.late);", "v_acks.offsets);"}},
-    {"implied", {"AND p_cursor.implied @> offsets[i]", ""}},
+    {"implied", {"AND p_cursor.implied @> v_offsets[i]", ""}},
     {"undelivered", {"WHEN p_once THEN 'undelivered'", "WHEN false THEN 'undelivered'"}},
     {"refused", {"    RAISE EXCEPTION 'QTXN: % acks refused'", "RETURN; RAISE EXCEPTION '%'"}},
     {"holder", {"WHEN c.holder = ANY (v_named)", "WHEN c.holder IS NOT NULL"}},

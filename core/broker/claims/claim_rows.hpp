@@ -1,5 +1,5 @@
 // How the rows of a claim statement become a ClaimResult. sql/migrations/120_claim_stages.sql
-// explains the fields, and sql/functions/claim/individual/report.sql their values.
+// explains the fields, and sql/functions/claim/result.sql their values.
 #pragma once
 #include "broker/claims/claimed_segments.hpp"
 #include "broker/claims/claims.hpp"

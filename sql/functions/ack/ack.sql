@@ -1,4 +1,8 @@
--- Acknowledges messages of one partition and group. docs/api/messaging.md states the rules.
+-- Chooses the path of each ack. docs/internals/architecture.md has a table of the paths, and docs/api/messaging.md
+-- states the rules.
+--
+-- A statement that tenants share never waits. It returns no result for a request whose cursor is locked, and
+-- the broker sends that request again in a statement that may wait.
 --
 -- An ack validates its lease under the lock of the cursor row, so a lost lease changes nothing.
 -- Lock order: the queue FOR KEY SHARE if the ack brings dead letters, log_consumers, log_dlq.
@@ -94,14 +98,27 @@ END $$;
 -- Returns a result for each completion that it has applied, numbered by its position.
 --
 -- It skips a completion that is not the plain case, or whose partition is not the tenant's. The broker then calls
--- log_ack_v3, which reports the reason for each message.
-CREATE OR REPLACE FUNCTION queen._complete(p_completions queen.completion[], p_once boolean, p_now timestamptz)
+-- log_ack_v3, which reports the reason for each message. With p_wait, it waits briefly for the cursors unless the short
+-- path applies.
+CREATE OR REPLACE FUNCTION queen._complete(
+    p_completions queen.completion[], p_once boolean, p_now timestamptz, p_wait boolean)
 RETURNS queen.ack_result[]
 LANGUAGE plpgsql AS $$
 DECLARE
     v_individual integer := 0;
+    v_result     queen.ack_result;
     v_results    queen.ack_result[] := '{}';
 BEGIN
+    IF cardinality(p_completions) = 1 AND (p_completions[1]).individual THEN
+        v_result := queen._complete_run(p_completions[1], p_now);
+        IF v_result.n IS NOT NULL THEN
+            RETURN ARRAY[v_result];
+        END IF;
+    END IF;
+    IF p_wait THEN
+        PERFORM queen._await_consumers(p_completions, '{}', '{}');
+        p_now := queen._clock();
+    END IF;
     FOR i IN 1..cardinality(p_completions) LOOP
         v_individual := v_individual + (p_completions[i]).individual::integer;
     END LOOP;
@@ -125,8 +142,16 @@ CREATE OR REPLACE FUNCTION queen.log_ack_v3(
 RETURNS SETOF queen.ack_result
 LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 DECLARE
-    v_at record;
+    v_at     record;
+    v_result queen.ack_result;
 BEGIN
+    IF cardinality(p_acks) = 1 AND cardinality(p_unstarted) + cardinality(p_messages) = 0 THEN
+        v_result := queen._complete_with_result(p_acks[1]);
+        IF v_result.n IS NOT NULL THEN
+            RETURN NEXT v_result;
+            RETURN;
+        END IF;
+    END IF;
     FOR v_at IN
         SELECT (p_acks[i]).partition_id AS pid, (p_acks[i]).consumer_group AS grp, (p_acks[i]).tenant,
                array_agg(p_acks[i] ORDER BY i) AS acks,

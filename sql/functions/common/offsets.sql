@@ -12,7 +12,7 @@ BEGIN
     IF p_offsets @> range_merge(p_offsets) THEN
         RETURN coalesce(upper(p_offsets) - lower(p_offsets), 0);
     END IF;
-    RETURN (SELECT sum(upper(r) - lower(r)) FROM unnest(p_offsets) r);
+    RETURN (SELECT sum(upper(r) - lower(r)) FROM (SELECT unnest(p_offsets) AS r) ranges);
 END $$;
 
 -- The set of some offsets.
@@ -52,4 +52,12 @@ $$;
 CREATE OR REPLACE FUNCTION queen._each(p_offsets int8multirange) RETURNS TABLE (pos bigint)
 LANGUAGE sql IMMUTABLE AS $$
     SELECT generate_series(lower(r), upper(r) - 1) FROM unnest(p_offsets) r
+$$;
+
+-- Some offsets as one range, if their gaps are so small that one index scan costs less than a scan for each range. A
+-- range takes about 20 bytes, so that applies up to about five offsets for each.
+CREATE OR REPLACE FUNCTION queen._without_small_gaps(p_offsets int8multirange) RETURNS int8multirange
+LANGUAGE sql STABLE AS $$
+    SELECT CASE WHEN upper(p_offsets) - lower(p_offsets) < pg_column_size(p_offsets) / 4
+                THEN int8multirange(range_merge(p_offsets)) ELSE p_offsets END
 $$;

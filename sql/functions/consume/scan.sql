@@ -1,5 +1,14 @@
 -- Pops that find their candidates by a scan.
 
+-- _claim_pops for the candidates of a scan, with the planner options that the scan itself must not have.
+CREATE OR REPLACE FUNCTION queen._claim_found(p_pop queen.pop, p_candidates queen.candidate[], p_unordered boolean)
+RETURNS queen.pop_result
+LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET enable_bitmapscan = off SET enable_hashjoin = off
+SET enable_mergejoin = off SET enable_memoize = off AS $$
+BEGIN
+    RETURN queen._claim_pops(ARRAY[p_pop], p_candidates, '{1}', NULL, p_unordered, p_wait => false);
+END $$;
+
 -- Scans queues that the group is registered with. The result has p_limits, and only the verdicts that took something.
 --
 --   p_scan  full    claims among the candidates
@@ -32,7 +41,7 @@ BEGIN
     FOR attempt IN 0..c_waits LOOP
         EXIT WHEN v_candidates IS NULL;
         v_locked := NULL;
-        v_result := queen._claim_among(ARRAY[p_pop], v_candidates, '{1}', NULL);
+        v_result := queen._claim_found(p_pop, v_candidates, p_limits.unordered IS TRUE);
         FOREACH v_verdict IN ARRAY coalesce(v_result.verdicts, '{}') LOOP
             IF v_verdict.state = 'locked' THEN
                 v_locked := v_verdict;

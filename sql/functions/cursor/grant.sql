@@ -7,7 +7,7 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT NOT (p_pops[c.pop]).auto_ack OR c.kind = 'ex
 -- Takes the claims out of their stored runs, and stores their leases. Claims take a run from its start, and an offset
 -- that they have passed has no message for the group. Returns, by key, how many offsets have left those runs.
 CREATE OR REPLACE FUNCTION queen._lease_stored(
-    r queen.claim_round, p_keys queen.reached_key[], p_claims queen.granted[], p_pops queen.pop[])
+    r queen.claim_round_v2, p_keys queen.reached_key[], p_claims queen.granted[], p_pops queen.pop[])
 RETURNS integer[]
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -67,9 +67,14 @@ BEGIN
                 ELSE (queen._first_run(c.partition_id, c.consumer_group, NULL, c.committed)).visible_at END;
 END $$;
 
+-- The served_at of the key p_n among the p_keys of a round. The keys that got most have their next turn last.
+CREATE OR REPLACE FUNCTION queen._turn_time(p_now timestamptz, p_messages integer, p_n bigint, p_keys integer)
+RETURNS timestamptz
+LANGUAGE sql STABLE AS $$ SELECT p_now + interval '1 microsecond' * (p_messages * p_keys + p_n) $$;
+
 -- Stores the leases of a round's claims, and updates their cursors. p_stored says that some come from stored runs.
 CREATE OR REPLACE FUNCTION queen._write_claims(
-    q queen.queues, r queen.claim_round, p_keys queen.reached_key[], p_claims queen.granted[], p_pops queen.pop[],
+    q queen.queues, r queen.claim_round_v2, p_keys queen.reached_key[], p_claims queen.granted[], p_pops queen.pop[],
     p_stored boolean)
 RETURNS void
 LANGUAGE plpgsql AS $$
@@ -103,9 +108,8 @@ BEGIN
         top_priority = CASE WHEN g.unfinished > 0 THEN k.top_priority END,
         tracks = CASE WHEN g.unfinished > 0 AND (k.tracks OR g.tracks) THEN true END,
         total_consumed = k.total_consumed + g.consumed, claims = (k.claims + 1) % 1000000,
-        -- The keys that got most have their next turn last.
-        served_at = CASE WHEN q.keyed THEN r.at + interval '1 microsecond'
-                                                  * ((g.added + g.consumed) * cardinality(p_keys) + g.ordinality) END,
+        served_at = CASE WHEN q.keyed
+                         THEN queen._turn_time(r.at, g.added + g.consumed, g.ordinality, cardinality(p_keys)) END,
         -- What a cumulative lease may have left behind.
         batch_end = NULL, worker_id = NULL, lease_acquired_at = NULL, attempt_offset = NULL, attempt_count = 0,
         batch_retry_count = 0, retry_offset = NULL, expired_to = NULL, last_error = NULL
@@ -114,7 +118,8 @@ END $$;
 
 -- Sums up the claims of each key, which are neighbours. p_removed is the result of _lease_stored.
 CREATE OR REPLACE FUNCTION queen._grants(
-    r queen.claim_round, p_keys queen.reached_key[], p_claims queen.granted[], p_pops queen.pop[], p_removed integer[])
+    r queen.claim_round_v2, p_keys queen.reached_key[], p_claims queen.granted[], p_pops queen.pop[],
+    p_removed integer[])
 RETURNS queen.key_grant[]
 LANGUAGE plpgsql IMMUTABLE AS $$
 DECLARE
@@ -130,9 +135,10 @@ BEGIN
             v_count := v_count + 1;
             v_n := r.keys[array_position(r.places, v_claim.candidate)];
             v_key := p_keys[v_n];
-            g := ROW(v_key.tid, v_key.shared, v_key.first_new - 1, v_key.last_offset,
-                     v_key.unfinished - coalesce(p_removed[v_n], 0), 0, 0, NULL, NULL, false, v_key.running,
-                     (v_key.limits).running)::queen.key_grant;
+            g := ROW(v_key.tid, v_key.shared, /* delivered_to */ v_key.first_new - 1, v_key.last_offset,
+                     /* unfinished */ v_key.unfinished - coalesce(p_removed[v_n], 0), /* added */ 0, /* consumed */ 0,
+                     /* first */ NULL, /* until */ NULL, /* tracks */ false, v_key.running,
+                     /* running_limit */ (v_key.limits).running)::queen.key_grant;
         END IF;
         IF v_claim.run IS NULL THEN
             g.delivered_to := v_claim.batch_end;
@@ -153,7 +159,8 @@ BEGIN
 END $$;
 
 -- Spends the rates of a round's keys, and holds those that have no room.
-CREATE OR REPLACE FUNCTION queen._charge_keys(r queen.claim_round, p_keys queen.reached_key[], p_claims queen.granted[])
+CREATE OR REPLACE FUNCTION queen._charge_keys(
+    r queen.claim_round_v2, p_keys queen.reached_key[], p_claims queen.granted[])
 RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -179,7 +186,7 @@ BEGIN
 END $$;
 
 -- Moves the deadline of each cursor that has searched its stored runs and delivered nothing.
-CREATE OR REPLACE FUNCTION queen._refresh_deadlines(r queen.claim_round, p_keys queen.reached_key[]) RETURNS void
+CREATE OR REPLACE FUNCTION queen._refresh_deadlines(r queen.claim_round_v2, p_keys queen.reached_key[]) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
     PERFORM queen._write_runs(ARRAY(SELECT s.whole FROM unnest(p_keys) k, queen._cursor(k.id, r.consumer_group) s
@@ -187,7 +194,8 @@ BEGIN
 END $$;
 
 -- Finishes the offsets at the start of each planned run that have no message for the group.
-CREATE OR REPLACE FUNCTION queen._pass_void(r queen.claim_round, p_keys queen.reached_key[], p_runs queen.planned_run[])
+CREATE OR REPLACE FUNCTION queen._skip_missing(
+    r queen.claim_round_v2, p_keys queen.reached_key[], p_runs queen.planned_run[])
 RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE

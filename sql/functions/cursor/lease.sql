@@ -1,44 +1,31 @@
--- Starts leases.
+-- Starts cumulative leases, and those of the short individual claim. grant.sql starts the others.
 
--- Leases the batches of the claims with the verdict `took`, and returns those claims with their attempt. If
--- two pops took the same cursor, only one of them is returned. A claim without a batch_start is empty, and is
--- not a delivery.
-CREATE OR REPLACE FUNCTION queen._lease_batches(p_claims queen.claimed_v2[], p_pops queen.pop[], p_now timestamptz)
-RETURNS queen.claimed_v2[]
+-- Leases cumulative batches, and returns the claims that it has leased. Of two claims on one cursor, it leases one.
+-- p_conflating are the candidates whose groups conflate. A claim without a batch_start is empty, and is not a delivery.
+CREATE OR REPLACE FUNCTION queen._lease_batches(
+    p_claims queen.granted[], p_pops queen.pop[], p_conflating integer[], p_now timestamptz,
+    OUT o_leased queen.granted[])
 LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan AS $$
-DECLARE
-    v_leased  queen.claimed_v2[] := '{}';
-    v_claim   queen.claimed_v2;
-    v_n       integer;
-    v_attempt integer;
 BEGIN
-    FOR v_n, v_attempt IN
-        WITH leased AS (
-            UPDATE queen.log_consumers k SET
-                worker_id = (p_pops[c.pop]).lease, lease_acquired_at = p_now,
-                lease_expires_at = p_now + c.lease_ms * interval '1 ms',
-                batch_end = c.batch_end, lease_conflated = c.conflates,
-                prior_attempt_offset = k.attempt_offset, prior_attempt_count = k.attempt_count,
-                attempt_offset = coalesce(c.batch_start, k.attempt_offset),
-                attempt_count = CASE WHEN c.batch_start IS NULL THEN k.attempt_count
-                                     WHEN k.attempt_offset = c.batch_start THEN k.attempt_count + 1 ELSE 1 END
-            FROM unnest(p_claims) WITH ORDINALITY c,
-                 queen._cursor(c.partition_id, (p_pops[c.pop]).consumer_group) s
-            WHERE c.verdict = 'took' AND NOT (p_pops[c.pop]).auto_ack AND k.ctid = s.tid
-              -- Retention may have deleted the batch just before the cursor was locked.
-              AND (c.batch_start IS NULL OR EXISTS (
-                       SELECT FROM queen.log_segments g
-                       WHERE g.partition_id = c.partition_id AND g.base_offset = c.base_offset OFFSET 0))
-            RETURNING c.ordinality, k.attempt_count, k.worker_id, k.partition_id, k.consumer_group),
-        indexed AS (
-            INSERT INTO queen.log_leases SELECT l.worker_id, l.partition_id, l.consumer_group FROM leased l)
-        SELECT l.ordinality, l.attempt_count FROM leased l
-    LOOP
-        v_claim := p_claims[v_n];
-        v_claim.attempt := v_attempt;
-        v_leased := array_append(v_leased, v_claim);
-    END LOOP;
-    RETURN v_leased;
+    WITH leased AS (
+        UPDATE queen.log_consumers k SET
+            worker_id = (p_pops[c.pop]).lease, lease_acquired_at = p_now,
+            lease_expires_at = p_now + c.lease_ms * interval '1 ms',
+            batch_end = c.batch_end, lease_conflated = (c.candidate = ANY (p_conflating)) IS TRUE,
+            prior_attempt_offset = k.attempt_offset, prior_attempt_count = k.attempt_count,
+            attempt_offset = coalesce(c.batch_start, k.attempt_offset),
+            attempt_count = CASE WHEN c.batch_start IS NULL THEN k.attempt_count
+                                 ELSE queen._next_attempt(k.attempt_offset, k.attempt_count, c.batch_start) END
+        FROM unnest(p_claims) c, queen._cursor(c.partition_id, (p_pops[c.pop]).consumer_group) s
+        WHERE k.ctid = s.tid
+          -- Retention may have deleted the batch just before the cursor was locked.
+          AND (c.batch_start IS NULL OR EXISTS (
+                   SELECT FROM queen.log_segments g
+                   WHERE g.partition_id = c.partition_id AND g.base_offset = c.base_offset OFFSET 0))
+        RETURNING c AS claim, k.worker_id, k.partition_id, k.consumer_group),
+    indexed AS (
+        INSERT INTO queen.log_leases SELECT l.worker_id, l.partition_id, l.consumer_group FROM leased l)
+    SELECT array_agg(l.claim) INTO o_leased FROM leased l;
 END $$;
 
 -- Records that the messages up to p_last are delivered one at a time, and the deliveries that the one at
@@ -50,4 +37,27 @@ LANGUAGE plpgsql AS $$
 BEGIN
     UPDATE queen.log_consumers c SET narrowed_to = p_last, attempt_offset = p_first, attempt_count = p_attempts
     WHERE c.ctid = (SELECT k.tid FROM queen._cursor(p_cursor.partition_id, p_cursor.consumer_group) k);
+END $$;
+
+-- Leases consecutive new messages of the cursor at p_row, for which _delivers_new_next is true. p_due is its deadline
+-- afterwards.
+CREATE OR REPLACE FUNCTION queen._lease_new_messages(
+    p_row tid, p_claims queen.granted[], p_pops queen.pop[], p_due timestamptz, p_tracks boolean, p_keyed boolean,
+    p_now timestamptz)
+RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_last queen.granted := p_claims[cardinality(p_claims)];
+BEGIN
+    INSERT INTO queen.log_runs (partition_id, consumer_group, priority, last_offset, offsets, state, lease, visible_at,
+                                first_at, charged_at, attempts, failures, expiries)
+    SELECT c.partition_id, (p_pops[c.pop]).consumer_group, 0, c.batch_end, c.offsets, 'leased', (p_pops[c.pop]).lease,
+           p_now + c.lease_ms * interval '1 ms', p_now, p_now, 1, 0, 0
+    FROM unnest(p_claims) c;
+    UPDATE queen.log_consumers k SET
+        unfinished = coalesce(k.unfinished, 0) + v_last.batch_end - coalesce(k.delivered_to, k.committed),
+        delivered_to = v_last.batch_end, shared = true, lease_expires_at = p_due, claims = (k.claims + 1) % 1000000,
+        tracks = CASE WHEN k.tracks OR p_tracks THEN true END,
+        served_at = CASE WHEN p_keyed THEN queen._turn_time(p_now, v_last.messages, 1, 1) END
+    WHERE k.ctid = p_row;
 END $$;

@@ -83,3 +83,14 @@ BEGIN
         unfinished = nullif(k.unfinished - u.count, 0), total_consumed = k.total_consumed + u.count, full_until = NULL
     FROM unnest(p_cursors, p_counts) AS u (tid, count) WHERE k.ctid = u.tid;
 END $$;
+
+-- _write_completions for a cursor whose only run is completed.
+CREATE OR REPLACE FUNCTION queen._write_last_completion(p_cursor tid, p_run tid) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    DELETE FROM queen.log_runs r WHERE r.ctid = p_run;
+    UPDATE queen.log_consumers k SET
+        committed = k.delivered_to, total_consumed = k.total_consumed + k.unfinished, lease_expires_at = NULL,
+        delivered_to = NULL, shared = NULL, top_priority = NULL, tracks = NULL, unfinished = NULL, full_until = NULL
+    WHERE k.ctid = p_cursor;
+END $$;

@@ -25,6 +25,11 @@ LANGUAGE sql IMMUTABLE AS $$
                 ELSE left(a.error, 2045) || E'\n...\n' || right(a.error, 2046) END
 $$;
 
+-- A broker without the key must not store plaintext in an encrypted queue.
+CREATE OR REPLACE FUNCTION queen._storable_result(p_result bytea, p_encrypted boolean, p_queue_encrypts boolean)
+RETURNS bytea
+LANGUAGE sql IMMUTABLE AS $$ SELECT CASE WHEN p_encrypted OR NOT p_queue_encrypts THEN p_result END $$;
+
 -- Records the acks that _ack_runs has applied. The arrays are parallel.
 CREATE OR REPLACE FUNCTION queen._record_job_acks(
     p_queue queen.queues, p_acks queen.ack_v2[], p_offsets bigint[], p_outcomes text[], p_runs queen.log_runs[])
@@ -51,8 +56,7 @@ BEGIN
         PERFORM queen._finish_jobs(
             p_runs[v_n], queen._span(p_offsets[v_n], p_offsets[v_n]),
             CASE WHEN v_ack.status <> 'completed' OR v_ack.redriven THEN 'dead' ELSE 'completed' END,
-            -- A broker without the key must not store plaintext.
-            CASE WHEN v_ack.encrypted OR NOT p_queue.encryption_enabled THEN v_ack.result END, v_ack.encrypted);
+            queen._storable_result(v_ack.result, v_ack.encrypted, p_queue.encryption_enabled), v_ack.encrypted);
     END LOOP;
 END $$;
 

@@ -136,6 +136,25 @@ BEGIN
     RETURN v_row;
 END $$;
 
+-- _append_jobs for the usual tracked job: it is alone, has no priority and does not continue another. Returns false,
+-- and has written nothing, for any other. p_check_at is that of _job_check_time.
+CREATE OR REPLACE FUNCTION queen._append_new_job(
+    p_qid uuid, r queen.append_result, p_frames queen.job_frame_v2[], p_check_at timestamptz, p_now timestamptz)
+RETURNS boolean
+LANGUAGE plpgsql AS $$
+DECLARE
+    f queen.job_frame_v2 := p_frames[1];
+BEGIN
+    IF cardinality(p_frames) > 1 OR f.job_id IS NULL OR f.priority > 0 OR starts_with(f.transaction_id, 'dlq:') THEN
+        RETURN false;
+    END IF;
+    INSERT INTO queen.jobs (queue_id, job_id, partition_id, "offset", transaction_id, priority, task, created_at,
+                            check_at)
+    VALUES (p_qid, f.job_id, r.partition_id, r.base_offset + f.frame, f.transaction_id, 0, f.task, p_now, p_check_at)
+    ON CONFLICT DO NOTHING;
+    RETURN FOUND;
+END $$;
+
 -- Records the priorities and jobs of a segment that is about to be written, as far as its queue supports them.
 -- If some of the jobs exist, the result becomes `duplicate`, with the offset -1 for each of them.
 CREATE OR REPLACE FUNCTION queen._append_jobs(INOUT p_result queen.append_result, p_frames queen.job_frame_v2[])
@@ -163,6 +182,10 @@ LANGUAGE sql IMMUTABLE AS $$
                 WHEN o.deduplicate THEN o.key END
 $$;
 
+-- Until when that row is kept for a timer that is due at p_at. A queue that does not exist has the default window.
+CREATE OR REPLACE FUNCTION queen._call_expiry(q queen.queues, p_at timestamptz, p_now timestamptz) RETURNS timestamptz
+LANGUAGE sql STABLE AS $$ SELECT greatest(p_at, p_now) + coalesce(q.dedup_window_seconds, 3600) * interval '1 s' $$;
+
 -- Whether a timer that fires once, at p_at, may be set. If so, it records the call and its job. A debounced timer
 -- may be set while its job is unfinished, and then waits for that job.
 CREATE OR REPLACE FUNCTION queen._admit_timer(
@@ -177,8 +200,7 @@ DECLARE
 BEGIN
     IF v_key IS NOT NULL AND v_queue.dedup_window_seconds IS DISTINCT FROM 0 THEN
         INSERT INTO queen.log_timer_keys AS k
-        VALUES (p_tenant, greatest(p_at, queen._clock())
-                          + make_interval(secs => coalesce(v_queue.dedup_window_seconds, 3600)), p_op.queue, v_key)
+        VALUES (p_tenant, queen._call_expiry(v_queue, p_at, queen._clock()), p_op.queue, v_key)
         ON CONFLICT (tenant_id, queue, timer_key) DO UPDATE SET expires_at = excluded.expires_at
         WHERE k.expires_at < queen._clock()
         RETURNING k.ctid INTO v_row;

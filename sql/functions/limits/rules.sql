@@ -1,19 +1,17 @@
 -- What limits a queue and its keys. docs/internals/deliveries.md explains the design. The planner inlines the SQL
 -- functions.
 
+-- Whether a key may have other limits than the queue's maxInFlight.
+CREATE OR REPLACE FUNCTION queen._has_key_rules(q queen.queues) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT q.partition_rate_gap IS NOT NULL OR q.has_overrides OR q.has_holds $$;
+
 CREATE OR REPLACE FUNCTION queen._limits_keys(q queen.queues) RETURNS boolean
-LANGUAGE sql IMMUTABLE AS $$
-    SELECT q.max_in_flight > 0 OR q.partition_rate_gap IS NOT NULL OR q.has_overrides OR q.has_holds
-$$;
+LANGUAGE sql IMMUTABLE AS $$ SELECT q.max_in_flight > 0 OR queen._has_key_rules(q) $$;
 
 CREATE OR REPLACE FUNCTION queen._limits_groups(q queen.queues, p_now timestamptz) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
     SELECT q.max_running > 0 OR q.rate_gap IS NOT NULL OR queen._is_live(q.throttled_until, p_now)
 $$;
-
--- Whether a queue's claims may take a shortcut.
-CREATE OR REPLACE FUNCTION queen._is_unlimited(q queen.queues, p_now timestamptz) RETURNS boolean
-LANGUAGE sql IMMUTABLE AS $$ SELECT NOT (queen._limits_keys(q) OR queen._limits_groups(q, p_now) OR q.keyed) $$;
 
 CREATE OR REPLACE FUNCTION queen._overridden_rules(q queen.queues, p_key text) RETURNS queen.key_rules
 LANGUAGE plpgsql STABLE AS $$

@@ -58,18 +58,58 @@ BEGIN
     o_count := queen._size(v_offsets);
 END $$;
 
+-- _remove_waiting for many partitions at once, up to p_most messages. It takes those in which every unfinished job is
+-- due and has never started, and returns them in o_pids. It locks the cursors of all.
+CREATE OR REPLACE FUNCTION queen._remove_whole_backlogs(
+    q queen.queues, p_pids uuid[], p_until timestamptz, p_most integer, OUT o_count bigint, OUT o_pids uuid[])
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_pop    queen.pop;
+    v_now    timestamptz;
+    v_locked uuid[];
+    v_moved  uuid[];
+    v_firsts bigint[];
+    v_lasts  bigint[];
+BEGIN
+    v_pop.consumer_group := queen._queue_mode();
+    PERFORM queen._create_cursors(q.id, ARRAY(SELECT k.name FROM queen.log_partition_keys k WHERE k.id = ANY (p_pids)),
+                                  v_pop);
+    v_locked := ARRAY(SELECT c.partition_id FROM unnest(p_pids) pid, queen._locked_cursor(pid, queen._queue_mode()) c);
+    v_now := queen._clock();
+    SELECT coalesce(sum(b.messages), 0), array_agg(b.id), array_agg(b.id) FILTER (WHERE b.messages > 0),
+           array_agg(b.first) FILTER (WHERE b.messages > 0), array_agg(b.last_offset) FILTER (WHERE b.messages > 0)
+    INTO o_count, o_pids, v_moved, v_firsts, v_lasts
+    FROM (SELECT p.id, p.last_offset, f.first, n.messages, sum(n.messages) OVER (ORDER BY n.messages, p.id) AS total
+          FROM unnest(v_locked) pid, queen._cursor(pid, queen._queue_mode()) c,
+               LATERAL (SELECT * FROM queen.log_partitions p WHERE p.id = pid LIMIT 1) p,
+               LATERAL (SELECT greatest(c.committed + 1, p.log_start) AS first) f,
+               LATERAL (SELECT greatest(p.last_offset - f.first + 1, 0) AS messages) n
+          WHERE queen._is_idle(c.whole, v_now) AND n.messages <= p_most
+            AND p.newest_at <= least(p_until, queen._older(v_now, q.delayed_processing))
+            AND NOT EXISTS (SELECT FROM queen.jobs j
+                            WHERE j.partition_id = p.id AND j."offset" BETWEEN f.first AND f.first + p_most
+                              AND j.started_at IS NOT NULL OFFSET 0)) b
+    WHERE b.total <= p_most;
+    PERFORM queen._reposition(v_moved, queen._queue_mode(), v_lasts);
+    INSERT INTO queen.log_withdrawn
+    SELECT b.id, generate_series(b.first, b.last), false FROM unnest(v_moved, v_firsts, v_lasts) AS b (id, first, last)
+    ON CONFLICT (partition_id, "offset") DO UPDATE SET moved = excluded.moved;
+END $$;
+
 -- One step of removing the waiting jobs that a queue had at the first step. The first step passes nulls, and each later
 -- one the last three results of the step before. The last one returns a null `next`. There is no row for an unknown
 -- queue, and `removed` is null for one with cumulative acks.
 CREATE OR REPLACE FUNCTION queen.remove_waiting_step_v1(
     p_tenant uuid, p_queue text, p_until timestamptz, p_from uuid, p_offset bigint)
 RETURNS TABLE (removed bigint, until timestamptz, next uuid, next_offset bigint)
-LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
+LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan SET enable_hashjoin = off
+SET enable_mergejoin = off SET lock_timeout = '5s' AS $$
 DECLARE
     c_partitions CONSTANT integer := 100;   -- locked until the step commits; a guess
     c_messages   CONSTANT integer := 5000;  -- a guess
     v_queue queen.queues := queen._queue(p_tenant, p_queue);
     v_page  uuid[];
+    v_whole record;
     v_done  record;
 BEGIN
     IF v_queue.ack_mode IS DISTINCT FROM 'individual' THEN
@@ -87,12 +127,16 @@ BEGIN
                       AND p.queue_id <= v_queue.id AND p.segment_count > 0
                     ORDER BY p.queue_id, p.id LIMIT c_partitions + 1);
     PERFORM FROM queen.log_partitions p WHERE p.id = ANY (v_page[:c_partitions]) ORDER BY p.id FOR KEY SHARE;
+    v_whole := queen._remove_whole_backlogs(v_queue, v_page[:c_partitions], until, c_messages);
+    removed := removed + v_whole.o_count;
     FOR i IN 1..least(cardinality(v_page), c_partitions) LOOP
+        next := v_page[i + 1];
+        CONTINUE WHEN v_page[i] = ANY (v_whole.o_pids);
         v_done := queen._remove_waiting(v_queue, v_page[i], until,
                                         coalesce(CASE WHEN v_page[i] = p_from THEN p_offset END, 0), c_messages);
         removed := removed + v_done.o_count;
         next_offset := v_done.o_next;
-        next := v_page[CASE WHEN next_offset IS NULL THEN i + 1 ELSE i END];
+        next := CASE WHEN next_offset IS NULL THEN next ELSE v_page[i] END;
         EXIT WHEN next_offset IS NOT NULL OR removed >= c_messages;
     END LOOP;
     RETURN NEXT;

@@ -59,6 +59,40 @@ LANGUAGE sql STABLE AS $$
     SELECT s.range_partition = p_pid AND coalesce(s.range_server = pg_postmaster_start_time(), true)
 $$;
 
+-- Whether that range ends at the partition's last message. The planner inlines this function and the next three.
+CREATE OR REPLACE FUNCTION queen._range_at_tip(s queen.segment_v2, p queen.log_partitions) RETURNS boolean
+LANGUAGE sql STABLE AS $$
+    SELECT queen._range_applies(s, p.id) AND (p.last_offset, p.newest_at) = (s.range_upto, s.range_at)
+$$;
+
+-- Whether a segment can be stored without _check_segment: its broker has verified the dedup window, or there is none.
+-- p_lowest is that of _lowest_unverified, and p_starts_earlier says that the range starts before the window.
+CREATE OR REPLACE FUNCTION queen._needs_no_check(
+    s queen.segment_v2, p_encrypted boolean, p_window integer, p_lowest bigint, p_last bigint, p_at_tip boolean,
+    p_starts_earlier boolean)
+RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT (p_encrypted <> s.encrypted) IS NOT TRUE
+           AND (p_window = 0 OR p_lowest > p_last OR s.verified = -2
+                OR p_at_tip AND s.suspects IN ('{}', '{(,0)}') AND (s.range_from < p_lowest OR p_starts_earlier))
+$$;
+
+-- The subscriptions that start in the future. There are some only if the clock was set back, and a segment must then
+-- not be older than they are.
+CREATE OR REPLACE FUNCTION queen._later_subscriptions(p_now timestamptz) RETURNS SETOF queen.consumer_groups_metadata
+LANGUAGE sql STABLE AS $$
+    SELECT * FROM queen.consumer_groups_metadata m
+    WHERE m.subscription_mode = 'new' AND m.subscription_timestamp > p_now
+$$;
+
+-- The time since which the ids of a segment that is stored at p_at are known to be unique; null if its own may repeat.
+CREATE OR REPLACE FUNCTION queen._distinct_since(p_verified bigint, p_window integer, p_at timestamptz)
+RETURNS timestamptz
+LANGUAGE sql STABLE AS $$
+    SELECT CASE WHEN p_verified >= 0 THEN NULL WHEN p_verified = -2 THEN '-infinity'
+                WHEN p_window > 0 THEN p_at - p_window * interval '1 s' ELSE 'infinity' END
+$$;
+
 -- Decides the status of a segment that needs a check. p_row is its locked partition, and p_page is that of
 -- _check_duplicates.
 CREATE OR REPLACE FUNCTION queen._check_segment(
@@ -104,15 +138,66 @@ BEGIN
               FROM unnest(p_results) WITH ORDINALITY r WHERE r.status = 'queued' OFFSET 0) w
         WHERE p.ctid = w.tid
         RETURNING w.n, w.at, w.base, w.bundled, p.id, p.last_offset,
-                  CASE WHEN w.verified >= 0 THEN NULL WHEN w.verified = -2 THEN '-infinity'
-                       WHEN w.dedup_window > 0 THEN w.at - make_interval(secs => w.dedup_window)
-                       ELSE 'infinity' END AS distinct_since)
+                  queen._distinct_since(w.verified, w.dedup_window, w.at) AS distinct_since)
     INSERT INTO queen.log_segments (partition_id, base_offset, end_offset, created_at, blob, distinct_since, hashes)
     SELECT a.id, a.base, a.last_offset, a.at, (p_segments[a.n]).blob, a.distinct_since, (p_segments[a.n]).hashes
     FROM advanced a
     WHERE CASE WHEN a.bundled IS NULL THEN true  -- a bundle is stored as its segments instead
                ELSE queen._store_bundle(a.id, a.base, a.at, a.distinct_since, (p_segments[a.n]).hashes,
                                         (p_segments[a.n]).blob) IS NULL END;
+END $$;
+
+-- Appends segments to the partitions p_ids, with one statement for each table.
+CREATE OR REPLACE FUNCTION queen._append_many(p_segments queen.segment_v2[], p_ids uuid[], p_wait boolean)
+RETURNS queen.append_result[]
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_now     timestamptz := queen._clock();
+    v_results queen.append_result[];
+    v_rows    tid[];  -- their locked partitions
+    v_jobs    boolean;
+    v_frozen  boolean;
+BEGIN
+    -- PostgreSQL sets up every plan node of a statement on every call. This statement therefore accepts only the
+    -- usual segment, whose broker has verified the window, and leaves the status of any other null.
+    SELECT array_agg(p.tid), array_agg(queen._new_append_result(
+               w.n, CASE WHEN queen._needs_no_check(
+                             p_segments[w.n], q.encrypted, q.dedup_window, p.lowest, p.last_offset, p.at_tip,
+                             (SELECT h.created_at < p.at - q.dedup_window * interval '1 s'
+                              FROM queen._hash_row(w.id, w.range_from) h)) THEN 'queued' END,
+               p_partition_id => w.id, p_base_offset => p.last_offset + 1, p_created_at => p.at,
+               p_encrypted => q.encrypted, p_dedup_window => q.dedup_window, p_trusted => p.at_tip IS TRUE,
+               p_tip => p.last_offset, p_tip_at => p.newest_at)),
+           bool_or(cardinality(w.jobs) > 0), bool_or(q.frozen)
+    INTO v_rows, v_results, v_jobs, v_frozen
+    FROM (SELECT n, p_ids[n] AS id, (p_segments[n]).* FROM generate_subscripts(p_ids, 1) n) w
+    CROSS JOIN LATERAL (
+        SELECT p.ctid AS tid, p.queue_id, p.last_offset, p.newest_at,
+               greatest(v_now, p.newest_at, CASE WHEN EXISTS (SELECT FROM queen._later_subscriptions(v_now))
+                                                 THEN queen._latest_subscription(p.queue_id, v_now) END) AS at,
+               queen._lowest_unverified(p.txns_start, p.last_offset, w.verified) AS lowest,
+               queen._range_at_tip(p_segments[w.n], p) AS at_tip
+        FROM queen.log_partitions p
+        WHERE p.id BETWEEN w.id AND w.id ORDER BY p.id DESC LIMIT 1
+        FOR NO KEY UPDATE SKIP LOCKED) p
+    CROSS JOIN LATERAL (
+        SELECT q.dedup_window_seconds AS dedup_window, q.encryption_enabled AS encrypted, q.frozen
+        FROM queen.queues q WHERE q.id = p.queue_id LIMIT 1) q
+    WHERE p_wait OR NOT q.frozen;  -- tenants share this statement, so only a call that waits raises the error
+    IF v_frozen THEN
+        PERFORM queen._raise_frozen();
+    END IF;
+    FOR i IN 1..coalesce(cardinality(v_results), 0) LOOP
+        IF (v_results[i]).status IS NULL THEN
+            v_results[i] := queen._check_segment(v_results[i], p_segments[(v_results[i]).n], v_rows[i],
+                                                 greatest(queen._dedup_page() / cardinality(p_ids), 1), p_wait);
+        END IF;
+        IF v_jobs AND (v_results[i]).status = 'queued' AND cardinality((p_segments[(v_results[i]).n]).jobs) > 0 THEN
+            v_results[i] := queen._append_jobs(v_results[i], (p_segments[(v_results[i]).n]).jobs);
+        END IF;
+    END LOOP;
+    PERFORM queen._write_segments(p_segments, v_results, v_rows, v_now);
+    RETURN coalesce(v_results, '{}');
 END $$;
 
 -- Appends one segment to each of the named partitions, which must be distinct. The ids of a segment differ,
@@ -133,65 +218,16 @@ RETURNS queen.append_result[]
 LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
 SET enable_hashjoin = off SET enable_mergejoin = off SET enable_memoize = off SET work_mem = '32MB' AS $$
 DECLARE
-    v_ids     uuid[];
-    v_now     timestamptz;
-    v_results queen.append_result[];
-    v_rows    tid[];  -- their locked partitions
-    v_jobs    boolean;
-    v_frozen  boolean;
+    v_ids uuid[];
 BEGIN
     IF p_lock_timeout IS NOT NULL THEN
         p_lock_timeout := set_config('lock_timeout', p_lock_timeout, true);
     END IF;
     v_ids := queen._open_partitions(p_segments, p_wait);
-    v_now := queen._clock();
-
-    -- PostgreSQL sets up every plan node of a statement on every call. This statement therefore accepts only the
-    -- usual segment, whose broker has verified the window, and leaves the status of any other null.
-    SELECT array_agg(p.tid), array_agg(queen._new_append_result(
-               w.n, CASE WHEN (q.encrypted <> w.encrypted) IS NOT TRUE AND (
-                             q.dedup_window = 0 OR p.lowest > p.last_offset OR w.verified = -2
-                             OR p.at_tip AND w.suspects IN ('{}', '{(,0)}')
-                                AND (w.range_from < p.lowest
-                                     OR (SELECT h.created_at < p.at - make_interval(secs => q.dedup_window)
-                                         FROM queen._hash_row(w.id, w.range_from) h))) THEN 'queued' END,
-               p_partition_id => w.id, p_base_offset => p.last_offset + 1, p_created_at => p.at,
-               p_encrypted => q.encrypted, p_dedup_window => q.dedup_window, p_trusted => p.at_tip IS TRUE,
-               p_tip => p.last_offset, p_tip_at => p.newest_at)),
-           bool_or(cardinality(w.jobs) > 0), bool_or(q.frozen)
-    INTO v_rows, v_results, v_jobs, v_frozen
-    FROM (SELECT n, v_ids[n] AS id, queen._range_applies(p_segments[n], v_ids[n]) AS range_applies, (p_segments[n]).*
-          FROM generate_subscripts(v_ids, 1) n) w
-    CROSS JOIN LATERAL (
-        SELECT p.ctid AS tid, p.queue_id, p.last_offset, p.newest_at,
-               -- The subquery finds a row only if the clock was set back behind a subscription.
-               greatest(v_now, p.newest_at, CASE WHEN EXISTS (
-                   SELECT FROM queen.consumer_groups_metadata m
-                   WHERE m.subscription_mode = 'new' AND m.subscription_timestamp > v_now)
-                   THEN queen._latest_subscription(p.queue_id, v_now) END) AS at,
-               queen._lowest_unverified(p.txns_start, p.last_offset, w.verified) AS lowest,
-               w.range_applies AND (p.last_offset, p.newest_at) = (w.range_upto, w.range_at) AS at_tip
-        FROM queen.log_partitions p
-        WHERE p.id BETWEEN w.id AND w.id ORDER BY p.id DESC LIMIT 1
-        FOR NO KEY UPDATE SKIP LOCKED) p
-    CROSS JOIN LATERAL (
-        SELECT q.dedup_window_seconds AS dedup_window, q.encryption_enabled AS encrypted, q.frozen
-        FROM queen.queues q WHERE q.id = p.queue_id LIMIT 1) q
-    WHERE p_wait OR NOT q.frozen;  -- tenants share this statement, so only a call that waits raises the error
-    IF v_frozen THEN
-        PERFORM queen._raise_frozen();
+    IF cardinality(v_ids) = 1 AND NOT queen._is_bundle((p_segments[1]).blob) THEN
+        RETURN queen._append_one(p_segments[1], v_ids[1], p_wait);
     END IF;
-    FOR i IN 1..coalesce(cardinality(v_results), 0) LOOP
-        IF (v_results[i]).status IS NULL THEN
-            v_results[i] := queen._check_segment(v_results[i], p_segments[(v_results[i]).n], v_rows[i],
-                                                 greatest(queen._dedup_page() / cardinality(v_ids), 1), p_wait);
-        END IF;
-        IF v_jobs AND (v_results[i]).status = 'queued' AND cardinality((p_segments[(v_results[i]).n]).jobs) > 0 THEN
-            v_results[i] := queen._append_jobs(v_results[i], (p_segments[(v_results[i]).n]).jobs);
-        END IF;
-    END LOOP;
-    PERFORM queen._write_segments(p_segments, v_results, v_rows, v_now);
-    RETURN coalesce(v_results, '{}');
+    RETURN queen._append_many(p_segments, v_ids, p_wait);
 END $$;
 
 -- A segment of a caller without a dedup cache.

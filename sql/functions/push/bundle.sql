@@ -12,10 +12,13 @@ LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
            | (get_byte(p_bytes, p_at + 2) << 8) | get_byte(p_bytes, p_at + 3)
 $$;
 
+CREATE OR REPLACE FUNCTION queen._is_bundle(p_blob bytea) RETURNS boolean
+LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$ SELECT substring(p_blob FOR 4) = 'QSEG' $$;
+
 -- The number of segments in a bundle; null for a blob that is a single segment.
 CREATE OR REPLACE FUNCTION queen._bundled_segments(p_blob bytea) RETURNS integer
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
-    SELECT CASE WHEN substring(p_blob FOR 4) = 'QSEG' THEN queen._int4_at(p_blob, 4) END
+    SELECT CASE WHEN queen._is_bundle(p_blob) THEN queen._int4_at(p_blob, 4) END
 $$;
 
 -- Stores the segments of a bundle from offset p_base on, and returns their number and stored size.

@@ -73,3 +73,20 @@ $$;
 -- Whether a cursor delivers new messages. After a change of mode, those of the old mode finish first.
 CREATE OR REPLACE FUNCTION queen._takes_new(c queen.log_consumers, q queen.queues) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$ SELECT q.ack_mode = 'individual' AND c.shared = (q.ordering = 'none') $$;
+
+-- The first offset that a cursor has never delivered.
+CREATE OR REPLACE FUNCTION queen._first_new(c queen.log_consumers) RETURNS bigint
+LANGUAGE sql IMMUTABLE AS $$ SELECT coalesce(c.delivered_to, c.committed) + 1 $$;
+
+-- The number of the delivery of a cumulative batch that starts at p_first, from the cursor's fields of those names.
+CREATE OR REPLACE FUNCTION queen._next_attempt(p_attempt_offset bigint, p_attempt_count integer, p_first bigint)
+RETURNS integer
+LANGUAGE sql IMMUTABLE AS $$ SELECT CASE WHEN p_attempt_offset = p_first THEN p_attempt_count + 1 ELSE 1 END $$;
+
+-- Whether a cursor of a queue without ordering delivers new messages next. No limit holds it, none of its runs can be
+-- visible, and nothing is left of another mode.
+CREATE OR REPLACE FUNCTION queen._delivers_new_next(c queen.log_consumers, p_now timestamptz) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT c.full_until IS NULL AND NOT queen._is_limited(c, p_now) AND NOT queen._may_redeliver(c, p_now)
+           AND coalesce(c.shared, c.lease_expires_at IS NULL AND c.attempt_offset IS NULL)
+$$;

@@ -11,16 +11,22 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT CASE WHEN ascii(p_id) > 1 THEN p_id END $$;
 CREATE OR REPLACE FUNCTION queen._job_at(p_pid uuid, p_offset bigint) RETURNS SETOF queen.jobs
 LANGUAGE sql STABLE AS $$ SELECT * FROM queen.jobs j WHERE j.partition_id = p_pid AND j."offset" = p_offset LIMIT 1 $$;
 
--- The jobs among some messages of a partition. The planner inlines this.
+-- The jobs among the messages of a partition from p_first up to, but not including, p_end. The planner inlines this
+-- function and the next.
+CREATE OR REPLACE FUNCTION queen._jobs_from(p_pid uuid, p_first bigint, p_end bigint)
+RETURNS TABLE (tid tid, "offset" bigint, outcome text, follows boolean, claimed queen.claimed_job_v2)
+LANGUAGE sql STABLE AS $$
+    SELECT j.ctid, j."offset", j.outcome, j.follows IS NOT NULL,
+           ROW(j."offset", queen._shown_job_id(j.job_id), j.run_id IS NOT NULL, coalesce(j.earlier_attempts, 0),
+               coalesce(j.earlier_failures, 0))::queen.claimed_job_v2
+    FROM queen.jobs j WHERE j.partition_id = p_pid AND j."offset" >= p_first AND j."offset" < p_end
+$$;
+
 CREATE OR REPLACE FUNCTION queen._jobs_in(p_pid uuid, p_offsets int8multirange)
 RETURNS TABLE (tid tid, "offset" bigint, outcome text, follows boolean, claimed queen.claimed_job_v2)
 LANGUAGE sql STABLE AS $$
-    SELECT j.* FROM unnest(p_offsets) r,
-         LATERAL (SELECT j.ctid, j."offset", j.outcome, j.follows IS NOT NULL,
-                         ROW(j."offset", queen._shown_job_id(j.job_id), j.run_id IS NOT NULL,
-                             coalesce(j.earlier_attempts, 0), coalesce(j.earlier_failures, 0))::queen.claimed_job_v2
-                  FROM queen.jobs j
-                  WHERE j.partition_id = p_pid AND j."offset" >= lower(r) AND j."offset" < upper(r) OFFSET 0) j
+    SELECT j.* FROM unnest(queen._without_small_gaps(p_offsets)) r,
+         LATERAL (SELECT * FROM queen._jobs_from(p_pid, lower(r), upper(r)) j WHERE p_offsets @> j."offset" OFFSET 0) j
 $$;
 
 CREATE OR REPLACE FUNCTION queen._find_job(p_tenant uuid, p_queue text, p_id text) RETURNS SETOF queen.jobs

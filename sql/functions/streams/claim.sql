@@ -43,18 +43,17 @@ CREATE OR REPLACE FUNCTION queen._claim_idle(
 RETURNS text
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_claim queen.claimed_v2;
+    v_claim queen.granted;
     v_pop   queen.pop;
 BEGIN
-    SELECT 1, p_pid, 'took', p_lease_s * 1000::bigint, k.committed, false, p_group, p_worker, false
-    INTO v_claim.pop, v_claim.partition_id, v_claim.verdict, v_claim.lease_ms, v_claim.batch_end, v_claim.conflates,
-         v_pop.consumer_group, v_pop.lease, v_pop.auto_ack
+    SELECT 1, p_pid, p_lease_s * 1000::bigint, k.committed, p_group, p_worker
+    INTO v_claim.pop, v_claim.partition_id, v_claim.lease_ms, v_claim.batch_end, v_pop.consumer_group, v_pop.lease
     FROM queen.log_consumers k
     WHERE k.partition_id = p_pid AND k.consumer_group = p_group
       AND k.committed >= p_last_offset AND queen._is_idle(k, p_now)
     FOR UPDATE SKIP LOCKED;
     IF FOUND THEN
-        PERFORM queen._lease_batches(ARRAY[v_claim], ARRAY[v_pop], p_now);
+        PERFORM queen._lease_batches(ARRAY[v_claim], ARRAY[v_pop], NULL, p_now);
         RETURN 'claimed';
     END IF;
     RETURN coalesce((SELECT 'busy' FROM queen._cursor(p_pid, p_group) c

@@ -23,27 +23,48 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
         FROM (SELECT * FROM listed ORDER BY queue, timer_key LIMIT p_limit OFFSET p_offset) l))
 $$;
 
+-- The operation that makes a recurring timer's message due once, now.
+CREATE OR REPLACE FUNCTION queen._extra_occurrence(
+    t queen.log_timers, p_now timestamptz, OUT o queen.timer_operation_v2)
+LANGUAGE plpgsql AS $$
+BEGIN
+    o.kind := 'schedule';
+    o.message_id := queen._message_id(p_now);
+    o.queue := t.queue;
+    o.key := queen._frame_timer(o.message_id::text, 0);
+    o.transaction_id := queen._occurrence_txn(t.series_txn, p_now);
+    o.partition := t.partition;
+    o.delay_us := 0;
+    o.payload := t.payload;
+    o.payload_zstd := t.payload_zstd;
+    o.encrypted := t.encrypted;
+    o.producer := t.producer_sub;
+    o.priority := coalesce(t.priority, 0);
+    o.job_id := CASE WHEN t.job_id = '' THEN o.message_id::text ELSE t.job_id END;
+    o.deduplicate := false;
+    o.task := t.task;
+END $$;
+
 -- Applies pause, resume or run, which adds an occurrence now. Returns the schedule, and whether its job is still
 -- unfinished, so that it could not run. There is no row for an unknown schedule.
 CREATE OR REPLACE FUNCTION queen.change_schedule_v1(p_tenant uuid, p_queue text, p_key text, p_action text)
 RETURNS TABLE (schedule jsonb, busy boolean)
 LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
 DECLARE
-    v_now   timestamptz := queen._clock();
-    v_id    uuid := queen._message_id(v_now);
-    v_timer queen.log_timers;
+    v_now     timestamptz := queen._clock();
+    v_timer   queen.log_timers;
+    v_results queen.timer_result[];
 BEGIN
     SELECT * INTO v_timer FROM queen.log_timers t
     WHERE t.tenant_id = p_tenant AND t.queue = p_queue AND t.timer_key = p_key AND t.recurrence IS NOT NULL FOR UPDATE;
     IF NOT FOUND THEN
         RETURN;
     END IF;
-    busy := CASE WHEN p_action <> 'run' THEN false ELSE 'duplicate' = ((queen.log_timers_apply_v3(p_tenant, ARRAY[ROW(
-        'schedule', p_queue, queen._frame_timer(v_id::text, 0), queen._occurrence_txn(v_timer.series_txn, v_now),
-        v_timer.partition, 0, NULL, NULL, v_id, v_timer.payload, v_timer.payload_zstd, v_timer.encrypted,
-        v_timer.producer_sub, coalesce(v_timer.priority, 0),
-        CASE WHEN v_timer.job_id = '' THEN v_id::text ELSE v_timer.job_id END, false, v_timer.task,
-        NULL)::queen.timer_operation_v2]))[1]).status END;
+    busy := false;
+    IF p_action = 'run' THEN
+        v_results := queen.log_timers_apply_v3(p_tenant, ARRAY[queen._extra_occurrence(v_timer, v_now)]);
+        busy := (v_results[1]).status = 'duplicate';
+    END IF;
     UPDATE queen.log_timers t SET
         paused = CASE p_action WHEN 'pause' THEN true WHEN 'run' THEN t.paused END,
         last_at = CASE WHEN p_action = 'run' AND NOT busy THEN v_now ELSE t.last_at END

@@ -60,6 +60,13 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._longest_delay() RETURNS bigint
 LANGUAGE sql IMMUTABLE AS $$ SELECT 36525::bigint * 86400 * 1000000 $$;
 
+-- When an operation wants its timer to be due; null if it does not say.
+CREATE OR REPLACE FUNCTION queen._requested_time(o queen.timer_operation_v2, p_now timestamptz) RETURNS timestamptz
+LANGUAGE sql STABLE AS $$
+    SELECT coalesce(o.at, p_now + interval '1 microsecond' * CASE WHEN o.delay_us < -queen._longest_delay()
+                                                                  THEN -queen._longest_delay() ELSE o.delay_us END)
+$$;
+
 -- Applies one operation. Returns null if a concurrent call has just inserted the timer.
 CREATE OR REPLACE FUNCTION queen._apply_timer(p_tenant uuid, p_op queen.timer_operation_v2) RETURNS queen.timer_result
 LANGUAGE plpgsql AS $$
@@ -96,8 +103,7 @@ BEGIN
         RETURN ROW('cancelled', v_old.txn, NULL, NULL, NULL)::queen.timer_result;
     END IF;
 
-    v_at := coalesce(p_op.at, v_now + interval '1 microsecond' * CASE
-        WHEN p_op.delay_us < -queen._longest_delay() THEN -queen._longest_delay() ELSE p_op.delay_us END);
+    v_at := queen._requested_time(p_op, v_now);
     IF p_op.kind = 'debounce' THEN
         -- The first call since the timer began to fire starts the longest wait.
         v_latest := coalesce(CASE WHEN NOT v_firing OR v_old.next_at IS NOT NULL THEN v_old.latest_at END,
@@ -154,19 +160,17 @@ END $$;
 -- Sets and cancels timers, all or none. Only debounce may repeat a queue and key.
 --
 -- The kinds are schedule, its synonym reschedule, debounce, and cancel, which uses only queue, key and transaction id.
--- A
--- recurring timer (see recurrence.sql) needs neither a time nor a delay.
+-- A recurring timer (see recurrence.sql) needs neither a time nor a delay.
 --
 -- Returns a result for each operation. Its status is scheduled, rescheduled, cancelled, absent (with the
 -- caller's transaction id), duplicate (see _admit_timer), or too_late, for a claimed timer. A recurring timer
--- is never too late,
--- because it would go on recurring; its fire then finds the claim gone. left_us is the time until
+-- is never too late, because it would go on recurring; its fire then finds the claim gone. left_us is the time until
 -- deliver_at.
 CREATE OR REPLACE FUNCTION queen.log_timers_apply_v3(p_tenant uuid, p_operations queen.timer_operation_v2[])
 RETURNS queen.timer_result[]
-LANGUAGE plpgsql SET enable_seqscan = off AS $$
+LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
-    v_results queen.timer_result[] := array_fill(NULL::queen.timer_result, ARRAY[cardinality(p_operations)]);
+    v_results queen.timer_result[];
     v_n       integer;
 BEGIN
     IF p_tenant IS NULL THEN
@@ -177,6 +181,13 @@ BEGIN
     FROM (SELECT DISTINCT queen._deletion_stripe(p_tenant, o.queue) AS stripe FROM unnest(p_operations) o ORDER BY 1) s;
     PERFORM queen._reject_frozen(ARRAY[p_tenant]);
     PERFORM queen._reject_deleted(p_tenant, ARRAY(SELECT o.queue FROM unnest(p_operations) o WHERE o.kind <> 'cancel'));
+    IF cardinality(p_operations) > 1 THEN
+        v_results := queen._insert_timers(p_tenant, p_operations);
+        IF v_results IS NOT NULL THEN
+            RETURN v_results;
+        END IF;
+    END IF;
+    v_results := array_fill(NULL::queen.timer_result, ARRAY[cardinality(p_operations)]);
     FOR v_n IN SELECT o.ordinality FROM unnest(p_operations) WITH ORDINALITY o
                ORDER BY o.queue COLLATE "C", o.key COLLATE "C", 1 -- the order of locks
     LOOP

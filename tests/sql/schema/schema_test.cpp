@@ -75,8 +75,8 @@ TEST_F(Schema, OnlyTheCursorFolderChangesACursor) {
 TEST_F(Schema, NoFunctionOfAClaimOrAnAckHasOverTenParameters) {
     std::string text;
     for (const store::SqlFile& file : store::embedded_sql()) {
-        for (const std::string folder :
-             {"ack", "claim", "common", "consume", "cursor", "deliveries", "limits", "pop"}) {
+        for (const std::string folder : {"ack", "candidates", "claim", "common", "consume",
+                                         "cursor", "limits", "log", "state"}) {
             text += file.name.starts_with("functions/" + folder + "/") ? file.text : "";
         }
     }
@@ -111,6 +111,10 @@ TEST_F(Schema, ThePlannerInlinesPredicatesAndConstructors) {
                                    "_locked_key(c, q, ctid, n, n, n)",
                                    "_pop_limits(q, null, true, at)",
                                    "_new_ack_result(n, s, s)",
+                                   "_batch_claim(n, n, id, n, n, n, n, n, n)",
+                                   "_delivers_new_next(c, at)",
+                                   "_delivers_at_once(q)",
+                                   "_queue_mode()",
                                    "_new_settlement(id, s, n)",
                                    "_new_run(c, '{}')",
                                    "_group_lock(id, s)",

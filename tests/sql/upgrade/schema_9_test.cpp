@@ -60,6 +60,9 @@ TEST_F(UpgradeFromSchema9, TheFirstWorkerLeavesAConfiguredQueueAsItIs) {
 }
 
 TEST_F(UpgradeFromSchema9, WeightsAndASpentWindowStay) {
+    // ServedDump moves the columns to the present, but not the times inside an array.
+    sql.script(
+        "update queen.group_limits set charges[1].at = now() where cardinality(charges) = 1");
     Api api = start();
     const auto pop_gold = [&api] {
         return Api::read_pop(api.http.get("/api/v1/pop/queue/weighted/partition/gold-a")).ids();

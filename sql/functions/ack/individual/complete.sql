@@ -8,8 +8,10 @@ LANGUAGE plpgsql AS $$
 BEGIN
     RETURN ARRAY(
         SELECT ROW(a.ordinality, a.partition_id, a.consumer_group, a.lease, a.offsets, k.ctid, k.shared, k.unfinished,
-                   k.tracks, k.full_until IS NOT NULL, q.max_running > 0, q.name, p.name,
-                   CASE WHEN queen._counts_endings(q.max_running) THEN p.queue_id END)::queen.locked_completion
+                   k.tracks, /* was_full */ k.full_until IS NOT NULL, /* frees */ q.max_running > 0,
+                   /* queue */ q.name, /* partition */ p.name,
+                   /* credited */ CASE WHEN queen._counts_endings(q.max_running) THEN p.queue_id END
+               )::queen.locked_completion
         FROM unnest(p_completions) WITH ORDINALITY a,
              LATERAL (SELECT p.queue_id, p.name FROM queen.log_partition_keys p
                       WHERE p.id = a.partition_id OFFSET 0) p,
@@ -22,6 +24,17 @@ BEGIN
                       ORDER BY k.consumer_group DESC LIMIT 1 FOR UPDATE SKIP LOCKED) k
         WHERE a.individual);
 END $$;
+
+-- p_was_full says that the key was at its limit, and p_frees that the queue has a running limit.
+CREATE OR REPLACE FUNCTION queen._completion_result(
+    p_n integer, p_queue text, p_partition text, p_count bigint, p_ends_lease boolean, p_shared boolean,
+    p_was_full boolean, p_frees boolean)
+RETURNS queen.ack_result
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT queen._new_ack_result(p_n, p_queue, p_partition, p_count, p_released => p_ends_lease,
+                                 p_covered => NOT p_was_full AND (p_shared OR p_ends_lease),
+                                 p_freed => p_was_full OR p_frees)
+$$;
 
 -- _complete for the individual completions. It skips one unless its lease holds all of its messages, and with ordering
 -- unless that lease is live and has the cursor to itself.
@@ -79,9 +92,8 @@ BEGIN
         END LOOP;
         v_count := queen._size(c.offsets);
         v_counts[v_cursor] := coalesce(v_counts[v_cursor], 0) + v_count;
-        v_results := array_append(v_results, queen._new_ack_result(
-            c.n, c.queue, c.partition, v_count, p_released => isempty(v_rest),
-            p_covered => NOT c.was_full AND (c.shared OR isempty(v_rest)), p_freed => c.was_full OR c.frees));
+        v_results := array_append(v_results, queen._completion_result(
+            c.n, c.queue, c.partition, v_count, isempty(v_rest), c.shared, c.was_full, c.frees));
     END LOOP;
     IF v_tracks THEN
         PERFORM queen._finish_jobs(r, r.offsets - u.rest, 'completed', NULL, NULL)

@@ -1,4 +1,4 @@
--- Cuts batches from the segments of a partition, and reads the segments of what was claimed.
+-- Cuts a cumulative batch from the segments of a partition.
 
 -- The batch that starts at offset p_start in the segment at p_base: at most p_messages messages, in
 -- segments that are due by p_due and that fit in p_bytes when uncompressed. With p_at_least_one, a

@@ -1,18 +1,12 @@
--- The claim of cumulative batches. It decides which offsets a pop receives and writes the lease. It works on one row of
--- queen.claimed_v2 for each candidate, which _batch_result turns into the result.
---
--- Every pop ends in _claim_among, unless functions/consume has a shortcut for it. Pops differ only in who picks the
--- candidate partitions: the client, a candidate source, or the scans of functions/candidates/scan.sql.
---
--- A claim never waits for another transaction. It skips a cursor that is locked, and it locks only the
--- cursors that it reaches. Assumes READ COMMITTED.
+-- The general claim of cumulative batches. One statement decides which offsets each pop receives, and another writes
+-- the leases.
 
 -- What a claim needs to know about a candidate. Always returns one row. `pending` is false while the
 -- queue is stopped or its window holds the partition back, and `due` is the newest timestamp that its
 -- delay lets through. A registered group keeps the conflation setting that it was registered with.
 --
--- `individual` partitions are claimed by functions/claim. A conflating group gets one
--- message at a time anyway, so it stays cumulative. `restricted` is for functions/claim/cumulative/restricted.sql.
+-- `individual` partitions are claimed by functions/claim/individual. A conflating group gets one message at a time
+-- anyway, so it stays cumulative. `restricted` is for restricted.sql.
 CREATE OR REPLACE FUNCTION queen._claim_target(
     p_tenant uuid, p_queue text, p_partition text, p_group text, p_conflate boolean,
     p_skip_window boolean, p_now timestamptz)
@@ -45,94 +39,61 @@ LANGUAGE sql STABLE AS $$
     OFFSET 0
 $$;
 
--- Leases or, with auto-ack, consumes the batches with the verdict `took`, and returns the claims. If two pops
--- took the same cursor, only one of them keeps its claim.
-CREATE OR REPLACE FUNCTION queen._apply_claims(p_claims queen.claimed_v2[], p_pops queen.pop[], p_now timestamptz)
-RETURNS queen.claimed_v2[]
-LANGUAGE plpgsql AS $$
-DECLARE
-    v_others   queen.claimed_v2[] := '{}';
-    v_leased   queen.claimed_v2[] := '{}';
-    v_consumed queen.claimed_v2[] := '{}';
-    v_passed   queen.settlement[] := '{}';
-    v_cursors  text[] := '{}';
-    v_cursor   text;
-    v_claim    queen.claimed_v2;
-BEGIN
-    FOREACH v_claim IN ARRAY p_claims LOOP
-        IF v_claim.verdict <> 'took' THEN
-            v_others := array_append(v_others, v_claim);
-            CONTINUE;
-        END IF;
-        v_cursor := v_claim.partition_id::text || (p_pops[v_claim.pop]).consumer_group;
-        CONTINUE WHEN v_cursor = ANY (v_cursors);
-        IF cardinality(p_pops) > 1 THEN
-            v_cursors := array_append(v_cursors, v_cursor);
-        END IF;
-        IF (p_pops[v_claim.pop]).auto_ack THEN
-            v_claim.attempt := 1;
-            v_consumed := array_append(v_consumed, v_claim);
-            v_passed := array_append(v_passed, queen._new_settlement(
-                v_claim.partition_id, (p_pops[v_claim.pop]).consumer_group, v_claim.batch_end, v_claim.messages));
-        ELSE
-            v_leased := array_append(v_leased, v_claim);
-        END IF;
-    END LOOP;
-    IF v_passed <> '{}' THEN
-        PERFORM queen._settle(v_passed);
-    END IF;
-    IF cardinality(v_leased) > 0 THEN
-        v_leased := queen._lease_batches(v_leased, p_pops, p_now);
-    END IF;
-    RETURN v_leased || v_consumed || v_others;
-END $$;
-
--- Decides the cumulative claims of the pops at the positions p_active, and locks their cursors. Each step of
--- the recursion visits the next candidate of every pop.
---
---   o_individual  the pops that have reached a partition of functions/claim with nothing taken
---   o_emptied     moves the cursors whose pending messages retention has all deleted
-CREATE OR REPLACE FUNCTION queen._walk_candidates(
+-- Decides the claims of the pops at the positions p_active, and locks their cursors. Each step of the recursion visits
+-- the next candidate of every pop. It writes no lease.
+CREATE OR REPLACE FUNCTION queen._visit_candidates(
     p_pops queen.pop[], p_candidates queen.candidate[], p_active integer[], p_now timestamptz,
-    OUT o_claims queen.claimed_v2[], OUT o_individual queen.claimed_v2[], OUT o_emptied queen.settlement[],
-    OUT o_restricted boolean, OUT o_bytes bigint)
+    OUT o_visits queen.batch_visits)
 LANGUAGE plpgsql AS $$
 BEGIN
-    WITH RECURSIVE walk (n, pop, next, messages, partitions, bytes, claim, restricted, emptied) AS (
-        SELECT i, p_pops[i], (p_pops[i]).first_candidate, greatest((p_pops[i]).messages, 1),
-               CASE WHEN (p_pops[i]).partitions > 0 THEN (p_pops[i]).partitions ELSE 2147483647 END,
-               (p_pops[i]).bytes, NULL::queen.claimed_v2, false, false
+    WITH RECURSIVE visits AS (
+        SELECT i AS n, p_pops[i] AS pop, (p_pops[i]).first_candidate AS next,
+               greatest((p_pops[i]).messages, 1) AS messages,
+               CASE WHEN (p_pops[i]).partitions > 0 THEN (p_pops[i]).partitions ELSE 2147483647 END AS partitions,
+               (p_pops[i]).bytes, NULL::queen.pop_limits AS limits, NULL::queen.verdict AS verdict,
+               NULL::queen.granted AS claim, NULL::bigint AS size, false AS conflates, false AS restricted,
+               false AS emptied
         FROM unnest(p_active) i
       UNION ALL
         SELECT w.n, w.pop, w.next + 1,
                CASE WHEN t.individual AND t.pending THEN 0 ELSE w.messages - coalesce(b.messages, 0) END,
                w.partitions - (b.messages IS NOT NULL)::integer, w.bytes - coalesce(b.bytes, 0),
-               ROW(w.n, w.next, (p_candidates[w.next]).queue, (p_candidates[w.next]).partition, t.id,
-                   CASE WHEN b.messages > 0 THEN 'took'
-                        WHEN b.bytes > 0 THEN NULL  -- it does not fit, which ends the pop
-                        WHEN t.individual AND t.pending THEN CASE WHEN w.bytes = (w.pop).bytes THEN 'individual' END
-                        WHEN t.held_until IS NOT NULL OR t.pending AND k.committed IS NULL THEN 'leased'
-                        ELSE 'empty' END,
-                   CASE WHEN b.messages > 0
-                        THEN queen._lease_seconds((w.pop).lease_seconds, t.lease_time) * 1000::bigint
-                        ELSE coalesce(ceil(extract(epoch FROM t.held_until - p_now) * 1000)::bigint, 250) END,
-                   t.last_offset, t.registered, t.conflates, coalesce(t.conflates <> (w.pop).conflate, false),
-                   t.delay_s, t.window_s, t.min_wait_ms, h.start, b.batch_end, h.base_offset, b.messages,
-                   coalesce(b.bytes, 0), NULL, NULL, NULL, NULL, NULL, NULL)::queen.claimed_v2,
-               t.restricted, k.committed < t.last_offset AND h.base_offset IS NULL
-        FROM walk w
+               CASE WHEN w.next = (w.pop).first_candidate THEN queen._batch_limits(
+                   w.n, t.registered, t.conflates, (t.conflates <> (w.pop).conflate) IS TRUE, t.delay_s, t.window_s,
+                   t.min_wait_ms) END,
+               queen._new_verdict(
+                   w.n, w.next, p_candidates[w.next], t.id,
+                   p_state => CASE
+                       WHEN b.messages > 0 THEN 'took'
+                       WHEN b.bytes > 0 THEN NULL  -- it does not fit, which ends the pop
+                       WHEN t.individual AND t.pending THEN CASE WHEN w.bytes = (w.pop).bytes THEN 'individual' END
+                       WHEN t.held_until IS NOT NULL OR t.pending AND k.committed IS NULL THEN 'leased'
+                       ELSE 'empty' END,
+                   p_wait_ms => CASE
+                       WHEN b.messages > 0 THEN l.ms
+                       ELSE coalesce(ceil(extract(epoch FROM t.held_until - p_now) * 1000)::bigint, 250) END,
+                   p_shared => false, p_last_offset => t.last_offset,
+                   p_drained => (b.batch_end >= t.last_offset) IS TRUE),
+               CASE WHEN b.messages > 0 THEN queen._batch_claim(
+                   w.n, w.next, t.id, l.ms, p_first => h.start, p_last => b.batch_end, p_base => h.base_offset,
+                   p_messages => b.messages,
+                   p_attempt => CASE WHEN (w.pop).auto_ack THEN 1
+                                     ELSE queen._next_attempt(k.attempt_offset, k.attempt_count, h.start) END) END,
+               CASE WHEN b.messages > 0 THEN b.bytes END, t.conflates, t.restricted,
+               k.committed < t.last_offset AND h.base_offset IS NULL
+        FROM visits w
         -- Read the queue, the partition and the cursor, without locks.
         CROSS JOIN LATERAL queen._claim_target(
             (w.pop).tenant, (p_candidates[w.next]).queue, (p_candidates[w.next]).partition,
             (w.pop).consumer_group, (w.pop).conflate, (w.pop).skip_window, p_now) t
         -- Lock the cursor. Only a missing one is inserted: inserts make pops wait for each other.
         LEFT JOIN LATERAL (
-            SELECT * FROM (SELECT k.committed, k.attempt_offset FROM queen.log_consumers k
+            SELECT * FROM (SELECT k.committed, k.attempt_offset, k.attempt_count FROM queen.log_consumers k
                            WHERE t.pending AND t.held_until IS NULL AND k.ctid = t.cursor_row
                              AND NOT t.individual AND queen._is_idle(k, p_now)
                            FOR UPDATE SKIP LOCKED) existing
             UNION ALL
-            SELECT k.committed, k.attempt_offset FROM queen._lock_new_cursor(t.queue_id, t.id, w.pop) k
+            SELECT k.committed, k.attempt_offset, k.attempt_count FROM queen._lock_new_cursor(t.queue_id, t.id, w.pop) k
             WHERE t.pending AND t.cursor_row IS NULL AND NOT t.individual AND queen._is_idle(k, p_now)
             LIMIT 1) k ON true
         -- Find the start of the batch. A conflating group starts at the newest message that is due,
@@ -152,52 +113,66 @@ BEGIN
         CROSS JOIN LATERAL queen._batch(
             t.id, h.base_offset, h.start, t.due, CASE WHEN t.conflates THEN 1 ELSE w.messages END,
             w.bytes, w.bytes = (w.pop).bytes, NOT (w.pop).auto_ack) b
+        CROSS JOIN LATERAL (SELECT queen._lease_seconds((w.pop).lease_seconds, t.lease_time) * 1000::bigint AS ms) l
         WHERE w.next <= (w.pop).last_candidate AND w.messages > 0 AND w.partitions > 0 AND w.bytes > 0)
-    SELECT coalesce(array_agg(w.claim) FILTER (WHERE (w.claim).verdict <> 'individual'), '{}'),
-           array_agg(w.claim) FILTER (WHERE (w.claim).verdict = 'individual'),
-           array_agg(queen._new_settlement((w.claim).partition_id, (w.pop).consumer_group, (w.claim).last_offset))
-               FILTER (WHERE w.emptied),
-           bool_or(w.restricted), sum((w.claim).bytes)
-    INTO o_claims, o_individual, o_emptied, o_restricted, o_bytes
-    FROM walk w WHERE (w.claim).verdict IS NOT NULL;
+    SELECT array_agg(w.limits) FILTER (WHERE (w.limits).pop = w.n AND (w.verdict).state <> 'individual') AS limits,
+           array_agg(w.verdict) FILTER (WHERE (w.verdict).state <> 'individual') AS verdicts,
+           array_agg(w.claim) FILTER (WHERE w.size IS NOT NULL) AS claims,
+           array_agg(w.size) FILTER (WHERE w.size IS NOT NULL) AS sizes,
+           coalesce(sum(w.size), 0) AS bytes,
+           array_agg((w.verdict).candidate) FILTER (WHERE w.conflates) AS conflating,
+           array_agg(w.verdict) FILTER (WHERE (w.verdict).state = 'individual') AS individual,
+           array_agg(queen._new_settlement((w.verdict).partition_id, (w.pop).consumer_group, (w.verdict).last_offset))
+               FILTER (WHERE w.emptied) AS emptied,
+           bool_or(w.restricted) AS restricted, bool_or((w.pop).auto_ack) AS consumes
+    INTO o_visits FROM visits w WHERE (w.verdict).state IS NOT NULL;
 END $$;
 
--- The typed result of cumulative claims.
-CREATE OR REPLACE FUNCTION queen._batch_result(p_rows queen.claimed_v2[], p_pops queen.pop[], p_offers queen.offers)
-RETURNS queen.pop_result
-LANGUAGE plpgsql AS $$
+-- Leaves out the pops that come after the statement has its bytes.
+CREATE OR REPLACE FUNCTION queen._within_result_bytes(INOUT p_visits queen.batch_visits)
+LANGUAGE plpgsql IMMUTABLE AS $$
 DECLARE
-    v_limits   queen.pop_limits[];
-    v_verdicts queen.verdict[];
-    v_claims   queen.granted[];
-    v_verdict  queen.verdict;
-    v_seen     boolean[];  -- by pop
-    v_load     record;
-    c          queen.claimed_v2;
+    v_last_pop integer := (
+        SELECT min(s.pop) FROM (SELECT c.pop, sum(p_visits.sizes[c.ordinality]) OVER (ORDER BY c.pop) AS bytes
+                                FROM unnest(p_visits.claims) WITH ORDINALITY c) s
+        WHERE s.bytes >= queen._result_bytes());
 BEGIN
-    FOREACH c IN ARRAY p_rows LOOP
-        IF v_seen[c.pop] IS NULL THEN
-            v_seen[c.pop] := true;
-            v_limits := array_append(v_limits, ROW(
-                c.pop, c.registered, c.conflates, c.conflict, c.delay_s, c.window_s, c.min_wait_ms, NULL, NULL, NULL,
-                NULL, NULL, NULL)::queen.pop_limits);
-        END IF;
-        v_verdict := queen._new_verdict(
-            c.pop, c.candidate, ROW(c.queue, c.partition), c.partition_id,
-            CASE WHEN c.attempt IS NULL THEN c.verdict ELSE 'took' END, p_shared => false, p_wait_ms => c.lease_ms,
-            p_last_offset => c.last_offset, p_drained => (c.batch_end >= c.last_offset) IS TRUE);
-        IF p_offers.want_load[c.pop] THEN
-            v_load := queen.log_backlogs_v1(ARRAY[c.partition_id], (p_pops[c.pop]).consumer_group,
-                                            coalesce(c.batch_end, -1));
-            v_verdict.backlog := v_load.messages[1];
-            v_verdict.oldest := v_load.oldest[1];
-        END IF;
-        v_verdicts := array_append(v_verdicts, v_verdict);
-        CONTINUE WHEN c.attempt IS NULL;
-        v_claims := array_append(v_claims, ROW(
-            c.pop, c.candidate, c.partition_id, CASE c.verdict WHEN 'took' THEN 'delivered' ELSE c.verdict END,
-            c.lease_ms, NULL, c.batch_start, c.batch_end, c.base_offset, c.messages, c.attempt, 0, 0, NULL, false,
-            NULL)::queen.granted);
+    p_visits.limits := ARRAY(SELECT l FROM unnest(p_visits.limits) l WHERE l.pop <= v_last_pop);
+    p_visits.verdicts := ARRAY(SELECT v FROM unnest(p_visits.verdicts) v WHERE v.pop <= v_last_pop);
+    p_visits.sizes := ARRAY(SELECT p_visits.sizes[c.ordinality] FROM unnest(p_visits.claims) WITH ORDINALITY c
+                            WHERE c.pop <= v_last_pop);
+    p_visits.claims := ARRAY(SELECT c FROM unnest(p_visits.claims) c WHERE c.pop <= v_last_pop);
+END $$;
+
+-- Claims for the pops at the positions p_active. A pop visits its candidates in order until it has its messages, its
+-- partitions or its bytes, or reaches a partition that delivers individually.
+--
+-- o_individual are the pops that have reached one with nothing taken. It is then their first candidate in p_pops.
+CREATE OR REPLACE FUNCTION queen._claim_batches(
+    INOUT p_pops queen.pop[], p_candidates queen.candidate[], p_active integer[], p_offers queen.offers,
+    OUT o_result queen.pop_result, OUT o_individual integer[], OUT o_bytes bigint)
+LANGUAGE plpgsql SET enable_sort = off AS $$
+DECLARE
+    v_now     timestamptz := queen._clock();
+    v_visits  queen.batch_visits := queen._visit_candidates(p_pops, p_candidates, p_active, v_now);
+    v_verdict queen.verdict;
+    v_pop     queen.pop;
+BEGIN
+    IF v_visits.emptied IS NOT NULL THEN
+        PERFORM queen._settle(v_visits.emptied);
+    END IF;
+    o_bytes := v_visits.bytes;
+    IF o_bytes > queen._result_bytes() THEN
+        v_visits := queen._within_result_bytes(v_visits);
+    END IF;
+    IF v_visits.restricted AND v_visits.claims IS NOT NULL THEN
+        v_visits := queen._restrict_batches(v_visits, p_pops, v_now);
+    END IF;
+    o_result := queen._grant_batches(v_visits, p_pops, p_offers, v_now);
+    FOREACH v_verdict IN ARRAY coalesce(v_visits.individual, '{}') LOOP
+        v_pop := p_pops[v_verdict.pop];
+        v_pop.first_candidate := v_verdict.candidate;
+        p_pops[v_verdict.pop] := v_pop;
+        o_individual := array_append(o_individual, v_verdict.pop);
     END LOOP;
-    RETURN ROW(v_limits, v_verdicts, v_claims)::queen.pop_result;
 END $$;

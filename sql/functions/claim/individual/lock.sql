@@ -34,7 +34,7 @@ $$;
 
 -- Returns the keys that the round reaches, in order. A single pop, which takes p_wanted messages, reaches only as many
 -- as it needs.
-CREATE OR REPLACE FUNCTION queen._lock_keys(q queen.queues, r queen.claim_round, p_pop queen.pop, p_wanted integer)
+CREATE OR REPLACE FUNCTION queen._lock_keys(q queen.queues, r queen.claim_round_v2, p_pop queen.pop, p_wanted integer)
 RETURNS queen.reached_key[]
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -94,8 +94,7 @@ BEGIN
 
         CONTINUE WHEN v_key.available <= 0;
         v_partitions := v_partitions - 1;
-        v_missing := v_missing - least(v_key.available, CASE WHEN r.spreads THEN least(
-            greatest(r.counts[i], 1), CASE WHEN r.by_priority THEN v_key.urgent END) END);
+        v_missing := v_missing - queen._expected_from(r, v_key, i);
         EXIT WHEN least(v_missing, v_partitions) <= 0;
     END LOOP;
     CLOSE c_keys;
@@ -105,8 +104,8 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._unlocked_key(p_pid uuid, p_last bigint, p_jobs_to bigint, p_pending boolean)
 RETURNS queen.reached_key
 LANGUAGE sql IMMUTABLE AS $$
-    SELECT ROW(p_pid, p_last, p_jobs_to, p_pending, NULL, NULL, false, NULL, NULL, NULL, NULL, NULL, 0, 0, NULL,
-               NULL)::queen.reached_key
+    SELECT ROW(p_pid, p_last, p_jobs_to, p_pending, NULL, NULL, /* tracked */ false, NULL, NULL, NULL, NULL, NULL,
+               /* available */ 0, /* priority */ 0, NULL, NULL)::queen.reached_key
 $$;
 
 -- A key with its new messages. The cursor may be newer than the partition's row, which was read before the lock.
@@ -114,13 +113,32 @@ CREATE OR REPLACE FUNCTION queen._locked_key(
     c queen.log_consumers, q queen.queues, p_tid tid, p_last bigint, p_jobs_to bigint, p_room integer)
 RETURNS queen.reached_key
 LANGUAGE sql IMMUTABLE AS $$
-    SELECT ROW(c.partition_id, p_last, p_jobs_to, true, p_tid, coalesce(c.shared, q.ordering = 'none'),
-               (p_jobs_to > c.committed OR c.delivered_to > p_last) IS TRUE AND c.consumer_group = queen._queue_mode(),
-               coalesce(c.delivered_to, c.committed) + 1, coalesce(c.unfinished, 0),
-               CASE WHEN coalesce(c.unfinished, 0) = 0 AND q.ordering = 'none' THEN 0 END, NULL, p_room,
-               CASE WHEN queen._takes_new(c, q) IS FALSE OR NOT c.shared AND c.unfinished > 0 THEN 0
-                    ELSE least(greatest(p_last - coalesce(c.delivered_to, c.committed), 0), p_room) END,
-               0, NULL, NULL)::queen.reached_key
+    SELECT ROW(
+        c.partition_id, p_last, p_jobs_to,
+        /* pending */    true,
+        /* tid */        p_tid,
+        /* shared */     coalesce(c.shared, q.ordering = 'none'),
+        /* tracked */    (p_jobs_to > c.committed OR c.delivered_to > p_last) IS TRUE
+                             AND c.consumer_group = queen._queue_mode(),
+        /* first_new */  queen._first_new(c),
+        /* unfinished */ coalesce(c.unfinished, 0),
+        /* running */    CASE WHEN coalesce(c.unfinished, 0) = 0 AND q.ordering = 'none' THEN 0 END,
+        /* limits */     NULL,
+        /* room */       p_room,
+        /* available */  CASE WHEN queen._takes_new(c, q) IS FALSE OR NOT c.shared AND c.unfinished > 0 THEN 0
+                              ELSE least(greatest(p_last - coalesce(c.delivered_to, c.committed), 0), p_room) END,
+        /* priority */   0,
+        /* urgent */     NULL,
+        /* runs */       NULL)::queen.reached_key
+$$;
+
+-- The messages that a pop counts on from its key p_n, when it decides whether to lock another. A pop that is spread
+-- over its keys counts only on the key's count, or one message, and only at the key's highest priority.
+CREATE OR REPLACE FUNCTION queen._expected_from(r queen.claim_round_v2, k queen.reached_key, p_n integer)
+RETURNS integer
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN NOT r.spreads THEN k.available
+                ELSE least(k.available, greatest(r.counts[p_n], 1), CASE WHEN r.by_priority THEN k.urgent END) END
 $$;
 
 -- A key whose stored runs may be visible.

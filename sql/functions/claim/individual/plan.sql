@@ -1,8 +1,8 @@
 -- The plan stage.
 
 -- Divides p_wanted messages among the keys of one pop, a priority at a time. Each key first gets its count, and the
--- rest is dealt equally, in the offered order. Returns the number for each key.
-CREATE OR REPLACE FUNCTION queen._quotas(r queen.claim_round, p_keys queen.reached_key[], p_wanted integer)
+-- rest is divided equally, in the offered order. Returns the number for each key.
+CREATE OR REPLACE FUNCTION queen._quotas(r queen.claim_round_v2, p_keys queen.reached_key[], p_wanted integer)
 RETURNS integer[]
 LANGUAGE plpgsql IMMUTABLE AS $$
 DECLARE
@@ -67,7 +67,7 @@ END $$;
 --   o_stale    a cursor's deadline has passed, but none of its runs is visible
 --   o_charged  a key has a rate, or no room
 CREATE OR REPLACE FUNCTION queen._plan_runs(
-    q queen.queues, r queen.claim_round, p_keys queen.reached_key[], p_wanted integer,
+    q queen.queues, r queen.claim_round_v2, p_keys queen.reached_key[], p_wanted integer,
     OUT o_quotas integer[], OUT o_runs queen.planned_run[],
     OUT o_tracked boolean, OUT o_stored boolean, OUT o_stale boolean, OUT o_charged boolean)
 LANGUAGE plpgsql STABLE AS $$

@@ -1,16 +1,22 @@
 -- The claim of queues that deliver message by message. This file divides a statement's pops into rounds, and applies
 -- the limit of each queue. round.sql runs a round.
 
--- Claims for the pops at the positions p_active, from their first candidates on, until the claims have p_room bytes.
+-- Whether two pops of one queue have the same cursors and settings.
+CREATE OR REPLACE FUNCTION queen._pops_alike(a queen.pop, b queen.pop) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT (a.tenant, a.consumer_group, a.conflate, a.skip_window)
+           IS NOT DISTINCT FROM (b.tenant, b.consumer_group, b.conflate, b.skip_window)
+$$;
+
+-- Claims for the pops at the positions p_active, from their first candidates on, until the claims have p_bytes.
 --
--- With p_unsure, the caller has not checked that the pops belong here. o_others are then those whose queue or group is
--- unknown, has ordering or conflates.
-CREATE OR REPLACE FUNCTION queen._claim_individually(
-    p_pops queen.pop[], p_candidates queen.candidate[], p_active integer[], p_offers queen.offers, p_room bigint,
-    p_unsure boolean, OUT o_result queen.pop_result, OUT o_others integer[])
+-- With p_only_unordered, it skips the pops whose queue or group is unknown, has ordering or conflates.
+CREATE OR REPLACE FUNCTION queen._claim_in_stages(
+    p_pops queen.pop[], p_candidates queen.candidate[], p_active integer[], p_offers queen.offers, p_bytes bigint,
+    p_only_unordered boolean, OUT o_result queen.pop_result, OUT o_skipped integer[])
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_round queen.claim_round;
+    v_round queen.claim_round_v2;
     v_first queen.pop;
     v_pop   queen.pop;
     v_name  text;
@@ -19,43 +25,42 @@ DECLARE
     v_scope record;
     v_done  record;
 BEGIN
-    v_round.room := p_room;
-    WHILE p_active <> '{}' AND v_round.room > 0 LOOP
+    v_round.bytes_left := p_bytes;
+    WHILE p_active <> '{}' AND v_round.bytes_left > 0 LOOP
         v_first := p_pops[p_active[1]];
         v_name := (p_candidates[v_first.first_candidate]).queue;
         v_alike := p_active[:1];
         p_active := p_active[2:];
         FOREACH v_n IN ARRAY p_active LOOP
             v_pop := p_pops[v_n];
-            CONTINUE WHEN (v_pop.tenant, v_pop.consumer_group, v_pop.conflate, v_pop.skip_window,
-                           (p_candidates[v_pop.first_candidate]).queue) IS DISTINCT FROM
-                          (v_first.tenant, v_first.consumer_group, v_first.conflate, v_first.skip_window, v_name);
+            CONTINUE WHEN NOT queen._pops_alike(v_pop, v_first)
+                          OR (p_candidates[v_pop.first_candidate]).queue IS DISTINCT FROM v_name;
             v_alike := array_append(v_alike, v_n);
             p_active := array_remove(p_active, v_n);
         END LOOP;
         SELECT q AS queue, q.ordering, (SELECT m.conflation FROM queen.consumer_groups_metadata m
                                         WHERE m.queue_id = q.id AND m.consumer_group = v_first.consumer_group LIMIT 1)
         INTO v_scope FROM queen.queues q WHERE q.tenant_id = v_first.tenant AND q.name = v_name LIMIT 1;
-        IF p_unsure AND (v_scope.ordering = 'none' AND NOT v_scope.conflation) IS NOT TRUE THEN
-            o_others := o_others || v_alike;
+        IF p_only_unordered AND (v_scope.ordering = 'none' AND NOT v_scope.conflation) IS NOT TRUE THEN
+            o_skipped := o_skipped || v_alike;
             CONTINUE;
         END IF;
         v_done := queen._claim_queue(v_scope.queue, v_scope.conflation, p_candidates, v_alike, p_offers, v_round,
                                      p_pops);
         o_result := CASE WHEN o_result.limits IS NULL THEN v_done.o_result
                          ELSE queen._merged(o_result, v_done.o_result) END;
-        EXIT WHEN p_active = '{}' AND v_done.o_hungry IS NULL;
-        p_active := p_active || v_done.o_hungry;
+        EXIT WHEN p_active = '{}' AND v_done.o_unfilled IS NULL;
+        p_active := p_active || v_done.o_unfilled;
         v_round := v_done.r;
         p_pops := v_done.p_pops;
     END LOOP;
 END $$;
 
 -- Serves the pops at the positions p_served from the queue q, within its limit. p_conflation is null for a group that
--- is not registered. o_hungry are the pops that go on to another queue.
+-- is not registered. o_unfilled are the pops that go on to another queue.
 CREATE OR REPLACE FUNCTION queen._claim_queue(
     q queen.queues, p_conflation boolean, p_candidates queen.candidate[], p_served integer[], p_offers queen.offers,
-    INOUT r queen.claim_round, INOUT p_pops queen.pop[], OUT o_result queen.pop_result, OUT o_hungry integer[])
+    INOUT r queen.claim_round_v2, INOUT p_pops queen.pop[], OUT o_result queen.pop_result, OUT o_unfilled integer[])
 LANGUAGE plpgsql AS $$
 DECLARE
     v_pop     queen.pop := p_pops[p_served[1]];
@@ -83,7 +88,7 @@ BEGIN
 
     v_done := queen._run_rounds(q, p_candidates, p_served, p_offers, r, p_pops);
     o_result := v_done.o_result;
-    o_hungry := v_done.o_hungry;
+    o_unfilled := v_done.o_unfilled;
     p_pops := v_done.p_pops;
     r := v_done.r;
 
@@ -97,18 +102,18 @@ BEGIN
                                  THEN greatest(ceil(date_part('epoch', v_until - r.at) * 1000), 1) END;
     END IF;
     FOREACH v_limits.pop IN ARRAY p_served LOOP
-        IF v_until IS NOT NULL OR v_limits.pop = ANY (v_done.o_answered) THEN
+        IF v_until IS NOT NULL OR v_limits.pop = ANY (v_done.o_reported) THEN
             o_result.limits := array_append(o_result.limits, v_limits);
         END IF;
     END LOOP;
 END $$;
 
 -- Pops that are not spread over keys begin with one round for all their first candidates. Each pop then has rounds of
--- its own, until it is full or has reached all its candidates in this queue. o_answered are the pops with a verdict.
+-- its own, until it is full or has reached all its candidates in this queue. o_reported are the pops with a verdict.
 CREATE OR REPLACE FUNCTION queen._run_rounds(
     q queen.queues, p_candidates queen.candidate[], p_served integer[], p_offers queen.offers,
-    INOUT r queen.claim_round, INOUT p_pops queen.pop[],
-    OUT o_result queen.pop_result, OUT o_answered integer[], OUT o_hungry integer[])
+    INOUT r queen.claim_round_v2, INOUT p_pops queen.pop[],
+    OUT o_result queen.pop_result, OUT o_reported integer[], OUT o_unfilled integer[])
 LANGUAGE plpgsql AS $$
 DECLARE
     v_together boolean := cardinality(p_served) > 1 AND NOT q.keyed
@@ -119,13 +124,13 @@ DECLARE
     v_places   integer[];
     v_done     record;
 BEGIN
-    WHILE v_waiting <> '{}' AND least(r.room, r.allowed) > 0 LOOP
+    WHILE v_waiting <> '{}' AND least(r.bytes_left, r.allowed) > 0 LOOP
         v_done := queen._claim_round(q, queen._round_of_pops(r, p_pops, p_candidates, v_waiting), p_pops, o_result);
         o_result := v_done.p_result;
-        o_answered := o_answered || v_done.o_answered;
+        o_reported := o_reported || v_done.o_reported;
         p_pops := v_done.p_pops;
         r := v_done.r;
-        FOREACH v_n IN ARRAY v_done.o_answered LOOP
+        FOREACH v_n IN ARRAY v_done.o_reported LOOP
             v_waiting := array_remove(v_waiting, v_n);
         END LOOP;
     END LOOP;
@@ -137,20 +142,20 @@ BEGIN
             IF (p_candidates[i]).queue <> q.name THEN
                 v_pop.first_candidate := i;
                 p_pops[v_n] := v_pop;
-                o_hungry := array_append(o_hungry, v_n);
+                o_unfilled := array_append(o_unfilled, v_n);
                 EXIT;
             END IF;
             v_places := array_append(v_places, i);
         END LOOP;
-        WHILE v_places <> '{}' AND least(r.room, r.allowed) > 0 LOOP
+        WHILE v_places <> '{}' AND least(r.bytes_left, r.allowed) > 0 LOOP
             v_done := queen._claim_round(q, queen._round_of_pop(q, r, v_n, p_candidates, v_places, p_offers), p_pops,
                                          o_result);
             o_result := v_done.p_result;
-            o_answered := o_answered || v_done.o_answered;
+            o_reported := o_reported || v_done.o_reported;
             p_pops := v_done.p_pops;
             r := v_done.r;
             IF least((p_pops[v_n]).messages, (p_pops[v_n]).bytes) <= 0 THEN
-                o_hungry := nullif(array_remove(o_hungry, v_n), '{}');
+                o_unfilled := nullif(array_remove(o_unfilled, v_n), '{}');
                 EXIT;
             END IF;
             v_places := r.places[v_done.o_reached + 1:];
@@ -158,9 +163,20 @@ BEGIN
     END LOOP;
 END $$;
 
+-- The round that follows r.
+CREATE OR REPLACE FUNCTION queen._next_round(
+    r queen.claim_round_v2, p_visitors integer[], p_places integer[], p_keys integer[], p_names text[],
+    p_demands integer[] DEFAULT NULL, p_counts integer[] DEFAULT NULL, p_spreads boolean DEFAULT false,
+    p_by_priority boolean DEFAULT false)
+RETURNS queen.claim_round_v2
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT ROW(r.consumer_group, r.at, r.individual, r.want_load, p_visitors, p_places, p_keys, p_names, p_demands,
+               p_counts, p_spreads, p_by_priority, r.allowed, r.bytes_left, r.started)::queen.claim_round_v2
+$$;
+
 -- The round in which several pops visit their first candidates.
 CREATE OR REPLACE FUNCTION queen._round_of_pops(
-    INOUT r queen.claim_round, p_pops queen.pop[], p_candidates queen.candidate[], p_served integer[])
+    INOUT r queen.claim_round_v2, p_pops queen.pop[], p_candidates queen.candidate[], p_served integer[])
 LANGUAGE plpgsql IMMUTABLE AS $$
 DECLARE
     v_places  integer[];
@@ -180,13 +196,12 @@ BEGIN
         v_demands[v_key] := least(coalesce(v_demands[v_key], 0)::bigint + greatest((p_pops[p_served[i]]).messages, 1),
                                   1000000);
     END LOOP;
-    r := ROW(r.consumer_group, r.at, r.individual, r.want_load, p_served, v_places, v_keys, v_names, v_demands, NULL,
-             false, false, r.allowed, r.room, r.started)::queen.claim_round;
+    r := queen._next_round(r, p_served, v_places, v_keys, v_names, p_demands => v_demands);
 END $$;
 
 -- The round in which the pop p_n visits the candidates at p_places.
 CREATE OR REPLACE FUNCTION queen._round_of_pop(
-    q queen.queues, INOUT r queen.claim_round, p_n integer, p_candidates queen.candidate[], p_places integer[],
+    q queen.queues, INOUT r queen.claim_round_v2, p_n integer, p_candidates queen.candidate[], p_places integer[],
     p_offers queen.offers)
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
@@ -209,10 +224,10 @@ BEGIN
     IF v_total > r.allowed THEN
         v_counts := queen._scaled_counts(v_counts, v_total, r.allowed);
     END IF;
-    r := ROW(r.consumer_group, r.at, r.individual, r.want_load, array_fill(p_n, ARRAY[cardinality(p_places)]),
-             p_places, v_keys, v_names, NULL, CASE WHEN v_counted THEN v_counts END,
-             (q.keyed OR v_counted) AND cardinality(p_places) > 1, v_by_priority, r.allowed, r.room,
-             r.started)::queen.claim_round;
+    r := queen._next_round(
+        r, array_fill(p_n, ARRAY[cardinality(p_places)]), p_places, v_keys, v_names,
+        p_counts => CASE WHEN v_counted THEN v_counts END,
+        p_spreads => (q.keyed OR v_counted) AND cardinality(p_places) > 1, p_by_priority => v_by_priority);
 END $$;
 
 -- Cuts counts whose sum is p_total down to about p_allowed, in proportion. The largest give up what rounding adds.
@@ -237,7 +252,7 @@ END $$;
 
 -- Moves the candidates with higher priorities to the front. A pop with counts would otherwise not reach a spare one.
 CREATE OR REPLACE FUNCTION queen._urgent_first(
-    q queen.queues, r queen.claim_round, p_candidates queen.candidate[], p_places integer[])
+    q queen.queues, r queen.claim_round_v2, p_candidates queen.candidate[], p_places integer[])
 RETURNS integer[]
 LANGUAGE plpgsql STABLE AS $$
 BEGIN

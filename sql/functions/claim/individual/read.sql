@@ -2,11 +2,11 @@
 
 -- Cuts the planned runs at the ends of segments, and leaves out the new messages that the queue's delay holds back.
 --
--- With o_void, the first message of a run is missing, because retention has removed its segment
+-- With o_missing, the first message of a run is missing, because retention has removed its segment
 -- or it is meant for another group.
 CREATE OR REPLACE FUNCTION queen._read_parts(
-    q queen.queues, r queen.claim_round, p_runs queen.planned_run[],
-    OUT o_parts queen.segment_part[], OUT o_void boolean)
+    q queen.queues, r queen.claim_round_v2, p_runs queen.planned_run[],
+    OUT o_parts queen.segment_part[], OUT o_missing boolean)
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_due       timestamptz := queen._older(r.at, q.delayed_processing);
@@ -15,18 +15,19 @@ BEGIN
     IF p_runs IS NULL THEN
         RETURN;
     END IF;
-    SELECT array_agg(ROW(p.key, p.partition_id, p.shared, p.run,
-                         p.offsets * int8multirange(int8range(g.base_offset, g.end_offset + 1)), g.base_offset,
-                         g.end_offset - g.base_offset + 1, queen._uncompressed_size(g.blob), g.created_at,
-                         g.distinct_since, false)::queen.segment_part)
+    SELECT array_agg(ROW(
+               p.key, p.partition_id, p.shared, p.run,
+               /* offsets */ p.offsets * int8multirange(int8range(g.base_offset, g.end_offset + 1)), g.base_offset,
+               /* frames */ g.end_offset - g.base_offset + 1, /* bytes */ queen._uncompressed_size(g.blob),
+               g.created_at, g.distinct_since, /* repeats */ false)::queen.segment_part)
                FILTER (WHERE g.created_at <= v_due OR (p.run).last_offset IS NOT NULL),
            count(*) FILTER (WHERE g.base_offset <= lower(p.offsets)) < cardinality(p_runs),
            min(g.created_at) FILTER (WHERE p.quota > 1)
                < max(coalesce(g.distinct_since, 'infinity')) FILTER (WHERE p.quota > 1)
-    INTO o_parts, o_void, v_unchecked
+    INTO o_parts, o_missing, v_unchecked
     FROM unnest(p_runs) p, LATERAL (SELECT * FROM queen._segments_of(p.partition_id, r.consumer_group, p.offsets)
                                     OFFSET 0) g;
-    IF v_unchecked AND NOT o_void AND o_parts IS NOT NULL THEN
+    IF v_unchecked AND NOT o_missing AND o_parts IS NOT NULL THEN
         o_parts := queen._cut_at_repeats(o_parts);
     END IF;
 END $$;

@@ -1,18 +1,4 @@
--- The report stage, and the result of every claim. The kinds of a claim:
---
---   delivered  the pop has a lease on the messages or, with auto-ack, has consumed them
---   last       the same for the last delivery of a message whose lease has expired before. It may be what kills its
---              consumers, so the pop gets nothing else.
---   exhausted  the messages have reached maxDeliveries; the broker must dead-letter them under the pop's lease
---
--- The states of a verdict:
---
---   took     the candidate has claims
---   empty    nothing is pending, or the queue's pause, delay or window holds it back
---   leased   with ordering: its oldest unfinished message is hidden, or its cursor is locked
---   hidden   without ordering: nothing is visible unless a message is pushed, or the key has reached a limit
---   locked   another transaction has the queue's limit or an unordered cursor, and the pop should wait for it
---   pending  a scan that claims nothing has found messages in the queue
+-- The report stage. functions/claim/result.sql lists the states of a verdict.
 
 -- The state of a candidate that has given a pop nothing.
 CREATE OR REPLACE FUNCTION queen._state_without_messages(
@@ -36,10 +22,10 @@ BEGIN
 END $$;
 
 -- Gives a verdict to each visit of a round, unless its pop had no room for the key's messages. p_taken has the messages
--- of each visit, and the other arguments are those after the deal.
+-- of each visit, and the other arguments are those after the fill stage.
 CREATE OR REPLACE FUNCTION queen._report(
-    q queen.queues, r queen.claim_round, p_keys queen.reached_key[], p_quotas integer[], p_taken integer[],
-    p_pops queen.pop[], OUT o_verdicts queen.verdict[], OUT o_answered integer[])
+    q queen.queues, r queen.claim_round_v2, p_keys queen.reached_key[], p_quotas integer[], p_taken integer[],
+    p_pops queen.pop[], OUT o_verdicts queen.verdict[], OUT o_reported integer[])
 LANGUAGE plpgsql AS $$
 DECLARE
     v_at      record;
@@ -63,22 +49,26 @@ BEGIN
             FROM queen._cursor(k.id, r.consumer_group) c OFFSET 0) c ON true
     LOOP
         v_cursor := v_at.cursor;
-        v_verdict := ROW(
-            NULL, NULL, q.name, r.names[v_at.key], v_at.id, 'took', v_at.shared,
-            CASE WHEN v_at.shared THEN v_cursor.committed >= v_at.last_offset
-                                       OR queen._is_held(v_cursor, v_at.last_offset, r.at)
-                 ELSE v_at.backlog <= 0
-                      AND coalesce(v_cursor.unfinished, 0) <= p_taken[array_position(r.keys, v_at.key)] END,
-            queen._is_limited(v_cursor, r.at), queen._held_ms(v_cursor, r.at), v_at.last_offset, NULL,
-            greatest(v_at.backlog, 0), coalesce(v_at.oldest, r.at), v_at.running, v_at.running_limit,
-            CASE WHEN q.has_weights AND r.want_load THEN queen._key_weight(q, r.names[v_at.key]) END)::queen.verdict;
+        v_verdict := queen._new_verdict(
+            p_pop => NULL, p_place => NULL, p_candidate => ROW(q.name, r.names[v_at.key]), p_pid => v_at.id,
+            p_state => 'took', p_shared => v_at.shared, p_wait_ms => queen._held_ms(v_cursor, r.at),
+            p_last_offset => v_at.last_offset, p_limited => queen._is_limited(v_cursor, r.at),
+            p_drained => CASE
+                WHEN v_at.shared
+                THEN v_cursor.committed >= v_at.last_offset OR queen._is_held(v_cursor, v_at.last_offset, r.at)
+                ELSE v_at.backlog <= 0 AND coalesce(v_cursor.unfinished, 0) <= p_taken[array_position(r.keys, v_at.key)]
+            END);
         IF v_cursor.top_priority > 0 OR v_at.available = 0 AND v_at.jobs_to > v_cursor.committed AND q.ordering = 'none'
         THEN
             v_verdict.waiting_priority := queen._waiting_priority(v_at.id, r.consumer_group, r.at);
         END IF;
-        IF r.want_load AND v_at.running IS NULL THEN
-            v_verdict.running := CASE WHEN v_at.available = 0 AND v_cursor.unfinished > 0
-                                      THEN queen._running_in(v_cursor, r.at) ELSE 0 END;
+        IF r.want_load THEN
+            v_verdict := queen._with_load(
+                v_verdict, p_backlog => greatest(v_at.backlog, 0), p_oldest => coalesce(v_at.oldest, r.at),
+                p_running => coalesce(v_at.running, CASE WHEN v_at.available = 0 AND v_cursor.unfinished > 0
+                                                         THEN queen._running_in(v_cursor, r.at) ELSE 0 END),
+                p_running_limit => v_at.running_limit,
+                p_weight => CASE WHEN q.has_weights THEN queen._key_weight(q, r.names[v_at.key]) END);
         END IF;
         FOREACH v_visit IN ARRAY array_positions(r.keys, v_at.key) LOOP
             v_verdict.pop := r.visitors[v_visit];
@@ -86,7 +76,7 @@ BEGIN
             IF p_taken[v_visit] IS NULL THEN
                 v_pop := p_pops[v_verdict.pop];
                 CONTINUE WHEN v_at.available > 0 AND (
-                    least(r.room, r.allowed, p_quotas[v_at.key]) <= 0
+                    least(r.bytes_left, r.allowed, p_quotas[v_at.key]) <= 0
                     OR v_verdict.pop = ANY (r.started) AND least(v_pop.messages, v_pop.bytes) <= 0);
                 -- An earlier pop has ended the key's delivery in this round, so this one needs another.
                 CONTINUE WHEN p_taken[array_position(r.keys, v_at.key)] > 0 AND v_cursor.committed < v_at.last_offset
@@ -99,7 +89,7 @@ BEGIN
                 v_verdict.running := v_verdict.running + p_taken[v_visit];
             END IF;
             o_verdicts := array_append(o_verdicts, v_verdict);
-            o_answered := array_append(o_answered, v_verdict.pop);
+            o_reported := array_append(o_reported, v_verdict.pop);
         END LOOP;
     END LOOP;
 END $$;

@@ -3,18 +3,18 @@
 --   lock    locks cursors in the offered order, until they can fill the pops
 --   plan    decides how many messages each key delivers, and from which runs
 --   read    finds the segments of those messages
---   deal    divides them among the pops
+--   fill    divides them among the pops
 --   write   stores the leases and the cursors; see functions/cursor/grant.sql
 --   report  gives each reached candidate a verdict
 --
 -- A round ends with all its changes written. Rare work stands behind an IF, because PL/pgSQL prepares only the
 -- branches that it takes.
 
--- Adds to the result, and updates the pops and the totals of the round. o_answered are the pops that get a verdict, and
+-- Adds to the result, and updates the pops and the totals of the round. o_reported are the pops that get a verdict, and
 -- o_reached is the number of keys that it has reached.
 CREATE OR REPLACE FUNCTION queen._claim_round(
-    q queen.queues, INOUT r queen.claim_round, INOUT p_pops queen.pop[],
-    INOUT p_result queen.pop_result, OUT o_answered integer[], OUT o_reached integer)
+    q queen.queues, INOUT r queen.claim_round_v2, INOUT p_pops queen.pop[],
+    INOUT p_result queen.pop_result, OUT o_reported integer[], OUT o_reached integer)
 LANGUAGE plpgsql AS $$
 DECLARE
     v_pop    queen.pop := p_pops[r.visitors[1]];
@@ -23,19 +23,19 @@ DECLARE
     v_claims queen.granted[];
     v_plan   record;
     v_read   record;
-    v_dealt  record;
+    v_filled  record;
     v_found  record;
 BEGIN
     LOOP  -- again after removing messages that cannot be delivered
         v_keys := queen._lock_keys(q, r, v_pop, v_wanted);
         v_plan := queen._plan_runs(q, r, v_keys, v_wanted);
         v_read := queen._read_parts(q, r, v_plan.o_runs);
-        IF v_read.o_void THEN
-            PERFORM queen._pass_void(r, v_keys, v_plan.o_runs);
+        IF v_read.o_missing THEN
+            PERFORM queen._skip_missing(r, v_keys, v_plan.o_runs);
             CONTINUE;
         END IF;
-        v_dealt := queen._deal(q, v_read.o_parts, r, p_pops);
-        v_claims := v_dealt.o_claims;
+        v_filled := queen._fill_pops(q, v_read.o_parts, r, p_pops);
+        v_claims := v_filled.o_claims;
         EXIT WHEN NOT v_plan.o_tracked OR v_claims IS NULL;
         v_found := queen._with_jobs(q, v_claims, p_pops, r.at);
         v_claims := v_found.p_claims;
@@ -52,12 +52,12 @@ BEGIN
         PERFORM queen._charge_keys(r, v_keys, v_claims);
     END IF;
 
-    r := v_dealt.r;
-    p_pops := v_dealt.p_pops;
-    v_found := queen._report(q, r, v_keys, v_plan.o_quotas, v_dealt.o_taken, p_pops);
+    r := v_filled.r;
+    p_pops := v_filled.p_pops;
+    v_found := queen._report(q, r, v_keys, v_plan.o_quotas, v_filled.o_taken, p_pops);
     p_result.verdicts := p_result.verdicts || v_found.o_verdicts;
     p_result.claims := p_result.claims || v_claims;
-    o_answered := v_found.o_answered;
+    o_reported := v_found.o_reported;
     o_reached := cardinality(v_keys);
 END $$;
 

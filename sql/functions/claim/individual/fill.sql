@@ -1,4 +1,4 @@
--- The deal stage. It reads and writes no table.
+-- The fill stage. It reads and writes no table.
 
 -- The kind of the next claim of a stored run.
 CREATE OR REPLACE FUNCTION queen._claim_kind(r queen.log_runs, p_max_deliveries integer) RETURNS text
@@ -13,8 +13,8 @@ $$;
 --
 -- A part that `repeats` goes to the next pop. A pop's messages therefore have distinct transaction ids, and an ack by
 -- id names one message.
-CREATE OR REPLACE FUNCTION queen._deal(
-    q queen.queues, p_parts queen.segment_part[], INOUT r queen.claim_round, INOUT p_pops queen.pop[],
+CREATE OR REPLACE FUNCTION queen._fill_pops(
+    q queen.queues, p_parts queen.segment_part[], INOUT r queen.claim_round_v2, INOUT p_pops queen.pop[],
     OUT o_claims queen.granted[], OUT o_taken integer[])
 LANGUAGE plpgsql IMMUTABLE AS $$
 DECLARE
@@ -28,7 +28,7 @@ DECLARE
     v_kind    text;
     v_left    integer;
     v_count   integer;
-    v_cost    bigint;
+    v_cost    bigint;   -- the bytes that the part adds to the pop
     v_offsets int8multirange;
     v_claim   queen.granted;
 BEGIN
@@ -45,8 +45,14 @@ BEGIN
         v_left := queen._size(v_part.offsets);
         WHILE least(v_left, r.allowed) > 0 AND v_visit IS NOT NULL LOOP
             v_cost := CASE WHEN v_part.base_offset = v_segment THEN 0 ELSE v_part.bytes END;
-            IF v_visit = 0 OR v_takes = 0 OR v_cost > greatest(v_pop.bytes, 0) OR v_kind = 'last' OR v_part.repeats THEN
-                v_visit := CASE WHEN r.room > 0 AND (v_visit = 0 OR v_part.shared)
+            IF v_visit = 0                           -- no pop has visited the key yet
+               OR v_takes = 0                        -- the pop has its messages
+               OR v_cost > greatest(v_pop.bytes, 0)  -- the segment is too large for it
+               OR v_kind = 'last'                    -- the message needs a pop to itself
+               OR v_part.repeats                     -- the pop has a message with this id
+            THEN
+                -- Go on to the key's next visitor. An ordered key serves only its first.
+                v_visit := CASE WHEN r.bytes_left > 0 AND (v_visit = 0 OR v_part.shared)
                                 THEN array_position(r.keys, v_key, v_visit + 1) END;
                 EXIT WHEN v_visit IS NULL;
                 v_n := r.visitors[v_visit];
@@ -62,7 +68,7 @@ BEGIN
                 v_takes := greatest(least(v_pop.messages, CASE WHEN v_kind = 'last' THEN 1 WHEN v_cost > v_pop.bytes
                                                                THEN v_part.frames * v_pop.bytes / v_cost END), 1);
                 IF v_kind = 'last' OR v_pop.partitions = 1 THEN
-                    v_pop.messages := 0;
+                    v_pop.messages := 0;  -- it takes nothing from later keys
                 END IF;
                 v_pop.partitions := v_pop.partitions - 1;
             END IF;
@@ -73,6 +79,7 @@ BEGIN
                 v_offsets := queen._lowest(v_offsets, v_count);
                 v_part.offsets := v_part.offsets - v_offsets;
             END IF;
+            -- Extend the pop's previous claim if that is from the same run.
             IF o_taken[v_visit] > 0 AND v_claim.priority = coalesce((v_part.run).priority, 0)
                AND v_claim.run IS NOT DISTINCT FROM (v_part.run).last_offset THEN
                 v_claim.offsets := v_claim.offsets + v_offsets;
@@ -94,7 +101,7 @@ BEGIN
             v_pop.bytes := v_pop.bytes - v_cost;
             p_pops[v_n] := v_pop;
             r.allowed := r.allowed - v_count;
-            r.room := r.room - v_cost;
+            r.bytes_left := r.bytes_left - v_cost;
         END LOOP;
     END LOOP;
 END $$;

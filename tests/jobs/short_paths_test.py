@@ -1,0 +1,209 @@
+"""Each short path against the general one, call by call from the same state."""
+import os
+import random
+import uuid
+from collections import Counter
+
+from claim_history import KEYS, TENANT, History, Site
+from harness import Case, Queue, unique
+
+SEEDS = range(int(os.environ.get("QUEEN_TEST_SEEDS", 12)))
+# For each short function: what it returns when it is switched off, and whether its result `r` shows that it applied.
+SHORT = {
+    "_claim_new_messages": ("null", "r.claims is not null"),
+    "_complete_run": ("null", "r.n is not null"),
+    "_append_one": ("queen._append_many(array[$1], array[$2], $3)", "true"),
+    "_insert_timers": ("null", "r is not null"),
+}
+
+
+def add_switch(name, general, applied):
+    """Wraps a function, so that the setting test.short switches it off, and test.applied lists its uses."""
+    parameters, result, count = site.rows("select pg_get_function_arguments(oid), pg_get_function_result(oid), "
+                                          "pronargs from pg_proc where proname = %s", name)[0]
+    site.database.execute(f"""
+        alter function queen.{name} set schema tests;
+        create function queen.{name}({parameters}) returns {result} language plpgsql as $$
+        declare
+            r {result};
+        begin
+            if current_setting('test.short', true) = 'off' then
+                return {general};
+            end if;
+            r := tests.{name}({", ".join(f"${n + 1}" for n in range(count))});
+            if {applied} then
+                perform set_config('test.applied', concat(current_setting('test.applied', true), ' {name}'), true);
+            end if;
+            return r;
+        end $$""")
+
+
+def setUpModule():
+    global site
+    site = Site()
+    for name, switch in SHORT.items():
+        add_switch(name, *switch)
+    site.database.execute("create temporary table result (acks queen.ack_result[], pops queen.pop_result, "
+                          "segment queen.claimed_segment) on commit delete rows")
+
+
+def tearDownModule():
+    site.database.close()
+
+
+def delivery_state(queue, ignored="nothing"):
+    of_queue = f"where partition_id in {queue.partitions}"
+    return {
+        "runs": f"select * from queen.log_runs {of_queue}",
+        # `claims` counts statements or rounds, and only alternates the order of redeliveries.
+        "cursors": f"select to_jsonb(c) - '{{claims,created_at,{ignored}}}'::text[] "
+                   f"from queen.log_consumers c {of_queue}",
+        "jobs": f"select * from queen.jobs where queue_id = {queue.id}",
+    }
+
+
+class ShortPaths(Case):
+    maxDiff = 4000
+
+    def setUp(self):
+        self.applied = Counter()
+
+    def compare(self, statement, queries):
+        """Runs a statement with the general paths and undoes it, and then runs it with the short ones."""
+        with site.database.transaction(force_rollback=True):
+            site.database.execute("set local test.short = off")
+            expected = {"result": site.rows(statement), **site.texts(queries)}
+        with site.database.transaction():
+            actual = {"result": site.rows(statement), **site.texts(queries)}
+            applied = site.rows("select coalesce(current_setting('test.applied', true), '')")[0][0].split()
+        self.assertEqual(actual, expected, statement)
+        self.applied.update(applied)
+        return applied
+
+    def compare_consume(self, queue, requests, offers="null", wait=False):
+        # Pops that share a round all get its last state, whereas the short path gives each the state after itself.
+        verdicts = "v.*" if len(requests[1]) == 1 else "pop, candidate, state"
+        return self.compare(
+            f"with rows as (insert into result select * from queen.log_consume_v4({site.requests(*requests)}, "
+            f"{offers}, {wait}, '', true) returning acks) select unnest(acks)::text from rows",
+            {"limits": "select unnest((pops).limits) from result",
+             "verdicts": f"select {verdicts} from result, unnest((pops).verdicts) v",
+             "claims": "select to_jsonb(c) - 'base_offset' from result, unnest((pops).claims) c",
+             "segments": "select distinct segment from result", **delivery_state(queue)})
+
+    def compare_result(self, queue, partition, lease, offset):
+        ack = (3, TENANT, partition, "__QUEUE_MODE__", lease, None, offset, "completed", "", None, b"42", False, False,
+               None, None, None)
+        # A shared cursor's deadline is any lower bound. A completion leaves it, and the general ack may advance it.
+        return self.compare(f"select r::text from queen.log_ack_v3({site.array('ack_v2', [ack])}, false, '{{}}', "
+                            "false) r", delivery_state(queue, ignored="lease_expires_at"))
+
+    def test_claims_and_completions(self):
+        for seed in SEEDS:
+            history = History(site, seed, option_chance=0.08, keys="ab", priority_chance=0.03)
+            chance = history.random
+            if seed % 2 and history.is_unordered:
+                history.options["keyed"] = True
+                history.queue.configure(keyed=True, weights={"a": 3})
+            with self.subTest(seed=seed, options=history.options):
+                for _ in range(15):
+                    history.advance()
+                    if chance.random() < 0.7:  # leaves no redelivery in front of new messages
+                        for key in history.keys:
+                            history.queue.pop(key, batch=50, autoAck=chance.choice(["true", "false"]))
+                        for _ in range(3):
+                            history.push()
+                    completions, pops, candidates, _, _ = history.call()
+                    counts = chance.choice(["null", f"array_fill(2, '{{{len(candidates)}}}')"])
+                    offers = chance.choice(["null", f"row({counts}, null, '{{t,t,t}}')"])
+                    self.compare_consume(history.queue, (completions[:1], pops, candidates), offers,
+                                         wait=chance.random() < 0.3)
+                    if history.is_unordered and (runs := history.leased_runs()):
+                        partition, lease, offsets = chance.choice(runs)
+                        self.compare_result(history.queue, partition, lease, offsets[0] + chance.choice([0, 0, 1]))
+        self.assertGreater(self.applied["_claim_new_messages"], 2 * len(SEEDS), self.applied)
+        self.assertGreater(self.applied["_complete_run"], len(SEEDS), self.applied)
+
+    def test_plain_keyed_and_tracked_jobs_take_them_even_from_several_segments(self):
+        for options, tracked in ({}, False), ({"keyed": True, "maxInFlight": 2}, False), ({}, True):
+            queue = Queue(site.broker, **options)
+            site.broker.ack(first := queue.start(None))  # creates the cursor
+            for job in "ab":
+                queue.push(job if tracked else None)
+            lease = unique()
+            pop = (TENANT, "__QUEUE_MODE__", lease, 24, 24, 1 << 20, 30, False, "all", "", None, False, 1, 1)
+            self.assertEqual(self.compare_consume(queue, ([], [pop], [(queue.name, "Default")]),
+                                                  "row('{24}', null, '{t}')", wait=True), ["_claim_new_messages"])
+            self.assertEqual(self.compare_result(queue, first["partitionId"], lease, 1), ["_complete_run"])
+            completion = (TENANT, first["partitionId"], "__QUEUE_MODE__", lease, "{[2,2]}", True)
+            self.assertEqual(self.compare_consume(queue, ([completion], [], []), wait=True), ["_complete_run"])
+            self.assertEqual(queue.pending(), 0)
+
+    def random_queue(self, chance):
+        mode = chance.choice([{}, {}, {"ordering": "partition"}, {"ordering": "partition", "ackMode": "individual"}])
+        return Queue(site.broker, dedupWindowSeconds=chance.choice([0, 5, 3600]), **mode)
+
+    def test_appends(self):
+        for seed in SEEDS:
+            chance = random.Random(seed)
+            queue = self.random_queue(chance)
+            queue.push(None)
+            state = {table: f"select * from queen.{table} where partition_id in {queue.partitions}"
+                     for table in ("log_segments", "log_priorities", "jobs")}
+            state["partitions"] = f"select * from queen.log_partitions where queue_id = {queue.id}"
+            for _ in range(15):
+                site.pass_seconds(chance.choice([0, 0, 3]))
+                partition, last, newest = site.rows(
+                    f"select id, last_offset, newest_at from ({state['partitions']}) p")[0]
+                ids = chance.sample(range(40), chance.choice([1, 1, 3]))
+                jobs = [f'"({n},{chance.choice([0, 0, 0, 2])},j{chance.randrange(12)},t,task)"'
+                        for n in range(len(ids)) if chance.random() < 0.5]
+                verified_range = (None,) * 6 if chance.random() < 0.5 else (
+                    partition, chance.randint(-1, last), last - chance.choice([0, 0, 1]), newest, None, "{}")
+                segment = (TENANT, queue.name, "Default", b"".join(n.to_bytes(16, "big") for n in ids), b"blob",
+                           chance.random() < 0.1, chance.choice([-2, -1, -1, last]), *verified_range,
+                           "{" + ",".join(jobs) + "}")
+                self.compare("select to_jsonb(r) || jsonb_build_object('frames', nullif(frames, '{}')) from unnest("
+                             f"queen.log_append_v3({site.array('segment_v2', [segment])}, {chance.random() < 0.5}, "
+                             "null)) r", state)
+        self.assertEqual(self.applied["_append_one"], 15 * len(SEEDS))
+
+    def test_batches_of_timers(self):
+        for seed in SEEDS:
+            chance = random.Random(seed)
+            names = (self.random_queue(chance).name, self.random_queue(chance).name, unique())
+            state = {table: f"select * from queen.{table} where queue in {names}"
+                     for table in ("log_timers", "log_timer_keys")}
+            state["jobs"] = f"select j from queen.jobs j join queen.queues q on q.id = queue_id and name in {names}"
+            for _ in range(8):
+                operations = [
+                    ("cancel" if chance.random() < 0.05 else "schedule", chance.choice(names), f"k{key}", unique(),
+                     chance.choice(KEYS), chance.randrange(10**12, 10**13), None, None, uuid.uuid4(), b"1", False,
+                     False, chance.choice(["", "me"]), chance.choice([0, 3]),
+                     chance.choice([None, f"j{chance.randrange(20)}"]), chance.random() < 0.7,
+                     chance.choice([None, "task"]), None)
+                    for key in chance.sample(range(40), 4)]
+                self.compare(f"select queen.log_timers_apply_v3('{TENANT}', "
+                             f"{site.array('timer_operation_v2', operations)})::text", state)
+        self.assertTrue(len(SEEDS) < self.applied["_insert_timers"] < 7 * len(SEEDS), self.applied)
+
+    def test_removing_the_backlogs_of_many_keys(self):
+        removed = 0
+        for seed in SEEDS:
+            history = History(site, seed, option_chance=0.1)
+            for _ in range(6):
+                history.advance()
+            queue = history.queue
+            queue.pop("a", autoAck=history.random.choice(["true", "false"]))
+            state = {"withdrawn": f"select * from queen.log_withdrawn where partition_id in {queue.partitions}",
+                     **delivery_state(queue)}
+            with site.database.transaction(force_rollback=True):
+                expected = site.rows(
+                    "select coalesce(sum((queen._remove_waiting(q, p.id, queen._clock(), 0, 99)).o_count), 0) "
+                    f"from queen.queues q, {queue.partitions} p where q.id = {queue.id}"), site.texts(state)
+            with site.database.transaction(force_rollback=True):
+                count = site.rows("select removed from queen.remove_waiting_step_v1(%s, %s, queen._clock(), null, 0)",
+                                  TENANT, queue.name)
+                self.assertEqual((count, site.texts(state)), expected, seed)
+            removed += count[0][0]
+        self.assertGreater(removed, len(SEEDS))
