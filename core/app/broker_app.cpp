@@ -48,6 +48,7 @@
 #include "broker/timers/firing_metrics.hpp"
 #include "broker/timers/timers.hpp"
 #include "broker/transactions/transaction.hpp"
+#include "broker/work_probe.hpp"
 #include "broker/workers/reports.hpp"
 #include "http/routing/router.hpp"
 #include "http/server/front.hpp"
@@ -117,20 +118,25 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     metrics->start();
     start_recording();
     cursor_job.start(cursor_watcher->run(cursor_job.token()));
-    pending_limits_job.start(pending_limits->run(*ticker, *executor, pending_limits_job.token()));
+    pending_limits_job.start(
+        pending_limits->run(*ticker, *executor, *work_probe, pending_limits_job.token()));
     cluster_shares_job.start(cluster_shares->run(*ticker, *executor, cluster_shares_job.token()));
     event_job.start(event_reporter->run(event_job.token()));
     checks_job.start(broker::run_job_checks(
-        *engine, [](const std::string& line) { Poco::Logger::get("queend").warning(line); },
+        *engine, *work_probe,
+        [](const std::string& line) { Poco::Logger::get("queend").warning(line); },
         checks_job.token()));
     peer_writes_job.start(peer_writes->run(peer_writes_job.token()));
     front->start();
     if (const auto errors = open_meshes(); !errors.empty()) {
         return fail(Errc::invalid_argument, errors.front());
     }
-    if (settings.enqueue.poll_interval.count() > 0) {
-        relay_job.start(relay->run(relay_job.token()));
+    Nanoseconds probe_interval = broker::WorkProbe::kLongestInterval;
+    if (const Nanoseconds interval = settings.enqueue.poll_interval; interval.count() > 0) {
+        relay_job.start(relay->run(*work_probe, relay_job.token()));
+        probe_interval = std::min(probe_interval, broker::Relay::kUnusedSpacing * interval);
     }
+    work_probe_job.start(work_probe->run(probe_interval, work_probe_job.token()));
     scheduler_job.start(scheduler->run(scheduler_job.token()));
     return {};
 }
@@ -187,6 +193,7 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
     if (parts.pop) {
         parts.pop->close(); // parked pops look once more; their answers are among those in flight
     }
+    parts.work_probe_job.stop();
     parts.cursor_job.stop();
     parts.pending_limits_job.stop();
     parts.event_job.stop();

@@ -52,6 +52,7 @@ class Pop;
 class QueueLookup;
 class Readiness;
 class Relay;
+class WorkProbe;
 class Replayer;
 class Retention;
 class Scheduler;
@@ -159,6 +160,8 @@ struct BrokerApp::Parts {
     std::unique_ptr<TickerThread> key_reader; ///< reads published keys, which may take seconds
     std::shared_ptr<const auth::Verifier> verifier; ///< null: authentication is off
     std::shared_ptr<metrics::Activity> activity;
+    std::unique_ptr<broker::WorkProbe> work_probe;
+    BackgroundJob work_probe_job;
     std::unique_ptr<broker::Announcer> announcer;
     std::unique_ptr<broker::DedupCache> dedup; ///< null when switched off
     std::unique_ptr<broker::GroupCommit> group_commit;

@@ -72,7 +72,7 @@ void BrokerApp::Parts::make_peer_hints() {
     plugin_services->hear(*peer_hints);
     peer_writes = std::make_unique<broker::PeerWrites>(
         broker::PeerWrites::Dependencies{
-            *database, pop->consumers(), *announcer, *ticker, *executor, clock,
+            *database, pop->consumers(), *announcer, *work_probe, *ticker, *executor, clock,
             [this] { return meshes && meshes->listened(); }, read_repairs},
         settings.pop.peer_poll_interval);
 }

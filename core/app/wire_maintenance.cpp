@@ -9,6 +9,7 @@
 #include "broker/push/append.hpp"
 #include "broker/stats/cluster_metrics.hpp"
 #include "broker/stats/statistics.hpp"
+#include "broker/work_probe.hpp"
 #include "store/pool/executor.hpp"
 #include "store/pool/pooled_database.hpp"
 
@@ -41,11 +42,13 @@ Result<void> BrokerApp::Parts::plan_maintenance(const std::stop_token&) {
                                    .cleanup = options.partition_cleanup,
                                    .idle = days(options.partition_cleanup_days),
                                    .history = days(options.history_days)});
+    work_probe = std::make_unique<broker::WorkProbe>(*database, *ticker, *executor, clock);
     scheduler = std::make_unique<broker::Scheduler>(
         *database, *ticker, *executor, clock,
         broker::Scheduler::Options{
             .holder = settings.server_id,
-            .warn = [](const std::string& line) { Poco::Logger::get("queend").warning(line); }});
+            .warn = [](const std::string& line) { Poco::Logger::get("queend").warning(line); },
+            .probe = work_probe.get()});
     scheduler->add("retention", options.retention_interval,
                    [this](const auto& lease) { return retention->run(lease); });
     scheduler->add_batched("forget_expired", options.retention_interval,

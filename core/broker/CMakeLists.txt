@@ -125,6 +125,7 @@ queen_library(broker
     tenants/tenants.cpp
     timers/owners.cpp
     traces/traces.cpp
+    work_probe.cpp
     workers/reports.cpp
   DEPENDS queen::store queen::spool queen::model queen::metrics queen::plugin_api
   PRIVATE_DEPENDS queen::settings)

@@ -7,6 +7,7 @@
 #include "broker/push/dedup_cache.hpp"
 #include "broker/timers/delayed_message.hpp"
 #include "broker/timers/timers.hpp"
+#include "broker/work_probe.hpp"
 #include "metrics/activity.hpp"
 
 #include <algorithm>
@@ -27,8 +28,6 @@ constexpr std::chrono::seconds kMeasureEvery = 5s, kWarnEvery = 60s;
 /// An empty poll is slow if it has to pass rows that are set aside, or deleted rows that an old
 /// snapshot keeps. Polls then start this many times their duration apart.
 constexpr int kSlowPollSpacing = 4;
-/// Most installations never call queen.enqueue. Their polls are this many intervals apart.
-constexpr int kUnusedSpacing = 5;
 /// For this long after a message, there are several polls in an interval.
 constexpr std::chrono::seconds kInUse = 10s;
 constexpr int kPollsInUse = 8;
@@ -61,17 +60,17 @@ Relay::Relay(Dependencies dependencies, Options options)
     : with_(std::move(dependencies)), options_(options), packer_(options.zstd_level, with_.cipher) {
 }
 
-Task<> Relay::run(std::stop_token stop) {
+Task<> Relay::run(WorkProbe& probe, std::stop_token stop) {
     const auto report = [this](const std::string& error) {
         report_failure("cannot relay enqueued messages: " + error);
     };
-    return repeat_until_stopped(with_.ticker, with_.workers, with_.clock,
-                                {[this] { return run_round(); }, report, kAfterFailure},
-                                std::move(stop));
+    return repeat_until_stopped(
+        with_.ticker, with_.workers, with_.clock,
+        {[this, &probe, stop] { return run_round(probe, stop); }, report, kAfterFailure}, stop);
 }
 
 /// @return when the next round starts
-Task<SteadyTime> Relay::run_round() {
+Task<SteadyTime> Relay::run_round(WorkProbe& probe, std::stop_token stop) {
     if (with_.clock.now() >= next_measurement_) {
         QUEEN_RUN(measure_backlog());
     }
@@ -97,8 +96,11 @@ Task<SteadyTime> Relay::run_round() {
     const Nanoseconds shortest = end < in_use_until_ ? interval / kPollsInUse : interval;
     const Nanoseconds spacing = kSlowPollSpacing * (end - start);
     switch (*progress) {
-    case Progress::unused:
-        co_return start + kUnusedSpacing* options_.interval;
+    case Progress::unused: {
+        QUEEN_RUN(measure_backlog()); // the last one may be from before a compaction
+        QUEEN_RUN(probe.wait_for(WorkProbe::kStaging, stop));
+        break;
+    }
     case Progress::idle:
         co_return start + std::max(shortest, std::min<Nanoseconds>(spacing, kAfterFailure));
     case Progress::caught_up: // a longer round waits longer, which keeps the batches large

@@ -17,6 +17,7 @@ namespace queen::broker {
 class Announcer;
 class Timers;
 class DedupCache;
+class WorkProbe;
 
 /// Moves the messages of queen.enqueue from the staging table into their partitions. Every broker
 /// runs one. The database lets one of them append a row, and keeps their order.
@@ -63,8 +64,12 @@ public:
 
     Relay(Dependencies dependencies, Options options);
 
+    /// Most installations never call queen.enqueue. Until the first call, the relay waits for the
+    /// probe, which should run at least once in this many intervals.
+    static constexpr int kUnusedSpacing = 5;
+
     /// Relays until a stop is requested.
-    Task<> run(std::stop_token stop);
+    Task<> run(WorkProbe& probe, std::stop_token stop);
     /// Relays one batch.
     Task<Result<Progress>> relay_once(std::vector<StagingTarget> skipped = {});
     Stats stats() const;
@@ -76,7 +81,7 @@ private:
         std::vector<StagedRow> rows; ///< without their segment number
     };
 
-    Task<SteadyTime> run_round();
+    Task<SteadyTime> run_round(WorkProbe& probe, std::stop_token stop);
     Task<Result<Progress>> poll();
     Task<> measure_backlog();
     Task<> schedule(const StagedPartition& partition);

@@ -30,7 +30,7 @@ struct StagedMessageRow {
     std::optional<std::chrono::milliseconds> max_wait;
 };
 
-// An idle broker runs this all the time, and a function would double its cost. The order makes it
+// An idle relay runs this all the time, and a function would double its cost. The order makes it
 // use the index, because the empty table may be large. In the admin lane, one slow report would
 // hold up every enqueued message.
 const Query<StagingProbe()> kProbe{"staged_probe",

@@ -3,18 +3,19 @@
 #include "base/repeat.hpp"
 #include "broker/jobs/notices.hpp"
 #include "broker/timers/timers.hpp"
+#include "broker/work_probe.hpp"
 #include "store/database.hpp"
 
 namespace queen::broker {
 namespace {
 
-constexpr std::chrono::milliseconds kBusyChecks{50}, kIdleChecks{400}, kStaysBusy{10'000};
+constexpr std::chrono::milliseconds kBusyChecks{50}, kAfterFailedNotices{400}, kStaysBusy{10'000};
 
 struct DoneChecks {
     bool any, woken, more, notices;
 };
 
-// Every broker runs this all the time, and the function would double its cost.
+// A busy broker runs this all the time, and the function would double its cost.
 const store::Query<DoneChecks()> kDoChecks{
     "check_children",
     R"sql(
@@ -27,7 +28,9 @@ left join lateral (select (r).* from (select queen.check_children_v1() r
 
 struct JobChecks {
     Engine& engine;
+    WorkProbe& probe;
     std::function<void(const std::string&)> warn;
+    std::stop_token stop;
     SteadyTime busy_until{};
 
     Task<SteadyTime> round() {
@@ -41,7 +44,7 @@ struct JobChecks {
             QUEEN_AWAIT(const auto relayed, relay_notices(engine));
             if (!relayed) {
                 warn("cannot enqueue failure notices: " + relayed.error().message);
-                co_return now + kIdleChecks;
+                co_return now + kAfterFailedNotices;
             }
         }
         if (done && (done->any || done->notices)) {
@@ -50,17 +53,19 @@ struct JobChecks {
         if (done && done->woken) {
             engine.timers.notify_driver_in({});
         }
-        co_return done && (done->more || done->notices)
-            ? now
-            : now + (now < busy_until ? kBusyChecks : kIdleChecks);
+        if (now >= busy_until) {
+            QUEEN_RUN(probe.wait_for(WorkProbe::kChecks, stop));
+        }
+        const bool has_more = done && (done->more || done->notices);
+        co_return has_more ? now : now + kBusyChecks;
     }
 };
 
 } // namespace
 
-Task<> run_job_checks(Engine& engine, std::function<void(const std::string&)> warn,
-                      std::stop_token stop) {
-    JobChecks checks{engine, warn};
+Task<> run_job_checks(Engine& engine, WorkProbe& probe,
+                      std::function<void(const std::string&)> warn, std::stop_token stop) {
+    JobChecks checks{engine, probe, warn, stop};
     RepeatedJob job{std::bind_front(&JobChecks::round, &checks), warn, kStaysBusy};
     QUEEN_RUN(repeat_until_stopped(engine.ticker, engine.workers, engine.clock, job, stop));
 }

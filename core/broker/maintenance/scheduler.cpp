@@ -2,6 +2,7 @@
 
 #include "base/assert.hpp"
 #include "base/await.hpp"
+#include "broker/work_probe.hpp"
 #include "store/database.hpp"
 
 #include <algorithm>
@@ -89,7 +90,11 @@ Task<> Scheduler::run(std::stop_token stop) {
 Task<> Scheduler::poll(Entry& task, std::stop_token stop) {
     while (!stop.stop_requested()) {
         QUEEN_RUN(run_if_due(task, stop)); // the next poll retries a failed statement
-        QUEEN_RUN(sleep_until(ticker_, workers_, clock_.now() + poll_interval(task.period), stop));
+        const SteadyTime earliest = clock_.now() + poll_interval(task.period);
+        if (options_.probe != nullptr && task.registered) {
+            QUEEN_RUN(options_.probe->wait_for(task.name, stop));
+        }
+        QUEEN_RUN(sleep_until(ticker_, workers_, earliest, stop));
     }
 }
 

@@ -23,6 +23,8 @@
 
 namespace queen::broker {
 
+class WorkProbe;
+
 /// Tells a running task when it must end.
 /// @thread any
 class TaskLease {
@@ -57,6 +59,7 @@ public:
         std::string holder; ///< identifies this broker in the leases
         /// Logs that a task has begun to fail, or has recovered.
         std::function<void(const std::string& line)> warn;
+        WorkProbe* probe = nullptr; ///< null: it tries to claim each task at every poll
     };
     struct TaskStats {
         std::string name;

@@ -67,11 +67,11 @@ Task<> PeerWrites::run(std::stop_token stop) {
     // The next round, and the sources' own scans, make up for one that fails.
     return repeat_until_stopped(
         with_.ticker, with_.workers, with_.clock,
-        {[this] { return run_round(); }, [](const std::string&) {}, kHeartbeatInterval},
-        std::move(stop));
+        {[this, stop] { return run_round(stop); }, [](const std::string&) {}, kHeartbeatInterval},
+        stop);
 }
 
-Task<SteadyTime> PeerWrites::run_round() {
+Task<SteadyTime> PeerWrites::run_round(std::stop_token stop) {
     const SteadyTime now = with_.clock.now();
     if (now >= next_heartbeat_) {
         QUEEN_AWAIT(const auto sent, with_.database.run(kHeartbeat(process_)));
@@ -90,12 +90,17 @@ Task<SteadyTime> PeerWrites::run_round() {
                                              now + kWatchTime;
                                      });
     }
-    others_running_ = others_running_ && !watches_.empty();
-    if (!watches_.empty()) {
+    const bool has_peers = with_.probe.may_have(WorkProbe::kPeers);
+    others_running_ = false;
+    if (has_peers && !watches_.empty()) {
         QUEEN_RUN(poll());
     }
     if (auto own = with_.announcer.take_unannounced(); others_running_ || !own.empty()) {
         QUEEN_RUN(exchange_freed(std::move(own)));
+    }
+    if (!has_peers) {
+        QUEEN_RUN(with_.probe.wait_for(WorkProbe::kPeers, stop, interval_));
+        co_return now;
     }
     co_return now + interval_;
 }

@@ -4,6 +4,7 @@
 #include "broker/cluster/announce.hpp"
 #include "broker/engine.hpp"
 #include "broker/pop/consumers.hpp"
+#include "broker/work_probe.hpp"
 #include "model/uuid7.hpp"
 
 #include <functional>
@@ -21,6 +22,7 @@ public:
         store::Database& database;
         const Consumers& consumers;
         Announcer& announcer;
+        WorkProbe& probe;
         Ticker& ticker;
         Workers& workers;
         const Clock& clock;
@@ -43,7 +45,7 @@ private:
         std::map<Uuid, Offset> seen{}; ///< the last offsets in the previous result
     };
 
-    Task<SteadyTime> run_round();
+    Task<SteadyTime> run_round(std::stop_token stop);
     Task<> poll();
     Task<> exchange_freed(Announcer::Unannounced own);
     void announce(const std::string& key, Watch& watch, const Written& written) const;

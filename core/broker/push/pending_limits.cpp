@@ -2,6 +2,7 @@
 
 #include "base/json/json.hpp"
 #include "base/repeat.hpp"
+#include "broker/work_probe.hpp"
 #include "model/names.hpp"
 #include "store/database.hpp"
 
@@ -29,22 +30,27 @@ const Query<std::vector<bool>(std::vector<NameArgument>)> kQueuesFull{
 
 } // namespace
 
-Task<> PendingLimits::run(Ticker& ticker, Workers& workers, std::stop_token stop) {
-    return repeat_until_stopped(
-        ticker, workers, clock_,
-        {[this] { return run_round(); }, std::bind_front(&PendingLimits::report, this), kInterval},
-        std::move(stop));
+Task<> PendingLimits::run(Ticker& ticker, Workers& workers, WorkProbe& probe,
+                          std::stop_token stop) {
+    return repeat_until_stopped(ticker, workers, clock_,
+                                {[this, &probe, stop] { return run_round(probe, stop); },
+                                 std::bind_front(&PendingLimits::report, this), kInterval},
+                                stop);
 }
 
 /// @return when the next round starts
-Task<SteadyTime> PendingLimits::run_round() {
+Task<SteadyTime> PendingLimits::run_round(WorkProbe& probe, std::stop_token stop) {
     QUEEN_AWAIT(const auto refreshed, refresh());
     // The pool reports an outage itself.
     if (!refreshed && refreshed.error().code != Errc::unavailable &&
         refreshed.error().code != Errc::shutting_down) {
         report(refreshed.error().message);
     }
-    co_return clock_.now() + kInterval;
+    const SteadyTime next = clock_.now() + kInterval;
+    if (refreshed && !any()) {
+        QUEEN_RUN(probe.wait_for(WorkProbe::kLimits, stop));
+    }
+    co_return next;
 }
 
 void PendingLimits::report(const std::string& error) {

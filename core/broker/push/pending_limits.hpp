@@ -12,6 +12,8 @@
 
 namespace queen::broker {
 
+class WorkProbe;
+
 /// Enforces the queue option maxPending.
 ///
 /// The broker polls which queues have a limit. It counts the pending messages only of those that it
@@ -38,8 +40,9 @@ public:
                   Warn warn)
         : database_(database), events_(events), clock_(clock), warn_(std::move(warn)) {}
 
-    /// Calls refresh() at the interval until a stop is requested.
-    Task<> run(Ticker& ticker, Workers& workers, std::stop_token stop);
+    /// Calls refresh() at the interval until a stop is requested. While no queue has a limit, it
+    /// waits for the probe.
+    Task<> run(Ticker& ticker, Workers& workers, WorkProbe& probe, std::stop_token stop);
     Task<Result<void>> refresh();
 
     /// Whether any queue has a limit. If not, there is no need to call admit().
@@ -54,7 +57,7 @@ private:
         bool full = false;
     };
 
-    Task<SteadyTime> run_round();
+    Task<SteadyTime> run_round(WorkProbe& probe, std::stop_token stop);
     void report(const std::string& error);
     std::vector<Name> replace_queues(std::vector<Name> limited);
     std::vector<Name> activate(const PushRequest& request, std::vector<std::string>& keys);

@@ -1,5 +1,6 @@
 #include "base/await.hpp"
 #include "broker/push/pending_limits.hpp"
+#include "broker/work_probe.hpp"
 #include "model/names.hpp"
 #include "support/append_call.hpp"
 #include "support/manual_clock.hpp"
@@ -55,7 +56,8 @@ TEST_F(PendingLimitsTest, AFailedRefreshIsLoggedOnceAMinuteAndRepeated) {
     test::ManualTicker ticker(clock);
     test::ManualWorkers workers;
     const std::stop_source stop;
-    const auto ended = start(limits.run(ticker, workers, stop.get_token()));
+    WorkProbe probe(database, ticker, workers, clock);
+    const auto ended = start(limits.run(ticker, workers, probe, stop.get_token()));
     for (int round = 0; round < 3; ++round) {
         database.fail("limited_queues", {Errc::store_failed, "permission denied", "42501"});
         ticker.advance(PendingLimits::kInterval);

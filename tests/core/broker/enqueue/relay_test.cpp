@@ -1,6 +1,7 @@
 #include "broker/enqueue/relay.hpp"
 #include "broker/push/dedup_cache.hpp"
 #include "broker/timers/timers.hpp"
+#include "broker/work_probe.hpp"
 #include "core/broker/push/push_parts.hpp"
 #include "harness/sql_session.hpp"
 #include "model/frame.hpp"
@@ -64,6 +65,7 @@ struct Node {
                   parts.activity,
                   clock,
                   {.enabled = [] { return true; }, .scheduled = [](SteadyTime) {}}};
+    WorkProbe probe{database, parts.ticker, parts.workers, clock};
     Relay relay;
 };
 
@@ -255,7 +257,7 @@ TEST_F(RelayTest, TheLoopWaitsWhileDisabledAndOutlastsAFailure) {
     enqueue(1);
     node.enabled = false;
     std::stop_source stop;
-    spawn(node.relay.run(stop.get_token()));
+    spawn(node.relay.run(node.probe, stop.get_token()));
     node.advance(0ms);
     node.advance(50ms);
     EXPECT_EQ(node.relay.stats().backlog.messages, 1);
@@ -287,8 +289,10 @@ TEST_F(RelayTest, TheLoopWaitsWhileDisabledAndOutlastsAFailure) {
     EXPECT_EQ(staged(), 1);
 }
 
-TEST_F(RelayTest, PollsLessOftenUntilTheFirstMessage) {
-    spawn(node.relay.run({}));
+TEST_F(RelayTest, WaitsForTheProbeUntilTheFirstMessage) {
+    spawn(node.relay.run(node.probe, {}));
+    spawn(node.probe.run(250ms, {}));
+    node.advance(0ms);
     const auto probes_in_a_second = [this] {
         const auto before = node.database.submitted("staged_probe");
         for (int i = 0; i < 20; ++i) {
@@ -296,9 +300,10 @@ TEST_F(RelayTest, PollsLessOftenUntilTheFirstMessage) {
         }
         return node.database.submitted("staged_probe") - before;
     };
-    EXPECT_EQ(probes_in_a_second(), 4U);
+    EXPECT_EQ(probes_in_a_second(), 0U);
     enqueue(1);
-    probes_in_a_second();
+    node.advance(250ms);
+    EXPECT_THAT(stored(), ElementsAre("1"));
     EXPECT_EQ(probes_in_a_second(), 20U);
 }
 
