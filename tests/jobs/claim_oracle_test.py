@@ -94,7 +94,7 @@ class Oracle(Case):
         database.execute("create temporary table result (ack queen.ack_result, claim tests.claim_row, "
                          "segment queen.claimed_segment) on commit delete rows")
         seen = Counter()
-        for seed in range(int(os.environ.get("QUEEN_TEST_SEEDS", 14))):
+        for seed in range(int(os.environ.get("QUEEN_TEST_SEEDS", 40))):
             history = History(site, seed)
             with self.subTest(seed=seed, options=history.options):
                 for _ in range(30):

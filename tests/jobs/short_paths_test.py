@@ -51,6 +51,11 @@ def tearDownModule():
     site.database.close()
 
 
+def new_pop(messages, size=1 << 20, auto_ack=False, candidate=1):
+    return (TENANT, "__QUEUE_MODE__", unique(), messages, 0, size, 0, auto_ack, "all", "", None, False, candidate,
+            candidate)
+
+
 def delivery_state(queue, ignored="nothing"):
     of_queue = f"where partition_id in {queue.partitions}"
     return {
@@ -91,6 +96,27 @@ class ShortPaths(Case):
              "claims": "select to_jsonb(c) - 'base_offset' from result, unnest((pops).claims) c",
              "segments": "select distinct segment from result", **delivery_state(queue)})
 
+    def compare_pops(self, history, completions, pops, candidates):
+        chance = history.random
+        # A round of the stages ends at a repeated transaction id, so what a pop gets depends on its neighbours.
+        if "dedupWindowSeconds" in history.options:
+            pops = pops[:1]
+        counts = chance.choice(["null", f"array_fill(2, '{{{len(candidates)}}}')"])
+        offers = chance.choice(["null", f"row({counts}, null, '{{t,t,t}}')"])
+        self.compare_consume(history.queue, (completions[:1], pops, candidates), offers, wait=chance.random() < 0.3)
+
+    def compare_new_messages(self, history):
+        """Leaves no redelivery in front of new messages, and then pops those of one key."""
+        chance = history.random
+        for key in history.keys:
+            drain = new_pop(messages=50, auto_ack=chance.random() < 0.5)
+            self.compare_pops(history, [], [drain], [(history.queue.name, key)])
+        for _ in range(3):
+            history.push()
+        pops = [new_pop(chance.choice([1, 2, 20]), size=chance.choice([300, 1 << 20]), candidate=n + 1)
+                for n in range(chance.choice([1, 1, 3]))]
+        self.compare_pops(history, [], pops, [(history.queue.name, chance.choice(history.keys))] * len(pops))
+
     def compare_result(self, queue, partition, lease, offset):
         ack = (3, TENANT, partition, "__QUEUE_MODE__", lease, None, offset, "completed", "", None, b"42", False, False,
                None, None, None)
@@ -100,7 +126,9 @@ class ShortPaths(Case):
 
     def test_claims_and_completions(self):
         for seed in SEEDS:
-            history = History(site, seed, option_chance=0.08, keys="ab", priority_chance=0.03)
+            # Most options, and any priority, rule out the short claim, so only some queues have them.
+            history = History(site, seed, keys="ab", option_chance=0.15 if seed % 3 == 0 else 0,
+                              priority_chance=0.1 if seed % 5 == 0 else 0)
             chance = history.random
             if seed % 2 and history.is_unordered:
                 history.options["keyed"] = True
@@ -108,20 +136,13 @@ class ShortPaths(Case):
             with self.subTest(seed=seed, options=history.options):
                 for _ in range(15):
                     history.advance()
-                    if chance.random() < 0.7:  # leaves no redelivery in front of new messages
-                        for key in history.keys:
-                            history.queue.pop(key, batch=50, autoAck=chance.choice(["true", "false"]))
-                        for _ in range(3):
-                            history.push()
-                    completions, pops, candidates, _, _ = history.call()
-                    counts = chance.choice(["null", f"array_fill(2, '{{{len(candidates)}}}')"])
-                    offers = chance.choice(["null", f"row({counts}, null, '{{t,t,t}}')"])
-                    self.compare_consume(history.queue, (completions[:1], pops, candidates), offers,
-                                         wait=chance.random() < 0.3)
+                    if chance.random() < 0.7:
+                        self.compare_new_messages(history)
+                    self.compare_pops(history, *history.call()[:3])
                     if history.is_unordered and (runs := history.leased_runs()):
                         partition, lease, offsets = chance.choice(runs)
                         self.compare_result(history.queue, partition, lease, offsets[0] + chance.choice([0, 0, 1]))
-        self.assertGreater(self.applied["_claim_new_messages"], 2 * len(SEEDS), self.applied)
+        self.assertGreater(self.applied["_claim_new_messages"], 4 * len(SEEDS), self.applied)
         self.assertGreater(self.applied["_complete_run"], len(SEEDS), self.applied)
 
     def test_plain_keyed_and_tracked_jobs_take_them_even_from_several_segments(self):

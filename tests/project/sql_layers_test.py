@@ -6,7 +6,8 @@ from pathlib import Path
 
 SQL = Path(__file__).resolve().parents[2] / "sql"
 README = (SQL / "README.md").read_text()
-LAYERS = {folder: int(layer) for layer, folder in re.findall(r"^\| (\d+) \| `(\w+)` \|", README, re.MULTILINE)}
+LAYERS = {folder: int(layer)
+          for layer, folder in re.findall(r"^\| (\d+) \| `(\w+)` \|", README, re.MULTILINE)}
 EXCEPTIONS = set(re.findall(r"^\| `(\w+)` \| `(\w+)` \| \w", README, re.MULTILINE))
 
 
@@ -31,7 +32,8 @@ class SqlLayers(unittest.TestCase):
 
     def test_only_the_listed_calls_do_not_point_down(self):
         self.assertEqual({(name, called) for source, name, target, called in CALLS
-                          if source.parts[0] != target.parts[0] and LAYERS[source.parts[0]] <= LAYERS[target.parts[0]]},
+                          if source.parts[0] != target.parts[0]
+                          and LAYERS[source.parts[0]] <= LAYERS[target.parts[0]]},
                          EXCEPTIONS)
 
     def test_the_cumulative_and_individual_parts_do_not_call_each_other(self):

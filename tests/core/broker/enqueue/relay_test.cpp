@@ -304,6 +304,7 @@ TEST_F(RelayTest, WaitsForTheProbeUntilTheFirstMessage) {
     enqueue(1);
     node.advance(250ms);
     EXPECT_THAT(stored(), ElementsAre("1"));
+    node.advance(50ms); // the round after a message reads the table without a probe
     EXPECT_EQ(probes_in_a_second(), 20U);
 }
 
