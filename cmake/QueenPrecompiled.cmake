@@ -8,8 +8,8 @@
 #
 # In a release build, the last two have no debug information, which only slows their compilation.
 #
-# The headers hold no code of ours, so an edit never rebuilds them. clang-tidy runs without them
-# and therefore reports a missing #include.
+# The headers hold no code of ours, so an edit never rebuilds them. tools/tidy runs without them,
+# unless it has --units, and therefore reports a missing #include.
 set(queen_product_headers
   <algorithm> <array> <atomic> <charconv> <chrono> <condition_variable> <coroutine> <deque>
   <filesystem> <functional> <future> <list> <map> <memory> <mutex> <optional> <random> <ranges> <set>
