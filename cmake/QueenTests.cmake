@@ -25,13 +25,14 @@ function(queen_test_program name)
 endfunction()
 
 # queen_suite(<name> PROGRAM <program> LABELS ... [SOURCES ...] [EACH_SOURCE]
-#             [FIRST_START] [TIMEOUT s] [ARGUMENTS ...] [ENVIRONMENT ...])
+#             [FIRST_START] [TIMEOUT s] [SLOW <filter>] [ARGUMENTS ...] [ENVIRONMENT ...])
 # One ctest entry. It adds SOURCES to the program and runs their tests in one process, so that they
 # share a server. Without SOURCES it runs the whole program. EACH_SOURCE makes one entry for each
 # of hotlist and sqlscan, named in QUEEN_TEST_SOURCE. The entry for sqlscan has the label slow.
 # Brokers start on a copy of an installed database, unless the suite tests their FIRST_START.
+# The tests that match the GoogleTest filter SLOW go to an entry <name>.slow, with the label slow.
 function(queen_suite name)
-  cmake_parse_arguments(ARG "EACH_SOURCE;FIRST_START" "PROGRAM;TIMEOUT" "LABELS;SOURCES;ARGUMENTS;ENVIRONMENT" ${ARGN})
+  cmake_parse_arguments(ARG "EACH_SOURCE;FIRST_START" "PROGRAM;TIMEOUT;SLOW" "LABELS;SOURCES;ARGUMENTS;ENVIRONMENT" ${ARGN})
   if(ARG_SOURCES)
     set(files "")
     foreach(source IN LISTS ARG_SOURCES)
@@ -56,6 +57,9 @@ function(queen_suite name)
   if(ARG_EACH_SOURCE)
     set(entries ${name}.hotlist ${name}.sqlscan)
   endif()
+  if(ARG_SLOW)
+    list(APPEND entries ${name}.slow)
+  endif()
   foreach(entry IN LISTS entries)
     set(environment ${ARG_ENVIRONMENT})
     set(labels ${ARG_LABELS})
@@ -65,6 +69,12 @@ function(queen_suite name)
         set(labels slow)
       endif()
     endif()
+    if(entry STREQUAL "${name}.slow")
+      set(labels slow)
+      list(APPEND environment "GTEST_FILTER=${ARG_SLOW}")
+    elseif(ARG_SLOW AND NOT labels STREQUAL "slow")
+      list(APPEND environment "GTEST_FILTER=-${ARG_SLOW}")
+    endif()
     queen_label_program(${ARG_PROGRAM} ${labels})
     add_test(NAME ${entry} COMMAND ${ARG_PROGRAM} ${ARG_ARGUMENTS})
     # COST starts the suites before the short tests, so that no core is idle at the end.
@@ -73,10 +83,13 @@ function(queen_suite name)
   endforeach()
 endfunction()
 
-# queen_test(<name> LABELS ... SOURCES ... DEPENDS ... [WHOLE] [PATHS] [TIMEOUT s] [ENVIRONMENT ...])
-# A program with a ctest entry for each test or, with WHOLE, one suite.
+# queen_test(<name> LABELS ... SOURCES ... DEPENDS ... [WHOLE] [PATHS] [TIMEOUT s] [ENVIRONMENT ...]
+#            [SLOW <filter>])
+# A program with a ctest entry for each test or, with WHOLE, one suite. Under AddressSanitizer, a
+# program takes longer to start than most unit tests take to run, so those are always one suite.
+# SLOW is that of queen_suite, and applies only to a suite.
 function(queen_test name)
-  cmake_parse_arguments(ARG "WHOLE;PATHS" "TIMEOUT" "LABELS;SOURCES;DEPENDS;ENVIRONMENT" ${ARGN})
+  cmake_parse_arguments(ARG "WHOLE;PATHS" "TIMEOUT;SLOW" "LABELS;SOURCES;DEPENDS;ENVIRONMENT" ${ARGN})
   if(ARG_PATHS)
     set(paths PATHS)
   endif()
@@ -84,8 +97,9 @@ function(queen_test name)
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 300)
   endif()
-  if(ARG_WHOLE)
-    queen_suite(${name} PROGRAM ${name} LABELS ${ARG_LABELS} TIMEOUT ${ARG_TIMEOUT} ENVIRONMENT ${ARG_ENVIRONMENT})
+  if(ARG_WHOLE OR (QUEEN_SANITIZE MATCHES "address" AND ARG_LABELS STREQUAL "unit"))
+    queen_suite(${name} PROGRAM ${name} LABELS ${ARG_LABELS} TIMEOUT ${ARG_TIMEOUT} SLOW "${ARG_SLOW}"
+      ENVIRONMENT ${ARG_ENVIRONMENT})
     return()
   endif()
   if(ARG_LABELS MATCHES ";") # gtest_discover_tests would drop the other labels, and the timeout

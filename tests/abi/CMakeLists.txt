@@ -3,6 +3,7 @@ function(add_fixture name source)
   queen_add_plugin(fixture_${name} ${source})
   target_link_libraries(fixture_${name} PRIVATE queen_warnings)
   target_compile_definitions(fixture_${name} PRIVATE _POSIX_C_SOURCE=200809L)
+  target_compile_options(fixture_${name} PRIVATE -O0) # optimizing would take longer than their tests
   set_target_properties(fixture_${name} PROPERTIES
     OUTPUT_NAME ${name} LIBRARY_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/fixtures")
   list(APPEND QUEEN_FIXTURES fixture_${name})
@@ -100,7 +101,6 @@ foreach(name recent murmur beat)
   # Replacing the link libraries takes today's headers off the include path.
   set_target_properties(fixture_released_${name} PROPERTIES
     LINK_LIBRARIES queen_warnings INCLUDE_DIRECTORIES "${released}")
-  target_compile_options(fixture_released_${name} PRIVATE -O0)
 endforeach()
 
 # Compatibility with ABI 1.2 to 1.5: the default project of `queenctl plugin new`, built with the released headers.

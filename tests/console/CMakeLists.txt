@@ -12,7 +12,6 @@ endforeach()
 set_property(TEST console.incidents APPEND PROPERTY FIXTURES_REQUIRED clients_build)
 set_property(TEST console.incidents APPEND PROPERTY ENVIRONMENT
   "QUEENCTL=$<TARGET_FILE:queenctl>" "QUEEN_CLIENTS_WORK=${PROJECT_BINARY_DIR}/tests/clients/work")
-set_tests_properties(console.incidents PROPERTIES TIMEOUT 600)
-set_tests_properties(console.million console.manual PROPERTIES LABELS slow TIMEOUT 600)
+set_tests_properties(console.incidents console.million console.manual PROPERTIES LABELS slow TIMEOUT 600)
 queen_label_program(queend console)
 queen_label_program(queenctl console)

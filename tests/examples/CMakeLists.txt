@@ -8,7 +8,7 @@ add_test(NAME examples.lint_workers COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/lint-wo
 set_tests_properties(examples.lint_workers PROPERTIES LABELS sdk TIMEOUT 300)
 
 add_test(NAME examples.django COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run-django")
-set_tests_properties(examples.django PROPERTIES LABELS sdk TIMEOUT 300 ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>")
+set_tests_properties(examples.django PROPERTIES LABELS slow TIMEOUT 300 ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>")
 
 add_test(NAME examples.testing COMMAND /usr/bin/python3 -B -m unittest -v testing_example
   WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")

@@ -7,9 +7,11 @@ add_subdirectory(conformance)
 queen_test_program(http_test DEPENDS queen_test_support queen_test_tokens queen::http)
 add_dependencies(http_test queend shipped_plugins)
 
-foreach(topic groups letters retention safety)
+foreach(topic groups letters retention)
   queen_suite(http_${topic}_test PROGRAM http_test EACH_SOURCE LABELS http SOURCES broker/${topic}_test.cpp)
 endforeach()
+queen_suite(http_safety_test PROGRAM http_test EACH_SOURCE LABELS http SOURCES broker/safety_test.cpp
+  SLOW *TenThousandQueues)
 foreach(topic data_cost metrics retry_delay system)
   queen_suite(http_${topic}_test PROGRAM http_test LABELS http SOURCES broker/${topic}_test.cpp)
 endforeach()

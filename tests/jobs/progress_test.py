@@ -3,7 +3,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from clock import Clock
-from harness import DAY, HOUR, Broker, Case, Queue, column, fence, unique
+from harness import DAY, HOUR, Broker, Case, Queue, column, fence, slow, unique
 from support import eventually
 
 MINUTE = 60_000
@@ -361,6 +361,7 @@ class Quiet(Progress):
             self.assert_quiet(queue)
 
 
+@slow
 class ManyBacklogs(Progress):
     def test_both_conditions_appear_within_ten_minutes_beside_1000_backlogs(self) -> None:
         others, hung, slow, batch = (self.queue() for _ in range(4))

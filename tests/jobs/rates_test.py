@@ -7,7 +7,7 @@ from typing import Any
 
 import native
 from clock import Clock, Session
-from harness import HOUR, Broker, Case, Queue, fence
+from harness import HOUR, Broker, Case, Queue, fence, slow
 from support import eventually
 
 Message = dict[str, Any]
@@ -164,6 +164,7 @@ class QueueRate(Case):
         broker.push(queue.name, 9)
         self.assertEqual(len(pop(queue)), 1)
 
+    @slow
     def test_real_starts_stay_within_the_rate_in_every_window(self) -> None:
         seed = int(os.environ.get("QUEEN_SEED", "1"))
         choose = random.Random(seed)

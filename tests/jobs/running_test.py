@@ -7,7 +7,7 @@ from itertools import product
 from typing import Any
 
 from clock import Clock, Session
-from harness import HOUR, Broker, Case, Queue, column
+from harness import HOUR, Broker, Case, Queue, column, slow
 from support import eventually
 
 Message = dict[str, Any]
@@ -137,6 +137,7 @@ class Room(Case):
             self.assertEqual(broker.sql(f"select count(*) from queen.{table} where queue_id = {self.queue.id}"), "0")
 
 
+@slow
 class Cost(Case):
     def setUp(self) -> None:
         # Lookups read the last row version first. If a vacuum frees earlier pages under an old snapshot, new versions

@@ -3,7 +3,7 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import Broker, Case, Queue, fence
+from harness import Broker, Case, Queue, fence, slow
 from support import eventually
 
 MIB = 1 << 20
@@ -82,6 +82,7 @@ class Undecryptable(Case):
 
 
 class Large(Case):
+    @slow
     def test_concurrent_reads_stay_within_the_response_budget(self):
         def peak_memory():
             return int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{broker.process.pid}/status").read_text())[1]) << 10

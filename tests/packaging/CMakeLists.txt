@@ -15,6 +15,7 @@ foreach(name IN ITEMS proxy_settings shards)
   set_tests_properties(packaging.${name} PROPERTIES LABELS cluster TIMEOUT 600 ENVIRONMENT
     "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/sqs")
 endforeach()
+set_tests_properties(packaging.shards PROPERTIES LABELS slow)
 
 # It limits the time of an enqueue, so it runs alone. Its first run also builds the previous release.
 add_test(NAME packaging.procedures COMMAND /usr/bin/python3 -B -W ignore::ResourceWarning -m unittest -v procedures_test

@@ -17,7 +17,8 @@ endforeach()
 
 # One entry: all tests share one cluster, and the races want the machine to themselves.
 set(mutation_checks "*.EveryBrokenVariantIsFalsified:*/Broken*.IsCaught/*")
-queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=-${mutation_checks}:*Plan.*"
+set(long_runs "ReseedPlan.F5*:Seeds/JobsModel.*/2:Seeds/JobsModel.*/4:Seeds/JobsModel.*/6:Seeds/JobsModel.*/7")
+queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=-${mutation_checks}:${long_runs}:*Plan.*"
   SOURCES
     ack_letters_test.cpp
     ack_test.cpp
@@ -82,7 +83,8 @@ target_compile_definitions(sql_test PRIVATE
 queen_unit(sql_test second ack_test.cpp conflation_property_test.cpp dlq_test.cpp)
 queen_unit(sql_test third groups_property_test.cpp resources_property_test.cpp)
 
-queen_suite(sql_test.plans PROGRAM sql_test LABELS sql TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=*Plan.*")
+queen_suite(sql_test.plans PROGRAM sql_test LABELS sql TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=*Plan.*-${long_runs}")
+queen_suite(sql_test.slow PROGRAM sql_test LABELS slow TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=${long_runs}")
 
 if(QUEEN_BUILD_MUTATIONS)
   queen_label_program(sql_test mutation)
@@ -95,7 +97,7 @@ queen_suite(sql_schema_test PROGRAM sql_schema_test LABELS sql ARGUMENTS --gtest
 queen_suite(sql_plpgsql_check PROGRAM sql_schema_test LABELS sql ARGUMENTS --gtest_filter=*.PlpgsqlCheck*)
 queen_quick(sql_schema_test sql_plpgsql_check)
 
-queen_test(sql_scaling_test WHOLE LABELS sql TIMEOUT 300
+queen_test(sql_scaling_test WHOLE LABELS slow TIMEOUT 300
   SOURCES scaling_test.cpp DEPENDS queen_sql_test_support)
 target_compile_definitions(sql_scaling_test PRIVATE
   QUEEN_SCALING_SQL="${CMAKE_CURRENT_SOURCE_DIR}/scaling.sql")

@@ -1,6 +1,7 @@
 queen_test(settings_test
   PATHS
   LABELS unit
+  SLOW Load.AnyText*:Load.EveryCut*
   SOURCES
     address_test.cpp
     connection_test.cpp
