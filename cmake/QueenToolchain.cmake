@@ -55,6 +55,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   endif()
   return()
 endif()
+# GCC otherwise starts to collect garbage at 128 MiB, which takes several percent of a large unit's time.
+add_compile_options(--param=ggc-min-heapsize=524288)
 # With precompiled headers, GCC 12 reports false overflows inside std::string concatenation.
 target_compile_options(queen_warnings INTERFACE -Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread)
 if(CMAKE_UNITY_BUILD) # GCC takes the files of a unit for headers, which may not use file-local types
