@@ -42,7 +42,7 @@ class Deployment(Scenario):
         self.folder = Path(tempfile.mkdtemp(prefix="queen-deployed-"))
         self.addCleanup(shutil.rmtree, self.folder)
         shutil.copytree(Path(__file__).parent / "programs", self.folder, dirs_exist_ok=True)
-        tasks = re.findall(r"(?s)```python\n(.*?)```", README.read_text())[0]
+        tasks = re.findall(r"(?s)cat > tasks.py <<'END'\n(.*?)END\n", README.read_text())[0]
         (self.folder / "tasks.py").write_text(tasks.replace('"accounts"', repr(self.queue)))
         (self.folder / "node_modules/.bin").mkdir(parents=True)
         (self.folder / "node_modules/queen-broker").symlink_to(WORK / "typescript")
