@@ -30,6 +30,18 @@ def alarms(queue):
     return {reason: row.get("taskName") for reason, row in queue.conditions().items() if row["needsAction"]}
 
 
+class Groups(Case):
+    def test_the_advice_for_a_forgotten_group_says_what_it_retains_and_how_to_delete_it(self):
+        queue = Queue(broker, retentionEnabled=True, completedRetentionSeconds=60)
+        queue.push()
+        queue.take(consumerGroup="de bug", autoAck="true")
+        broker.post("/push", items=[{"queue": queue.name, "payload": 0}])
+        queue.conditions()  # stores the pop
+        broker.sql(f"delete from queen.queue_events where queue_id = {queue.id}")
+        self.assertRegex(queue.conditions()["no_consumer"]["nextStep"],
+                         rf"keeps retention .* \(1 so far\).* queenctl groups delete 'de bug' '?{queue.name}")
+
+
 class Workers(Case):
     def test_a_worker_is_live_lost_or_stopped_and_holds_jobs(self):
         queue = Queue(broker)

@@ -191,8 +191,8 @@ std::span<const Command> commands() {
                 "the message must be the group's next one.",
                 kDlqAddFlags, dlq_add},
         Command{"dlq replay", "ID...", "Requeue dead letters.",
-                "Each dead letter becomes a new message that every consumer group receives,\n"
-                "unless --to-group is given.\n"
+                "Each dead letter becomes a new message for the consumer group that failed.\n"
+                "With --all-groups or --queue, every group receives it.\n"
                 "Exit status: 0 all moved, 1 some not moved, 2 usage error, 3 broker unreachable.",
                 kDlqReplayFlags, dlq_replay},
         Command{"dlq replay-all", "QUEUE", "Requeue the dead letters of a queue, oldest first.",

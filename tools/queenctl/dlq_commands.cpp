@@ -15,7 +15,9 @@ constexpr std::size_t kErrorColumns = 60; ///< of an error in the table, without
 
 constexpr Flag kFailedFrom{"from", "TIME", "Earliest failure time, such as 2026-01-31T12:00:00Z."};
 constexpr Flag kFailedTo{"to", "TIME", "Latest failure time, rounded up to the end of the minute."};
-constexpr Flag kToGroup{"to-group", "", "Deliver only to the consumer group that failed."};
+constexpr Flag kToGroup{"to-group", "",
+                        "Deliver only to the group that failed (default in its queue)."};
+constexpr Flag kAllGroups{"all-groups", "", "Deliver to every consumer group."};
 
 constexpr std::array kDlqListOptions{
     kGroupFilter,
@@ -34,15 +36,24 @@ constexpr std::array kReplay{
     Flag{"queue", "NAME", "Replay into this queue instead, creating it if necessary."},
     Flag{"partition", "NAME", "Replay into this partition instead."},
     kToGroup,
+    kAllGroups,
 };
-constexpr std::array kReplayAll{
-    kGroupFilter, kPartitionFilter, kTaskFilter, kErrorTypeFilter, kErrorPlaceFilter,
-    kErrorFilter, kFailedFrom,      kFailedTo,   kToGroup,         kYes};
+constexpr std::array kReplayAll{kGroupFilter,      kPartitionFilter, kTaskFilter, kErrorTypeFilter,
+                                kErrorPlaceFilter, kErrorFilter,     kFailedFrom, kFailedTo,
+                                kToGroup,          kAllGroups,       kYes};
 constexpr std::array kDlqDeleteOptions{
     Flag{"offset", "N", "Offset of the message, if several have the transaction id."},
 };
 constexpr std::array kPurge{kGroupFilter,      kPartitionFilter, kTaskFilter, kErrorTypeFilter,
                             kErrorPlaceFilter, kErrorFilter,     kFailedFrom, kFailedTo};
+
+/// Without a flag, the broker decides.
+std::optional<bool> to_group_of(const Arguments& arguments) {
+    if (arguments.has("to-group") || arguments.has("all-groups")) {
+        return arguments.has("to-group");
+    }
+    return std::nullopt;
+}
 
 std::string replay_body(const Arguments& arguments) {
     std::string body;
@@ -53,8 +64,8 @@ std::string replay_body(const Arguments& arguments) {
             out.key(name).string(arguments.text(name));
         }
     }
-    if (arguments.has("to-group")) {
-        out.key("toGroup").boolean(true);
+    if (const auto to_group = to_group_of(arguments)) {
+        out.key("toGroup").boolean(*to_group);
     }
     out.end_object();
     return body;
@@ -211,7 +222,7 @@ Result<Exit> dlq_replay_all(Session& session) {
                                       "replayed",
                                       "dead letters replayed",
                                       {{"queue", session.arguments.words()[0]}},
-                                      session.arguments.has("to-group")});
+                                      to_group_of(session.arguments)});
         });
 }
 

@@ -60,7 +60,7 @@ async function remove(url: string) {
   return `${deleted((await send<{ deleted: number }>('DELETE', url)).deleted)}.`;
 }
 
-const RECIPIENTS = Object.entries({ false: 'Every consumer group', true: 'Only the group that failed' });
+const RECIPIENTS = Object.entries({ true: 'Only the group that failed', false: 'Every consumer group' });
 
 function BulkActions({ filter, total, selected }: { filter: Selection; total: string; selected: DeadLetter[] }) {
   const ids = selected.map(({ id }) => id);
@@ -68,7 +68,7 @@ function BulkActions({ filter, total, selected }: { filter: Selection; total: st
   const effect = (
     <>
       <p>The messages return to the end of their partitions, oldest first.</p>
-      <Choice label="Deliver to" name="toGroup" options={RECIPIENTS} initial="false" />
+      <Choice label="Deliver to" name="toGroup" options={RECIPIENTS} initial="true" />
     </>
   );
   return (

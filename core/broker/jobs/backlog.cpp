@@ -23,6 +23,8 @@ struct RemovalStep {
 
 const store::Query<std::optional<std::string>(store::Tenant, store::Text queue)> kQueueJobCounts{
     "job_counts", "select queen.job_counts_v1($1, $2)", store::kRead};
+const store::Query<std::optional<std::string>(store::Tenant, store::Text queue, store::Text group)>
+    kGroupCounts{"group_counts", "select queen.group_counts_v1($1, $2, $3)", store::kRead};
 const store::Query<std::optional<RemovalStep>(store::Tenant, store::Text queue, RemovalPosition)>
     kRemoveWaiting{
         "remove_waiting",
@@ -37,6 +39,11 @@ const store::Query<bool(store::Tenant, store::Text queue, store::Text id)> kIsJo
 
 Task<Report> count_queue_jobs(Engine& engine, std::string_view tenant, std::string_view queue) {
     return engine.database.run(kQueueJobCounts(tenant, queue));
+}
+
+Task<Report> count_group_messages(Engine& engine, std::string_view tenant, std::string_view queue,
+                                  std::string_view group) {
+    return engine.database.run(kGroupCounts(tenant, queue, group));
 }
 
 Task<Result<std::int64_t>> remove_waiting_jobs(Engine& engine, std::string_view tenant,

@@ -6,6 +6,8 @@
 namespace queen::broker {
 
 Task<Report> count_queue_jobs(Engine& engine, std::string_view tenant, std::string_view queue);
+Task<Report> count_group_messages(Engine& engine, std::string_view tenant, std::string_view queue,
+                                  std::string_view group);
 
 /// Removes the jobs that are due and have never started. It takes as many transactions as it needs,
 /// so an error may leave some.

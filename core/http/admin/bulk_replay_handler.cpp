@@ -80,7 +80,7 @@ Check check_page(const Call& call, const DeadLetterPage& page) {
 }
 
 Response post_bulk_replay(Call& call) {
-    bool to_group = false;
+    bool to_group = true;
     QUEEN_TRY(const auto page, bad_body(read_letter_page(call.request().body, &to_group)));
     QUEEN_CHECK(check_page(call, page));
     QUEEN_AWAIT(const auto result,

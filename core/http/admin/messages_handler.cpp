@@ -122,11 +122,11 @@ Response post_dead_letter(Call& call) {
 Result<bool> read_to_group(std::string_view text) {
     const auto root = BodyValue::parse_object(text);
     if (!root) {
-        return text.find("toGroup") == std::string_view::npos ? Result<bool>(false)
+        return text.find("toGroup") == std::string_view::npos ? Result<bool>(true)
                                                               : fail(root.error());
     }
     BodyObject fields(root, {"toGroup"});
-    const bool to_group = fields.boolean("toGroup", false);
+    const bool to_group = fields.boolean("toGroup", true);
     return fields.finish(to_group);
 }
 

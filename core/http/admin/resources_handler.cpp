@@ -218,8 +218,14 @@ Response post_remove_waiting(Call& call) {
 }
 
 Response get_job_counts(Call& call) {
-    return call.report(
-        broker::count_queue_jobs(call.engine(), call.tenant(), call.parameter("queue")));
+    const auto queue = call.parameter("queue");
+    QUEEN_TRY(const auto named, call.query().text("group"));
+    if (!named) {
+        QUEEN_RETURN(call.report(broker::count_queue_jobs(call.engine(), call.tenant(), queue)));
+    }
+    QUEEN_TRY(const auto group, read_group(*named));
+    QUEEN_RETURN(
+        call.report(broker::count_group_messages(call.engine(), call.tenant(), queue, group)));
 }
 
 /// Whether the client asks for the statistics of the last refresh instead of a live count.

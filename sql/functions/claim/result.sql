@@ -47,14 +47,15 @@ LANGUAGE sql IMMUTABLE AS $$
                NULL, NULL, NULL)::queen.pop_limits
 $$;
 
--- A claim of a cumulative batch. p_base is the first offset of its first segment.
+-- A claim of a cumulative batch. p_base is the first offset of its first segment, and p_failures are those of its
+-- first message.
 CREATE OR REPLACE FUNCTION queen._batch_claim(
     p_pop integer, p_candidate integer, p_pid uuid, p_lease_ms bigint, p_first bigint, p_last bigint, p_base bigint,
-    p_messages bigint, p_attempt integer)
+    p_messages bigint, p_attempt integer, p_failures integer)
 RETURNS queen.granted
 LANGUAGE sql IMMUTABLE AS $$
     SELECT ROW(p_pop, p_candidate, p_pid, /* kind */ 'delivered', p_lease_ms, /* offsets */ NULL, p_first, p_last,
-               p_base, p_messages, p_attempt, /* priority */ 0, /* failures */ 0, /* run */ NULL,
+               p_base, p_messages, p_attempt, /* priority */ 0, p_failures, /* run */ NULL,
                /* follows_expiry */ false, /* jobs */ NULL)::queen.granted
 $$;
 

@@ -128,14 +128,18 @@ BEGIN
     RETURN v_result || queen._option_sources(v_queue);
 END $$;
 
--- {queue, options, unsetOptions, paused, failureHooks, optionSources}, without any statistics.
+-- {queue, options, unsetOptions, paused, failureHooks, consumerGroups, optionSources}, without any statistics.
 -- Null for an unknown queue.
 CREATE OR REPLACE FUNCTION queen.queue_options_v1(p_tenant uuid, p_name text) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
 BEGIN
     RETURN (SELECT jsonb_build_object('queue', q.name, 'options', queen._options_of(q) - 'namespace' - 'task',
                                       'unsetOptions', queen._unset_options(q), 'paused', q.paused,
-                                      'failureHooks', queen._has_notices(q, queen._clock()))
+                                      'failureHooks', queen._has_notices(q, queen._clock()),
+                                      'consumerGroups', ARRAY(
+                                          SELECT m.consumer_group FROM queen.consumer_groups_metadata m
+                                          WHERE m.queue_id = q.id AND m.consumer_group <> queen._queue_mode()
+                                          ORDER BY 1 LIMIT 10))
                    || queen._option_sources(q)
             FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_name);
 END $$;

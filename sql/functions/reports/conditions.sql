@@ -145,13 +145,29 @@ LANGUAGE sql STABLE AS $$
     WHERE q.id = ANY (p_qids) AND s.created_at < p_now - interval '10 s' GROUP BY q.id
 $$;
 
+-- One pop creates a group, so a group without a consumer is often a leftover.
+CREATE OR REPLACE FUNCTION queen._unused_group_advice(p_qid uuid, p_group text, p_messages bigint) RETURNS text
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT concat(
+                CASE WHEN q.retention_enabled AND q.completed_retention_seconds > 0 THEN format(
+                    'This group keeps retention from removing the messages that it has not read (%s so far). ',
+                    p_messages) END,
+                format('Start a consumer, or delete the group if it is unused: queenctl groups delete %s %s',
+                       queen._shell_word(p_group), queen._shell_word(q.name)))
+            FROM queen.queues q WHERE q.id = p_qid);
+END $$;
+
 -- The conditions of some queues as the API shows them, each with its place.
 CREATE OR REPLACE FUNCTION queen._shown_conditions(p_qids uuid[])
 RETURNS TABLE (queue_id uuid, ord integer, needs_action boolean, shown jsonb)
 LANGUAGE sql STABLE AS $$
     SELECT c.queue_id, k.ord, k.needs_action, jsonb_build_object(
                'reason', c.reason, 'needsAction', k.needs_action, 'group', c.consumer_group, 'messages', c.messages,
-               'at', queen._iso_ms(c.at), 'message', concat(k.message, c.detail), 'nextStep', k.next_step)
+               'at', queen._iso_ms(c.at), 'message', concat(k.message, c.detail),
+               'nextStep', CASE WHEN c.reason = 'no_consumer' AND c.consumer_group <> queen._queue_mode()
+                                THEN queen._unused_group_advice(c.queue_id, c.consumer_group, c.messages)
+                                ELSE k.next_step END)
            || jsonb_strip_nulls(jsonb_build_object('taskName', c.task, 'errorType', c.error_type))
     FROM queen._conditions(p_qids, queen._clock()) c JOIN queen._condition_kinds() k USING (reason)
     UNION ALL

@@ -86,3 +86,26 @@ BEGIN
         'dead', (SELECT count(*) FROM queen.log_dlq l
                  WHERE l.queue_id = v_queue.id AND l.consumer_group = queen._queue_mode()));
 END $$;
+
+-- The messages of one consumer group in each state; null for an unknown queue. lagSeconds is the age of the oldest
+-- unfinished message, whatever it waits for.
+CREATE OR REPLACE FUNCTION queen.group_counts_v1(p_tenant uuid, p_queue text, p_group text) RETURNS jsonb
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+    v_now   timestamptz := queen._clock();
+    v_qid   uuid := (queen._queue(p_tenant, p_queue)).id;
+    v_depth jsonb := queen.log_queue_depth_v1(p_queue, p_group, p_tenant, NULL, 1);
+BEGIN
+    IF v_qid IS NULL OR v_depth IS NULL THEN
+        RETURN NULL;
+    END IF;
+    RETURN jsonb_build_object(
+        'queue', p_queue, 'waiting', v_depth -> 'pending', 'running', v_depth -> 'processing',
+        'ready', v_depth -> 'ready',
+        'dead', (SELECT count(*) FROM queen.log_dlq l WHERE l.queue_id = v_qid AND l.consumer_group = p_group),
+        'lagSeconds', (SELECT coalesce(queen._seconds_since(min(s.created_at), v_now), 0)
+                       FROM queen._group_figures(v_qid, p_group, v_now) f,
+                            LATERAL (SELECT s.created_at FROM queen.log_segments s
+                                     WHERE f.backlog > 0 AND s.partition_id = f.pid AND s.base_offset <= f.done + 1
+                                     ORDER BY s.base_offset DESC LIMIT 1) s));
+END $$;

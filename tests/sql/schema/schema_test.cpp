@@ -111,7 +111,7 @@ TEST_F(Schema, ThePlannerInlinesPredicatesAndConstructors) {
                                    "_locked_key(c, q, ctid, n, n, n)",
                                    "_pop_limits(q, null, true, at)",
                                    "_new_ack_result(n, s, s)",
-                                   "_batch_claim(n, n, id, n, n, n, n, n, n)",
+                                   "_batch_claim(n, n, id, n, n, n, n, n, n, n)",
                                    "_delivers_new_next(c, at)",
                                    "_delivers_at_once(q)",
                                    "_queue_mode()",

@@ -77,6 +77,7 @@ BEGIN
                CASE WHEN b.messages > 0 THEN queen._batch_claim(
                    w.n, w.next, t.id, l.ms, p_first => h.start, p_last => b.batch_end, p_base => h.base_offset,
                    p_messages => b.messages,
+                   p_failures => CASE WHEN k.retry_offset = h.start THEN k.batch_retry_count ELSE 0 END,
                    p_attempt => CASE WHEN (w.pop).auto_ack THEN 1
                                      ELSE queen._next_attempt(k.attempt_offset, k.attempt_count, h.start) END) END,
                CASE WHEN b.messages > 0 THEN b.bytes END, t.conflates, t.restricted,
@@ -88,12 +89,14 @@ BEGIN
             (w.pop).consumer_group, (w.pop).conflate, (w.pop).skip_window, p_now) t
         -- Lock the cursor. Only a missing one is inserted: inserts make pops wait for each other.
         LEFT JOIN LATERAL (
-            SELECT * FROM (SELECT k.committed, k.attempt_offset, k.attempt_count FROM queen.log_consumers k
+            SELECT * FROM (SELECT k.committed, k.attempt_offset, k.attempt_count, k.retry_offset, k.batch_retry_count
+                           FROM queen.log_consumers k
                            WHERE t.pending AND t.held_until IS NULL AND k.ctid = t.cursor_row
                              AND NOT t.individual AND queen._is_idle(k, p_now)
                            FOR UPDATE SKIP LOCKED) existing
             UNION ALL
-            SELECT k.committed, k.attempt_offset, k.attempt_count FROM queen._lock_new_cursor(t.queue_id, t.id, w.pop) k
+            SELECT k.committed, k.attempt_offset, k.attempt_count, k.retry_offset, k.batch_retry_count
+            FROM queen._lock_new_cursor(t.queue_id, t.id, w.pop) k
             WHERE t.pending AND t.cursor_row IS NULL AND NOT t.individual AND queen._is_idle(k, p_now)
             LIMIT 1) k ON true
         -- Find the start of the batch. A conflating group starts at the newest message that is due,

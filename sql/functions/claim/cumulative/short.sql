@@ -6,7 +6,7 @@
 -- stored size bounds a statement's result. The planner inlines this.
 CREATE OR REPLACE FUNCTION queen._short_batch(p_pop queen.pop, p_candidate queen.candidate, p_now timestamptz)
 RETURNS TABLE (individual boolean, min_wait_ms integer, id uuid, last_offset bigint, first bigint, last bigint,
-               base_offset bigint, attempt integer, lease_ms bigint)
+               base_offset bigint, attempt integer, failures integer, lease_ms bigint)
 LANGUAGE sql STABLE AS $$
     SELECT q.individual, q.min_pop_wait_time, b.*
     FROM (SELECT q.id, q.lease_time, q.min_pop_wait_time, q.ack_mode = 'individual' AS individual,
@@ -18,10 +18,11 @@ LANGUAGE sql STABLE AS $$
                         LIMIT 1) m
     LEFT JOIN LATERAL (
         SELECT p.id, p.last_offset, k.first, least(k.first + p_pop.messages - 1, g.end_offset) AS last, g.base_offset,
-               k.attempt, queen._lease_seconds(p_pop.lease_seconds, q.lease_time) * 1000::bigint AS lease_ms
+               k.attempt, k.failures, queen._lease_seconds(p_pop.lease_seconds, q.lease_time) * 1000::bigint AS lease_ms
         FROM queen._partition_by_name(q.id, p_candidate.partition) p,
              LATERAL (SELECT k.committed + 1 AS first,
-                             queen._next_attempt(k.attempt_offset, k.attempt_count, k.committed + 1) AS attempt
+                             queen._next_attempt(k.attempt_offset, k.attempt_count, k.committed + 1) AS attempt,
+                             CASE WHEN k.retry_offset = k.committed + 1 THEN k.batch_retry_count ELSE 0 END AS failures
                       FROM queen.log_consumers k
                       WHERE k.partition_id = p.id
                         AND k.consumer_group BETWEEN p_pop.consumer_group AND p_pop.consumer_group
@@ -59,7 +60,7 @@ BEGIN
                i, o.place, p_candidates[o.place], s.id, 'took', p_shared => false, p_wait_ms => s.lease_ms,
                p_last_offset => s.last_offset, p_drained => s.last >= s.last_offset)) FILTER (WHERE s.id IS NOT NULL),
            array_agg(queen._batch_claim(i, o.place, s.id, s.lease_ms, s.first, s.last, s.base_offset,
-                                        s.last - s.first + 1, s.attempt)) FILTER (WHERE s.id IS NOT NULL),
+                                        s.last - s.first + 1, s.attempt, s.failures)) FILTER (WHERE s.id IS NOT NULL),
            array_agg(i) FILTER (WHERE s.individual), array_agg(i) FILTER (WHERE s.individual IS NOT TRUE)
     INTO v_visits.limits, v_visits.verdicts, v_visits.claims, o_individual, o_others
     FROM unnest(p_active) i
