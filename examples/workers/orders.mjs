@@ -3,7 +3,9 @@ import { App } from 'queen-broker';
 
 const app = new App({ name: 'orders', strict: true });
 
-app.consumer('orders', { group: 'audit' }, (job) => console.log('audit:', job.partition, job.payload.event));
+app.consumer('orders', { group: 'audit', retries: 9 }, (job) =>
+  console.log('audit:', job.partition, job.payload.event),
+);
 
 await app.push('orders', { event: 'shipped' }, { partition: 'order-7' });
 await app.work({ drain: true });

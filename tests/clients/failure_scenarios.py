@@ -131,7 +131,8 @@ class Ordering(Scenario):
         for partition in partitions:
             payloads = [{"n": n, **special.get(n, {})} for n in range(30)]
             self.broker.push(self.queue, payloads, partition)
-        workers = [self.worker(2, tasks=[], consumers=[{"queue": self.queue}]) for _ in range(2)]
+        consumer = {"queue": self.queue, "backoffMs": [0, 0]}
+        workers = [self.worker(2, tasks=[], consumers=[consumer]) for _ in range(2)]
         self.events.wait("start", 4, n=0)
         for worker in workers:
             worker.open("work")

@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 
 from support.scenario import Scenario
+from support.streams import BATCH_SPANS
 
 DRIVER = Path(__file__).parent / "drivers/traced.py"
 
@@ -51,3 +52,8 @@ class Tracing(Scenario):
             env={**os.environ, "OTEL_PROPAGATORS": "missing"}, capture_output=True)
         self.assertIn("jobs are not traced", result.stderr)
         self.assertEqual([each["data"] for each in self.broker.take(self.queue)], [7])
+
+    def test_the_span_of_a_batch_links_to_its_producers(self) -> None:
+        output = subprocess.check_output(
+            [sys.executable, DRIVER.with_name("traced_batch.py")], timeout=60)
+        self.assertEqual(json.loads(output), BATCH_SPANS)

@@ -3,6 +3,7 @@ import json
 import subprocess
 
 from support.scenario import WORK, Scenario, slow
+from support.streams import BATCH_SPANS
 
 PROGRAM = WORK / "typescript/tests/traced.mjs"
 PRODUCER, CONSUMER = 3, 4
@@ -18,6 +19,10 @@ def label(span):
 class Tracing(Scenario):
     def test_spans_and_baggage_lead_from_the_producer_into_the_handler(self):
         self.check(PROGRAM)
+
+    def test_the_span_of_a_batch_links_to_its_producers(self):
+        output = subprocess.check_output(["node", PROGRAM.with_name("traced-batch.mjs")], timeout=60)
+        self.assertEqual(json.loads(output), BATCH_SPANS)
 
     @slow
     def test_tracing_works_in_a_bundle(self):

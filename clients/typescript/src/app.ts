@@ -1,4 +1,5 @@
 import type { Json, Saved, Schema } from './arguments.js';
+import { toConsumer, type ConsumerOptions } from './consumer.js';
 import type { Duration } from './durations.js';
 import { checkRange, QueenError, report } from './errors.js';
 import type { FailureHook, HookOptions } from './failures.js';
@@ -7,7 +8,7 @@ import { toSettings, type TransportOptions } from './http/settings.js';
 import { Tokens } from './http/tokens.js';
 import { Transport } from './http/transport.js';
 import { INTERNALS, type Internals } from './internals.js';
-import { toPolicy, type HandlerOptions, type Job } from './job.js';
+import type { Batch, BatchJob, RunningJob } from './job.js';
 import { defaultLogger, reject, warnOnce, type Logger } from './logger.js';
 import type { PushOptions, Receipt } from './message.js';
 import type { EnqueueMiddleware, RunMiddleware } from './middleware.js';
@@ -61,7 +62,13 @@ export interface EmbeddedWorker {
   stop(): Promise<void>;
 }
 
-type Handle<Args, Result = unknown> = (args: Args, job: Job) => Result | PromiseLike<Result>;
+type Handle<Args, Result = unknown> = (args: Args, job: RunningJob) => Result | PromiseLike<Result>;
+type HandleBatch<Args, Results> = (jobs: BatchJob<unknown, Args>[]) => Results | PromiseLike<Results>;
+type BatchTaskOptions<Args, Own> = Omit<TaskOptions<Args>, 'track' | 'saveFailures' | 'atMostOnce'> & {
+  batch: Batch;
+  track?: Own;
+};
+type OneOf<Results> = Results extends readonly (infer Result)[] ? Result : unknown;
 type AsJson<Args> = Json<Args> & object;
 /** Keeps an overload without a schema from fixing the parameter types of a task that has one. */
 type WithoutSchema<Options> = Options & { schema?: undefined };
@@ -98,6 +105,17 @@ export class App<Track extends boolean = false> {
     Object.defineProperty(this, INTERNALS, { value: this.#parts });
   }
 
+  /** Declares a task whose handler takes a list of jobs. If it is tracked, that may return the result of each. */
+  task<Input extends object, Output, Results = unknown, Own extends boolean = Track>(
+    name: string,
+    options: BatchTaskOptions<Input, Own> & { schema: Schema<Input, Output> },
+    handler: HandleBatch<Output, Results>,
+  ): Task<Input, ByDefault<Own, OneOf<Results>>, Output>;
+  task<Args extends object, Results = unknown, Own extends boolean = Track>(
+    name: string,
+    options: WithoutSchema<BatchTaskOptions<Args, Own>>,
+    handler: HandleBatch<Args, Results>,
+  ): Task<AsJson<Args>, ByDefault<Own, OneOf<Results>>, Args>;
   /** Declares a task. Omit `handler` to enqueue a task that another program runs. */
   task<Input extends object, Output, Result = unknown>(
     name: string,
@@ -155,20 +173,27 @@ export class App<Track extends boolean = false> {
     handler?: Handle<Args, Result>,
   ): Task<AsJson<Args>, Tracked<Result>, Args>;
   workflow(name: string, options: WorkflowDeclaration<never>, handler?: Handle<never>): Task<object, unknown> {
+    if ('batch' in Object(options)) throw new TypeError('a batch cannot have steps, so a workflow cannot have one');
     const { errors = [], ...checked } = checkOptions(`workflow ${name}`, options, WORKFLOW, this.#parts.producer.warn);
     return this.#declare(name, { ...checked, track: true }, handler, errors);
   }
 
+  /** Declares a handler that takes the messages of a queue in lists. */
+  consumer<Payload = unknown>(
+    queue: string,
+    options: ConsumerOptions & { batch: Batch },
+    handler: (jobs: BatchJob<Payload>[]) => unknown,
+  ): void;
   /** Declares a handler for every message of a queue. Each `group` receives all messages. */
   consumer<Payload = unknown>(
     queue: string,
-    options: HandlerOptions & { group?: string },
-    handler: (job: Job<Payload>) => unknown,
-  ): void {
+    options: ConsumerOptions,
+    handler: (job: RunningJob<Payload>) => unknown,
+  ): void;
+  consumer(queue: string, options: ConsumerOptions, handler: (jobs: never) => unknown): void {
     const { warn } = this.#parts.producer;
-    const policy = toPolicy(checkOptions(`the consumer of queue ${queue}`, options, CONSUMER, warn));
-    const only = { run: (job: Job) => handler(job as Job<Payload>), policy, warn };
-    this.#parts.registry.addConsumer({ queue, group: options.group, handlerOf: () => only });
+    const checked = checkOptions(`the consumer of queue ${queue}`, options, CONSUMER, warn);
+    this.#parts.registry.addConsumer(toConsumer(queue, checked, handler, warn));
   }
 
   /** Declares a queue's options. The newest running version of the code decides them. */

@@ -15,6 +15,7 @@ import type { Description } from './worker/keeper/protocol.js';
 const FEATURES = {
   allJobs: [],
   declarations: [],
+  groups: [],
   jobCounts: [],
   limits: ['keyed', 'maxRunning', 'rate', 'rateBurst', 'partitionRate', 'partitionRateBurst'],
   liveWorkers: [],
@@ -137,8 +138,8 @@ export function supportedActivity(queues: { slots?: number }[], jobs: object[]):
 }
 
 /** Whether a pop reports the failures of its messages. */
-export function countsFailures({ oldBroker, ordering, ackMode }: QueueSettings): boolean {
-  return !oldBroker && (ordering === 'none' || ackMode === 'individual');
+export function countsFailures(known: Features, { oldBroker, ordering, ackMode }: QueueSettings): boolean {
+  return !oldBroker && (ordering === 'none' || ackMode === 'individual' || known.includes('groups'));
 }
 
 /** An older broker reads every partition for them, and an ordered queue may have many. */
@@ -172,7 +173,11 @@ export async function readQueue(
   const request = { ...options, expect: objectWith('options') };
   try {
     const suffix = oldBroker ? '?limit=1' : '/options';
-    return { ...(await transport.request<{ options: QueueSettings }>(path + suffix, request)).options, oldBroker };
+    type Response = QueueSettings & { options: QueueSettings & { retryBackoff?: number }; unsetOptions?: string[] };
+    const response = await transport.request<Response>(path + suffix, request);
+    const { options: stored, unsetOptions = [], failureHooks, consumerGroups } = response;
+    const hasRetryDelay = !unsetOptions.includes('retryDelay') || (stored.retryBackoff ?? 1) !== 1;
+    return { ...stored, hasRetryDelay, failureHooks, consumerGroups, oldBroker };
   } catch (error) {
     if (isUnknownRoute(error) && !oldBroker) return readQueue(transport, path, options, error);
     if (hasStatus(error, 404)) return undefined;

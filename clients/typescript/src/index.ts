@@ -1,5 +1,6 @@
 export { App, type AppOptions, type EmbeddedWorker } from './app.js';
 export type { Json, NotJson, Saved, Schema } from './arguments.js';
+export type { ConsumerOptions } from './consumer.js';
 export type { Duration, Time } from './durations.js';
 export {
   ArgumentError,
@@ -21,6 +22,7 @@ export {
   WaitTimeoutError,
 } from './errors.js';
 export type { FailedJob, FailureHook, HookOptions } from './failures.js';
+export type { DeadLetter, Group, GroupCounts, Position } from './group.js';
 export type {
   JobHandle,
   JobState,
@@ -30,7 +32,16 @@ export type {
   SendOptions,
   UnreadMessage,
 } from './handle.js';
-export { Interrupted, type HandlerOptions, type Interruption, type Job } from './job.js';
+export {
+  Interrupted,
+  type Batch,
+  type BatchJob,
+  type EmitOptions,
+  type HandlerOptions,
+  type Interruption,
+  type Job,
+  type RunningJob,
+} from './job.js';
 export type { Logger } from './logger.js';
 export type { Debounce, OutgoingJob, PushOptions, Receipt } from './message.js';
 export type { EnqueueMiddleware, RunMiddleware } from './middleware.js';

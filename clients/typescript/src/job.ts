@@ -52,6 +52,57 @@ export interface Job<Payload = unknown> extends JobSteps {
    * attempt and in the failure hook, and differs for every other job. Only a retry with `forget` or `restart` changes it.
    */
   idempotencyKey(name: string): string;
+  /** The jobs of a batch. Middleware runs once for each call, and gets a copy of the first job with this list. */
+  readonly batch?: readonly BatchJob<Payload>[];
+}
+
+/** The options of `RunningJob.emit`. */
+export interface EmitOptions {
+  /** The default is the job's own. */
+  partition?: string | number;
+  headers?: Record<string, unknown>;
+}
+
+/** The job that a handler receives. */
+export interface RunningJob<Payload = unknown> extends Job<Payload> {
+  /** Pushes a message in the transaction that completes this job, or not at all. */
+  emit(queue: string, payload: unknown, options?: EmitOptions): void;
+}
+
+/** One of the jobs that a batch handler receives. It has no steps. */
+export interface BatchJob<Payload = unknown, Args = unknown> extends Omit<
+  RunningJob<Payload>,
+  keyof JobSteps | 'batch'
+> {
+  /** The task's arguments, unless a consumer handles the message. */
+  readonly args: Args;
+  /** Treats this job as if it had thrown `error`, once the handler has returned. */
+  fail(error: unknown): void;
+}
+
+/** Makes a handler take a list of jobs. */
+export interface Batch {
+  /** The most jobs in one call, up to 10,000. */
+  size: number;
+  /** How long the first job may wait in the worker for the batch to fill. The default is 0. */
+  waitMs?: Duration;
+  /** A batch is also full when its messages have about this size as JSON. The default is 8 MiB. */
+  maxBytes?: number;
+}
+
+export type BatchLimits = Readonly<Required<Checked<Batch>>>;
+
+/** The most messages of a pop, which is the broker's limit. */
+export const MAX_BATCH_SIZE = 10_000;
+
+/** Takes a value of `checkOptions`. */
+export function toBatchLimits(batch?: Batch): BatchLimits | undefined {
+  if (batch == null) return undefined;
+  const { size, waitMs = 0, maxBytes = 8 * 2 ** 20 } = batch as Checked<Batch>;
+  checkInteger('batch.size', size, 1, MAX_BATCH_SIZE);
+  checkRange('batch.waitMs', waitMs, 0, 3_600_000);
+  checkRange('batch.maxBytes', maxBytes, 1, Number.MAX_SAFE_INTEGER);
+  return { size, waitMs, maxBytes };
 }
 
 /** The options that tasks and consumers have in common. */
@@ -71,6 +122,7 @@ export interface Policy extends Readonly<Checked<HandlerOptions>> {
   readonly timeoutMs: number;
   readonly isWorkflow?: boolean;
   readonly interruptible?: boolean;
+  readonly batch?: BatchLimits;
 }
 
 export interface Workflow {
@@ -78,7 +130,7 @@ export interface Workflow {
 }
 
 export interface Handler {
-  readonly run: (job: Job) => unknown;
+  readonly run: (job: RunningJob) => unknown;
   readonly policy: Policy;
   readonly storesResult?: boolean;
   readonly workflow?: Workflow;
@@ -107,6 +159,10 @@ export function toPolicy({ timeoutMs = 3_600_000, retries, backoffMs, expiresMs 
 export interface Subscription {
   readonly queue: string;
   readonly group?: string;
+  /** The parameters of a pop that say where a new group begins. */
+  readonly start?: Readonly<Record<string, string>>;
+  readonly handlers?: readonly Handler[];
+  readonly hasBatches?: boolean;
   readonly hasWorkflows?: boolean;
   readonly hasAtMostOnce?: boolean;
   /** The names of the tasks that it runs, with their aliases. */
@@ -119,6 +175,6 @@ export interface Subscription {
   readonly compensates?: boolean;
   /** Returns the name of a payload's task. Throws if it should have one and does not. */
   taskOf?(payload: unknown): string;
-  /** Returns `undefined` for an unknown task. */
-  handlerOf(task: string | undefined, payload: unknown): Handler | undefined;
+  /** Returns `undefined` for an unknown task. `hasRetryDelay` says whether the queue sets one. */
+  handlerOf(task: string | undefined, payload: unknown, hasRetryDelay?: boolean): Handler | undefined;
 }

@@ -2,7 +2,7 @@
 import type { AppOptions } from './app.js';
 import type { HookOptions } from './failures.js';
 import type { ResultOptions, RetryOptions, SendOptions } from './handle.js';
-import type { HandlerOptions } from './job.js';
+import type { Batch, EmitOptions, HandlerOptions } from './job.js';
 import type { Debounce, PushOptions } from './message.js';
 import type { Table } from './options.js';
 import type { JobQuery } from './queue.js';
@@ -15,7 +15,11 @@ import type { WorkOptions } from './worker/worker.js';
 
 const HANDLER: Table<HandlerOptions> = { timeoutMs: 'ms', retries: 'number', backoffMs: 'msPair', expiresMs: 'ms' };
 
-export const CONSUMER = { ...HANDLER, group: 'string' } as const;
+const BATCH: Table<Batch> = { size: 'number', waitMs: 'ms', maxBytes: 'number' };
+
+export const CONSUMER = { ...HANDLER, group: 'string', start: 'other', batch: BATCH } as const;
+
+export const EMIT: Table<EmitOptions> = { partition: 'other', headers: 'object' };
 
 export const TASK_DEFAULTS: Table<TaskDefaults> = { ...HANDLER, queue: 'string', retryOn: 'list', noRetryOn: 'list' };
 
@@ -33,6 +37,7 @@ export const TASK: Table<TaskOptionsWithSchema> = {
   track: 'boolean',
   saveFailures: 'boolean',
   atMostOnce: 'boolean',
+  batch: BATCH,
 };
 
 export const WORKFLOW: Table<WorkflowDeclaration> = { ...ANY_TASK, errors: 'other', interruptible: 'boolean' };

@@ -61,6 +61,7 @@ const SPELLINGS: Readonly<Record<string, string>> = {
   retryLimit: 'attempts maxretries retries',
   retryOn: 'autoretryfor',
   running: 'concurrency',
+  start: 'subscriptionmode subscriptionfrom frombeginning',
   taskDefaults: 'defaults defaultjoboptions',
   timeoutMs: 'timelimit softtimelimit',
   timezone: 'tz',

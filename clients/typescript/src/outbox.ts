@@ -1,7 +1,7 @@
 // Sends the messages of one queue. A lone message goes out at once, and those that arrive during a
 // request share the next one. With one request in flight, messages are stored in the order of the calls.
 import { setImmediate } from 'node:timers/promises';
-import { sendHalves, takeBatch } from './batch.js';
+import { sendHalves, takeBatch } from './request-size.js';
 import { hasStatus, QueenError } from './errors.js';
 import { listOf } from './http/shapes.js';
 import type { Message, Receipt } from './message.js';

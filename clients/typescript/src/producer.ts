@@ -102,21 +102,21 @@ export class Producer {
     });
   }
 
-  /** The middleware ends when the child is encoded, because it is sent with its parent's step. */
-  async encodeChild(
+  /** For a child of `task`, or an emitted message. The middleware ends when it is encoded, before it is sent. */
+  async prepare(
     queue: string,
     payload: unknown,
     options: Checked<PushOptions>,
-    task: string,
+    task?: string,
     isEncrypted?: () => Promise<boolean>,
   ): Promise<Message> {
     const job = toOutgoing(queue, payload, options, this.warn, task);
     let message: Message | undefined;
     await this.#registry.aroundEnqueue.call(job, () => {
-      const { id, jobId } = (message = encode(job, true, this.warn));
+      const { id, jobId } = (message = encode(job, task !== undefined, this.warn));
       return { id, jobId, duplicate: false };
     });
-    if (!message) throw new QueenError('middleware has not passed a child on');
+    if (!message) throw new QueenError(`middleware has not passed ${task ? 'a child' : 'an emitted message'} on`);
     // The broker would create a missing queue without the options of the child's task.
     if (!this.interceptor && !this.#checked.has(queue))
       await this.createQueue(queue, this.requestOptions(), await isEncrypted?.());

@@ -1,5 +1,6 @@
-// The requests behind a Queue's methods.
+// The requests behind the methods of a Queue and a Group.
 import { featuresOf, isNotFound, readCounts, requireFeature, type Feature } from './compat.js';
+import type { DeadLetter, GroupBackend, GroupCounts } from './group.js';
 import { toStatus, type JobReport } from './handle.js';
 import { objectWith } from './http/shapes.js';
 import type { Internals } from './internals.js';
@@ -7,6 +8,7 @@ import type { Logger } from './logger.js';
 import type { Producer } from './producer.js';
 import type { JobQuery, JobWithArgs, QueueBackend, QueueCounts, WorkerInfo } from './queue.js';
 import { queuePath } from './queues.js';
+import type { Registry } from './registry.js';
 import { isEnvelope } from './task-queue.js';
 
 const MAX_PAGE = 1000; // the broker's limit
@@ -27,9 +29,25 @@ export const NO_JOBS: Required<QueueCounts> = {
   removed: 0,
 };
 /** Stands in for every response about a declared queue that does not exist yet. */
-const UNUSED = { ...NO_JOBS, pending: 0, processing: 0, paused: false, jobs: [], replayed: 0, deleted: 0, changed: 0 };
+const UNUSED = {
+  ...NO_JOBS,
+  pending: 0,
+  processing: 0,
+  paused: false,
+  jobs: [],
+  replayed: 0,
+  deleted: 0,
+  changed: 0,
+  lagSeconds: 0,
+};
 
 type StoredJob = JobReport & { jobId: string | null; taskName?: string | null; data?: unknown };
+type StoredLetter = Pick<DeadLetter, 'id' | 'partition' | 'payload'> & {
+  headers?: DeadLetter['headers'];
+  errorMessage: string | null;
+  errorType?: string | null;
+  failedAt: string;
+};
 type WorkerReport = Omit<WorkerInfo, 'tasks' | 'seenAt'> & {
   state: string;
   seenAt: string;
@@ -38,6 +56,7 @@ type WorkerReport = Omit<WorkerInfo, 'tasks' | 'seenAt'> & {
 
 export class QueueRequests implements QueueBackend {
   readonly #producer: Producer;
+  readonly #registry: Registry;
   readonly #log: Logger;
   readonly #name: string;
   readonly #isDeclared: boolean;
@@ -46,11 +65,24 @@ export class QueueRequests implements QueueBackend {
 
   constructor({ producer, registry, log }: Internals, name: string) {
     this.#producer = producer;
+    this.#registry = registry;
     this.#log = log;
     this.#name = name;
     this.#isDeclared = registry.declarationOf(name) !== undefined;
     this.#path = queuePath(name);
     this.#jobsPath = `jobs/${encodeURIComponent(name)}`;
+  }
+
+  group(name: string): GroupBackend {
+    const filter = { queue: this.#name, consumerGroup: name };
+    const seekPath = `consumer-groups/${encodeURIComponent(name)}/queues/${encodeURIComponent(this.#name)}/seek`;
+    return {
+      counts: () => this.#countsOf(name),
+      deadLetters: (limit) => this.#deadLetters(new URLSearchParams(filter), limit),
+      retryFailed: () => this.#changeAll('dlq/replay', 'replayed', { ...filter, toGroup: true }),
+      clearFailed: () => this.#changeAll('dlq/delete', 'deleted', filter),
+      seek: (timestamp) => this.#request(seekPath, 'success', timestamp ? { timestamp } : { toEnd: true }),
+    };
   }
 
   async setPaused(paused: boolean): Promise<void> {
@@ -77,6 +109,7 @@ export class QueueRequests implements QueueBackend {
   }
 
   async counts(): Promise<QueueCounts> {
+    await this.#pointToGroups();
     const counts = { ...(await readCounts((suffix, field) => this.#request(this.#path + suffix, field))) };
     for (const name of Object.keys(counts)) if (!(name in NO_JOBS)) Reflect.deleteProperty(counts, name);
     return counts;
@@ -89,6 +122,7 @@ export class QueueRequests implements QueueBackend {
       await this.#require('allJobs', 'listing jobs with their arguments');
       query.set('all', 'true');
     }
+    await this.#pointToGroups();
     const listed: JobWithArgs[] = [];
     for (;;) {
       query.set('limit', `${Math.min(limit - listed.length, MAX_PAGE)}`);
@@ -110,14 +144,44 @@ export class QueueRequests implements QueueBackend {
   }
 
   retryFailed(taskName?: string): Promise<number> {
-    return this.#changeAll('dlq/replay', 'replayed', { queue: this.#name, taskName });
+    return this.#changeAll('dlq/replay', 'replayed', { queue: this.#name, taskName, toGroup: true });
   }
 
   async clearFailed(taskName?: string): Promise<number> {
     const filter = { queue: this.#name, taskName, consumerGroup: '__QUEUE_MODE__' };
+    await this.#pointToGroups();
     const count = await this.#changeAll('dlq/delete', 'deleted', filter);
     await this.#changeAll(this.#jobsPath, 'changed', { action: 'delete', state: 'dead', taskName });
     return count;
+  }
+
+  async #countsOf(group: string): Promise<GroupCounts> {
+    await this.#require('groups', 'the counts of a group');
+    const path = `${this.#path}/counts?group=${encodeURIComponent(group)}`;
+    const { waiting, running, ready, dead, lagSeconds } = await this.#request<GroupCounts>(path, 'lagSeconds');
+    return { waiting, running, ready, dead, lag: waiting + running, lagSeconds };
+  }
+
+  async #deadLetters(query: URLSearchParams, limit: number): Promise<DeadLetter[]> {
+    type Page = { messages: StoredLetter[]; pagination: { next?: string | null } };
+    const listed: DeadLetter[] = [];
+    for (;;) {
+      query.set('limit', `${Math.min(limit - listed.length, MAX_PAGE)}`);
+      const { messages, pagination } = await this.#send<Page>(`dlq?${query.toString()}`, 'messages');
+      listed.push(...messages.map(toDeadLetter));
+      if (!pagination.next || listed.length >= limit) return listed;
+      query.set('after', pagination.next);
+    }
+  }
+
+  async #pointToGroups(): Promise<void> {
+    if (this.#registry.hasTasks(this.#name)) return;
+    const groups = (await this.#producer.queues.read(this.#name, this.#producer.requestOptions()))?.consumerGroups;
+    if (!groups?.length) return;
+    this.#registry.warn(
+      `queue ${this.#name} has the consumer groups ${groups.join(', ')}, which its own counts, jobs and ` +
+        `clearFailed leave out; use its group('${groups[0]}')`,
+    );
   }
 
   async #require(feature: Feature, purpose: string): Promise<void> {
@@ -158,6 +222,11 @@ export class QueueRequests implements QueueBackend {
 function toListed(job: StoredJob): JobWithArgs {
   const listed = { ...toStatus(job), jobId: job.jobId ?? undefined, task: job.taskName ?? undefined };
   return isEnvelope(job.data) ? { ...listed, task: job.data.task, args: job.data.args } : listed;
+}
+
+function toDeadLetter({ id, partition, payload, headers = {}, errorMessage, errorType, failedAt }: StoredLetter) {
+  const failure = { error: errorMessage ?? undefined, errorType: errorType ?? undefined, failedAt: new Date(failedAt) };
+  return { id, partition, payload, headers, ...failure };
 }
 
 function toWorker({ id, app, host, pid, slots, running, queues, seenAt }: WorkerReport): WorkerInfo {

@@ -1,6 +1,8 @@
 import { checkInteger } from './errors.js';
+import { Group, type Eventually, type GroupBackend } from './group.js';
 import type { JobState, JobStatus } from './handle.js';
 import type { Internals } from './internals.js';
+import { checkName } from './message.js';
 import { FAILED_FILTER, JOB_FILTER } from './option-tables.js';
 import { checkOptions } from './options.js';
 import { QueueRequests } from './queue-requests.js';
@@ -65,10 +67,9 @@ export interface WorkerInfo {
   readonly seenAt: Date;
 }
 
-type Eventually<Value> = Value | Promise<Value>;
-
 /** What a broker or the test mode does for a `Queue`. */
 export interface QueueBackend {
+  group(name: string): GroupBackend;
   setPaused(paused: boolean): Eventually<void>;
   isPaused(): Eventually<boolean>;
   purge(): Eventually<void>;
@@ -93,6 +94,12 @@ export class Queue {
     readonly name: string,
   ) {
     this.#app = app;
+  }
+
+  /** Returns a consumer group. The queue's own counts and lists leave out named groups. */
+  group(name: string): Group {
+    checkName('the name of a group', name, 1024);
+    return new Group(name, () => this.#backend.group(name), this.#app.producer.warn);
   }
 
   /** No job starts until `resume`. Running jobs and enqueueing continue. */
@@ -140,7 +147,10 @@ export class Queue {
     return this.#backend.workers();
   }
 
-  /** Runs the dead jobs again, tracked or not, and returns their number. It logs each one that it skips. */
+  /**
+   * Runs the dead jobs again, tracked or not, and returns their number. It logs each one that it skips.
+   * Each returns only to the consumer group in which it died.
+   */
   async retryFailed(filter: Pick<JobFilter, 'task'> = {}): Promise<number> {
     const { task } = checkOptions('retryFailed', filter, FAILED_FILTER, this.#app.producer.warn);
     return this.#backend.retryFailed(task);

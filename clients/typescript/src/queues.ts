@@ -137,7 +137,12 @@ export interface QueueSettings {
   readonly retryLimit: number;
   readonly maxDeliveries: number;
   readonly keyed?: boolean;
+  readonly maxRunning?: number;
+  readonly maxInFlight?: number;
+  readonly hasRetryDelay?: boolean;
   readonly failureHooks?: boolean;
+  /** The first few named groups. */
+  readonly consumerGroups?: readonly string[];
   /** Only compat.ts sets and reads it. */
   readonly oldBroker?: boolean;
 }
@@ -157,6 +162,10 @@ export const TASK_QUEUE = {
 
 /** The settings of a queue that a push or pop creates. */
 export const IMPLICIT_QUEUE: QueueSettings = { ordering: 'partition', leaseTime: 60, retryLimit: 3, maxDeliveries: 0 };
+
+export function isCumulative({ ordering, ackMode }: QueueSettings): boolean {
+  return ordering !== 'none' && ackMode !== 'individual';
+}
 
 const expect = objectWith('options');
 

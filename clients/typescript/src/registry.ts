@@ -39,15 +39,16 @@ export class Registry {
   isInUse = false;
 
   readonly #producer: () => Producer;
-  readonly #warn: Warn;
   readonly #consumers: Subscription[] = [];
   readonly #hooks: DeclaredHook[] = [];
   readonly #taskQueues = new Map<string, TaskQueue>();
   readonly #options = new Map<string, QueueOptions>();
 
   /** `warn` only logs, also in strict mode, because a program that gets these warnings may be right. */
-  constructor(producer: () => Producer, warn: Warn) {
-    this.#warn = warn;
+  constructor(
+    producer: () => Producer,
+    readonly warn: Warn,
+  ) {
     this.#producer = producer;
   }
 
@@ -56,6 +57,10 @@ export class Registry {
     const hooked = all.filter((tasks) => tasks.hasHooks || (tasks.hasHandlers && this.#hooks.length > 0));
     const notices = hooked.map((tasks) => new Notices(tasks, this.#hooks, this.#producer));
     return [...all.filter((tasks) => tasks.hasHandlers), ...this.#consumers, ...notices];
+  }
+
+  hasTasks(queue: string): boolean {
+    return this.#taskQueues.has(queue);
   }
 
   hasHooks(queue: string): boolean {
@@ -105,7 +110,7 @@ export class Registry {
 
   addStartHook(hook: Hook): void {
     if (this.#isWorking()) {
-      this.#warn('a start hook is declared after the worker has started, so that worker does not run it');
+      this.warn('a start hook is declared after the worker has started, so that worker does not run it');
     }
     this.onStart.push(hook);
   }
@@ -114,10 +119,10 @@ export class Registry {
     const consumed = new Set(this.subscriptions.map(({ queue, noticesOf }) => noticesOf ?? queue));
     for (const queue of this.#options.keys()) {
       if (consumed.has(queue)) continue;
-      this.#warn(`the App has no handler for queue ${queue}, so its options have no effect once that queue exists`);
+      this.warn(`the App has no handler for queue ${queue}, so its options have no effect once that queue exists`);
     }
     if (this.#hooks.length > 0 && !this.subscriptions.some(({ noticesOf }) => noticesOf)) {
-      this.#warn('the App runs no task, so its failure hook has no effect');
+      this.warn('the App runs no task, so its failure hook has no effect');
     }
   }
 
@@ -173,7 +178,7 @@ export class Registry {
 
   #warnIfInUse(what: string): void {
     if (!this.isInUse) return;
-    this.#warn(
+    this.warn(
       `${what} is declared after the App has begun to handle jobs; ` +
         'only a worker applies it, so it must be in the code that workers run before they start',
     );

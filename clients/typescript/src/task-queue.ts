@@ -30,6 +30,7 @@ export interface DeclaredTask {
 export class TaskQueue implements Subscription {
   /** Whether a task that is enqueued here has a key. */
   keyed = false;
+  hasBatches = false;
   aliases?: Map<string, string>;
   readonly #all: DeclaredTask[] = [];
   /** A task can be declared again without a handler. The one with a handler counts, and they share their hooks. */
@@ -39,6 +40,10 @@ export class TaskQueue implements Subscription {
 
   get hasHandlers(): boolean {
     return this.#all.some(({ handler }) => handler);
+  }
+
+  get handlers(): Handler[] {
+    return this.#all.flatMap(({ handler }) => handler ?? []);
   }
 
   get hooks(): DeclaredHook[] {
@@ -66,6 +71,7 @@ export class TaskQueue implements Subscription {
     const taken = task.handler && [...names].find((name) => this.handlerOf(name));
     if (taken !== undefined) throw new Error(`queue ${this.queue} already has a task named ${taken}`);
     this.#all.push(task);
+    this.hasBatches ||= task.handler?.policy.batch !== undefined;
     for (const name of names) {
       if (this.handlerOf(name)) continue;
       this.#byName.set(name, task);

@@ -4,7 +4,15 @@ import { ErrorClasses, type ErrorClass } from './error-names.js';
 import { checkRange, StepOverrunError } from './errors.js';
 import type { DeclaredHook, FailureHook, HookOptions } from './failures.js';
 import { JobHandle } from './handle.js';
-import { toPolicy, type Handler, type HandlerOptions, type Job, type Workflow } from './job.js';
+import {
+  toBatchLimits,
+  toPolicy,
+  type Batch,
+  type Handler,
+  type HandlerOptions,
+  type RunningJob,
+  type Workflow,
+} from './job.js';
 import { checkJobId, checkPriority, toName, type PushOptions, type Receipt } from './message.js';
 import { ENQUEUE, HOOK, SCHEDULE } from './option-tables.js';
 import { checkOptions, type Checked } from './options.js';
@@ -15,6 +23,7 @@ import type { Call } from './steps/api.js';
 import { isObject, type Envelope } from './task-queue.js';
 import { argumentsOf } from './waking.js';
 import type { Attempt } from './worker/attempt.js';
+import { withArguments } from './worker/batch-call.js';
 
 /** The options of `App.task`. */
 export interface TaskOptions<Args = object> extends HandlerOptions {
@@ -61,7 +70,7 @@ export interface WorkflowDeclaration<Args = object> extends Omit<WorkflowOptions
 export type TaskDefaults = Pick<TaskOptions, keyof HandlerOptions | 'queue' | 'retryOn' | 'noRetryOn'>;
 
 /** The schema checks the JSON form of the arguments in the producer, and converts it for the handler. */
-export type TaskOptionsWithSchema = TaskOptions<never> & { schema?: Schema };
+export type TaskOptionsWithSchema = TaskOptions<never> & { schema?: Schema; batch?: Batch };
 
 type DeclaredOptions = Checked<TaskOptionsWithSchema> & Pick<WorkflowOptions, 'interruptible'>;
 
@@ -96,7 +105,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     options: DeclaredOptions,
     registry: Registry,
     producer: Producer,
-    handle?: (args: never, job: Job) => unknown,
+    handle?: (args: never, job: RunningJob) => unknown,
     errors?: WorkflowDeclaration['errors'],
   ) {
     const { queue = 'default', key, aliases = [], otherQueues = [], formerQueues = [], retryOn, noRetryOn } = options;
@@ -107,6 +116,11 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
       producer.warn(`the option schema of task ${name} must be a Standard Schema`);
     if (options.atMostOnce && !errors && (options.retries || !options.track)) {
       throw new TypeError('a task with atMostOnce must be tracked, and cannot have retries');
+    }
+    if (options.atMostOnce && options.batch) {
+      throw new TypeError(
+        'a task with atMostOnce cannot have a batch, because the jobs of a batch that fails run again',
+      );
     }
     this.queue = queue;
     this.#options = options;
@@ -150,7 +164,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
         const { queue, payload, partition, checked } = this.#wrap(args, options, Date.now());
         if (isInvoked) payload.invoked = true;
         if (checked) await checked;
-        return this.#producer.encodeChild(queue, payload, withPartition(options, partition), this.name, isEncrypted);
+        return this.#producer.prepare(queue, payload, withPartition(options, partition), this.name, isEncrypted);
       };
     return { encode: encoder(false), invoked: () => ({ encode: encoder(true) }) };
   }
@@ -227,20 +241,31 @@ function checkLists(lists: Record<string, unknown>, type: 'string' | 'function')
 
 function toHandler(
   name: string,
-  handle: (args: never, job: Job) => unknown,
+  handle: (args: never, job: RunningJob) => unknown,
   options: DeclaredOptions,
   workflow?: Workflow,
 ): Omit<Handler, 'warn'> {
   const { schema, track, retryOn, noRetryOn } = options;
-  const argsOf = (job: Job) => (job.payload as Envelope).args;
+  const argsOf = (job: RunningJob) => (job.payload as Envelope).args;
   const converted = schema && argumentsOf(name, schema, workflow !== undefined);
-  const run = converted
-    ? async (job: Job) => handle((await converted(job as Attempt, argsOf(job))) as never, job)
-    : (job: Job) => handle(argsOf(job) as never, job);
+  const runOne = converted
+    ? async (job: RunningJob) => handle((await converted(job as Attempt, argsOf(job))) as never, job)
+    : (job: RunningJob) => handle(argsOf(job) as never, job);
+  const runBatch = async (call: RunningJob) => {
+    const jobs = await withArguments(call as Attempt, converted && ((job) => converted(job, argsOf(job))));
+    return jobs.length > 0 ? handle(jobs as never, call) : undefined;
+  };
+  const batch = toBatchLimits(options.batch);
+  const run = batch ? runBatch : runOne;
   const forbidsRetry = (error: unknown) => noRetryOn?.some((each) => error instanceof each) ?? false;
   const retries = (error: unknown) =>
     !forbidsRetry(error) && (!retryOn || [...retryOn, StepOverrunError].some((each) => error instanceof each));
-  const policy = { ...toPolicy(options), isWorkflow: workflow !== undefined, interruptible: options.interruptible };
+  const policy = {
+    ...toPolicy(options),
+    isWorkflow: workflow !== undefined,
+    interruptible: options.interruptible,
+    batch,
+  };
   const repeatsFailures = !workflow && options.saveFailures === false;
   const atMostOnce = !workflow && options.atMostOnce;
   return { run, policy, storesResult: track, workflow, repeatsFailures, atMostOnce, retries, forbidsRetry };

@@ -1,12 +1,15 @@
 // A Queue's methods in the test mode, where they act on the captured jobs.
+import type { GroupBackend } from './group.js';
 import { toStatus, type JobReport } from './handle.js';
 import { NO_JOBS } from './queue-requests.js';
 import type { JobFilter, JobQuery, JobWithArgs, QueueBackend, QueueCounts, WorkerInfo } from './queue.js';
+import type { CapturedGroups } from './testing-groups.js';
 import type { CapturedJob } from './testing.js';
 
 /** The parts of a capture that its queues use. */
 export interface CaptureAccess {
   readonly enqueued: CapturedJob[];
+  readonly groups: CapturedGroups;
   readonly paused: Set<string>;
   hasRun(job: CapturedJob): boolean;
   isCompensated(job: CapturedJob): boolean;
@@ -21,6 +24,11 @@ export class CapturedQueue implements QueueBackend {
   constructor(name: string, capture: CaptureAccess) {
     this.#name = name;
     this.#capture = capture;
+  }
+
+  group(name: string): GroupBackend {
+    const stored = this.#select().filter(({ state }) => state !== 'cancelled' && state !== 'removed');
+    return this.#capture.groups.backend(name, stored);
   }
 
   setPaused(paused: boolean): void {

@@ -11,13 +11,12 @@ import type { Message, OutgoingJob, Receipt } from './message.js';
 import { CAPTURE, RUN } from './option-tables.js';
 import { checkOptions, toMs } from './options.js';
 import { IMPLICIT_QUEUE, TASK_QUEUE } from './queues.js';
-import { MAX_WAIT_MS, members, type StepLink, type StepResponse } from './steps/protocol.js';
+import { MAX_WAIT_MS, type StepResponse } from './steps/protocol.js';
+import { CapturedDelivery, type DeliveryAccess } from './testing-delivery.js';
+import { CapturedGroups } from './testing-groups.js';
 import { CapturedQueue } from './testing-queue.js';
 import { CapturedSteps, countChildren, isFinished, type Item } from './testing-steps.js';
-import { within } from './time.js';
 import type { Attempt } from './worker/attempt.js';
-import { admit, callHandler, UNKNOWN_TASK } from './worker/execution.js';
-import { afterSuspension, RELEASED, stillRunning, timedOut, type Outcome } from './worker/outcome.js';
 
 /** A job that the application has enqueued, as a broker would have received it. */
 export interface CapturedJob {
@@ -90,6 +89,7 @@ class Capture {
   readonly #predecessors = new WeakMap<CapturedJob, CapturedJob>();
   /** The queues and keys that `Throttled` holds, or that wait for a postponed job. */
   readonly #holds = new Set<string>();
+  readonly #groups = new CapturedGroups();
   readonly #paused = new Set<string>();
   /** The milliseconds that have been skipped. */
   #time = 0;
@@ -117,10 +117,8 @@ class Capture {
     const { throwOnFailure = true } = checkOptions('run', options, RUN, this.#app.producer.warn);
     const earlier = new Set(this.enqueued);
     const tried = new Set<CapturedJob>();
-    const isHeld = ({ queue, partition = 'Default' }: CapturedJob) =>
-      this.#holds.has(queue) || this.#holds.has(`${queue}\n${partition}`);
     const isDue = (job: CapturedJob) =>
-      job.state === 'waiting' && !isHeld(job) && (job.delayMs === 0 || earlier.has(job));
+      job.state === 'waiting' && !this.#isHeld(job) && (job.delayMs === 0 || earlier.has(job));
     const priorityOf = ({ queue, priority }: CapturedJob) => (priority && !this.#keepsOrder(queue) ? priority : 0);
     this.#holds.clear();
     for (;;) {
@@ -162,6 +160,7 @@ class Capture {
   #queue(name: string): CapturedQueue {
     return new CapturedQueue(name, {
       enqueued: this.enqueued,
+      groups: this.#groups,
       paused: this.#paused,
       hasRun: (job) => this.#attempts.has(job),
       isCompensated: (job) => this.#compensationOf(job) !== undefined,
@@ -290,6 +289,7 @@ class Capture {
       attempts: 0,
       errors: [],
     };
+    this.#groups.add(job);
     const isOrdered = () => this.#settingsOf(queue).ordering !== 'none';
     const create = (items: Item[]) => this.#addChildren(items);
     const startHooks = (compensates: boolean) => this.#startHooks(job, compensates);
@@ -338,6 +338,7 @@ class Capture {
     if (repair?.restart) this.#steps.get(job)!.restart();
     if (state === 'dead') this.#steps.get(job)!.repair(repair?.forget);
     Object.assign(job, { state: 'waiting', attempts: 0 });
+    this.#groups.revive(job);
     this.#notices.delete(job);
     this.#endings.delete(job);
     for (const child of repair?.children ? this.#childrenOf(job) : []) {
@@ -434,82 +435,28 @@ class Capture {
     return this.#runs.get(job)!;
   }
 
-  async #deliver(captured: CapturedJob, subscription: Subscription): Promise<CapturedJob['state']> {
-    const settings = this.#settingsOf(captured.queue);
-    const { id, jobId, partition = 'Default', payload, headers } = captured;
-    const steps = this.#steps.get(captured)!;
-    const end = (state: Notice['state'], errorType?: string) => {
-      if (!subscription.group) this.#recordNotice(captured, state, errorType);
-      return state;
+  #deliver(captured: CapturedJob, subscription: Subscription): Promise<CapturedJob['state']> {
+    const { queue } = captured;
+    const mayJoin = (job: CapturedJob) =>
+      job.queue === queue && job.state === 'waiting' && job.delayMs <= captured.delayMs && !this.#isHeld(job);
+    const access: DeliveryAccess = {
+      app: this.#app,
+      groups: this.#groups,
+      steps: this.#steps,
+      attempts: this.#attempts,
+      causes: this.#causes,
+      holds: this.#holds,
+      settings: this.#settingsOf(queue),
+      keepsOrder: this.#keepsOrder(queue),
+      followers: (job) => this.enqueued.slice(this.enqueued.indexOf(job) + 1).filter(mayJoin),
+      add: (item) => this.#add(item),
+      recordNotice: (...ending) => this.#recordNotice(...ending),
     };
-    if (steps.isEmpty) steps.failures = 0; // each group has its own retries
-    for (;;) {
-      const { failures } = steps;
-      let held = true; // a handler may outlive its timeout
-      let onOverrun: () => void;
-      const overrun = new Promise<void>((resolve) => (onOverrun = resolve));
-      const link: StepLink = (...request) => {
-        if (request[0] !== 'overrun')
-          return Promise.resolve(held ? structuredClone(steps.respond(...request)) : { status: 'lost' });
-        onOverrun();
-        return Promise.resolve({});
-      };
-      const data = JSON.parse(JSON.stringify(payload)) as unknown; // each attempt gets its own copy
-      const position = { partition, partitionId: partition, offset: 0, createdAt: new Date().toISOString() };
-      const message = {
-        ...position,
-        id: steps.origin,
-        transactionId: id,
-        jobId,
-        data,
-        headers,
-        failures,
-        deliveryAttempt: failures + 1,
-      };
-      const admission = admit(subscription, { ...message, hasSteps: !steps.isEmpty || undefined }, settings, link);
-      const { job, handler } = admission;
-      this.#attempts.set(captured, job);
-      let outcome = admission.outcome ?? timedOut(admission.handler.policy, failures);
-      if (outcome.errorType === UNKNOWN_TASK) return 'waiting';
-      if (handler) {
-        const ended = new Promise<[Outcome, unknown?]>((done) =>
-          callHandler(this.#app, job, handler, (...all) => done(all)),
-        );
-        if ((await within(handler.policy.timeoutMs, Promise.race([ended, overrun]))) && !job.overrun) {
-          outcome = (await ended)[0];
-          this.#causes.set(captured, (await ended)[1]);
-        } else {
-          outcome = stillRunning(handler.policy, failures, job.overrun);
-          job.interrupt('timeout');
-        }
-      }
-      held = false;
-      if (job.stopping === 'cancelled' && outcome.status !== 'completed') return end('cancelled');
-      if (outcome.hold) this.#holds.add(outcome.hold === 'queue' ? job.queue : `${job.queue}\n${partition}`);
-      // With a delay, a step has postponed the job, which then waits for the next call like any other.
-      if (outcome.wait?.op === 'await' && outcome.delayMs === undefined) {
-        const instead = afterSuspension(outcome, steps.respond('write', members(outcome.wait)));
-        if (!instead) {
-          captured.waitsFor = outcome.wait.waits[0]!.name;
-          return 'scheduled';
-        }
-        outcome = instead;
-      }
-      if (outcome === RELEASED) continue;
-      if (outcome.status === 'postponed') {
-        if (this.#keepsOrder(job.queue)) this.#holds.add(`${job.queue}\n${partition}`);
-        return 'waiting';
-      }
-      captured.attempts++;
-      if (outcome.status === 'completed') {
-        captured.result = outcome.result && JSON.parse(outcome.result);
-        return 'completed';
-      }
-      steps.savedError = outcome.result && JSON.parse(outcome.result);
-      captured.errors.push(outcome.error!);
-      if (outcome.status === 'dlq' || job.lastAttempt) return end('dead', outcome.errorType);
-      steps.failures++;
-    }
+    return new CapturedDelivery(access, subscription).run(captured);
+  }
+
+  #isHeld({ queue, partition = 'Default' }: CapturedJob): boolean {
+    return this.#holds.has(queue) || this.#holds.has(`${queue}\n${partition}`);
   }
 }
 

@@ -49,8 +49,7 @@ export function tracedRun(): RunMiddleware | undefined {
   const api = registered();
   if (!api) return undefined;
   return (job, next) => {
-    const get = (_: unknown, name: string) => (typeof job.headers[name] === 'string' ? job.headers[name] : undefined);
-    const parent = api.propagation?.extract(toContext(), job.headers, { get, keys: Object.keys }) ?? toContext();
+    const parent = job.batch ? toContext() : contextOf(api, job);
     const run = (context: Context) => {
       const traceId = (context.getValue(SPAN) as Span | undefined)?.spanContext().traceId;
       if (/[^0]/.test(traceId ?? '')) (job as Attempt).traceId = traceId;
@@ -58,6 +57,11 @@ export function tracedRun(): RunMiddleware | undefined {
     };
     return inSpan(api, 'process', job, parent, run, job.signal);
   };
+}
+
+function contextOf(api: Registered, { headers }: Pick<Job, 'headers'>): Context {
+  const get = (_: unknown, name: string) => (typeof headers[name] === 'string' ? headers[name] : undefined);
+  return api.propagation?.extract(toContext(), headers, { get, keys: Object.keys }) ?? toContext();
 }
 
 /** Encloses one call of a step's function. A replay makes no call, and has no span. */
@@ -84,7 +88,7 @@ export function tracedStep<Value>(job: Attempt, step: Operation, run: () => Valu
 async function inSpan<Result>(
   api: Registered,
   operation: keyof typeof KINDS,
-  { queue, task, id }: Pick<Job, 'queue' | 'task' | 'id'>,
+  { queue, task, id, batch }: Pick<Job, 'queue' | 'task' | 'id' | 'batch'>,
   parent: Context,
   step: (context: Context) => Promise<Result>,
   signal?: AbortSignal,
@@ -94,12 +98,15 @@ async function inSpan<Result>(
     'messaging.operation.name': operation,
     'messaging.operation.type': operation,
     'messaging.destination.name': queue,
-    'messaging.message.id': id,
+    ...(batch ? { 'messaging.batch.message_count': batch.length } : { 'messaging.message.id': id }),
     ...(task !== undefined && { 'queen.task.name': task }),
   };
   const tracer = api.trace?.getTracer('queen-broker');
   const name = [operation, queue, task].filter(Boolean).join(' ');
-  const span = tracer?.startSpan(name, { kind: KINDS[operation], attributes }, parent);
+  // A span has one parent, so that of a batch links to its producers instead.
+  const producers = batch?.flatMap((job) => (contextOf(api, job).getValue(SPAN) as Span | undefined) ?? []);
+  const links = producers?.map((each) => ({ context: each.spanContext() }));
+  const span = tracer?.startSpan(name, { kind: KINDS[operation], attributes, links }, parent);
   const context = span ? parent.setValue(SPAN, span) : parent;
   // A handler that has timed out may never return.
   signal?.addEventListener('abort', () => {

@@ -37,10 +37,28 @@ function hookOf(owner) {
 }
 
 async function run(step, job) {
-  const { id, jobId, attempt, failures, queue, partition, headers, signal } = job;
+  const { id, jobId, attempt, failures, queue, partition, headers } = job;
   const enqueuedAt = job.enqueuedAt?.getTime();
   const key = step.keyOf && job.idempotencyKey(step.keyOf);
   emit('start', { n: step.n, id, key, jobId, attempt, failures, queue, partition, headers, enqueuedAt });
+  return finish(step, job);
+}
+
+/** A job with `marks` fails alone, and any other fails the whole call. */
+async function batch(jobs) {
+  const steps = jobs.map((job) => job.args ?? job.payload);
+  const changed = steps.some(({ seen }) => seen);
+  emit('batch', { ns: steps.map(({ n }) => n), failures: jobs.map(({ failures }) => failures), changed });
+  const results = [];
+  for (const [index, job] of jobs.entries()) {
+    const step = Object.assign(steps[index], { seen: true });
+    results.push(await finish(step, job).catch((error) => (step.marks ? job.fail(error) : Promise.reject(error))));
+  }
+  return results;
+}
+
+async function finish(step, job) {
+  const { attempt, partition, signal } = job;
   while (step.gate && !opened.has(step.gate)) {
     if (signal.aborted && !step.deaf) {
       emit('interrupted', { n: step.n, reason: signal.reason.interruption });
@@ -48,6 +66,10 @@ async function run(step, job) {
     }
     await sleep(20, undefined, { ref: false });
   }
+  if (step.inStep && !step.throttle) await job.step('call', () => null);
+  for (const { queue, payload, ...options } of step.emits ?? []) job.emit(queue, payload, options);
+  if (step.failUntil && !opened.has(step.failUntil)) throw new Error('the service is down');
+  if (job.failures < step.failsTimes) throw new Error('step failed');
   if (attempt <= (step.failures ?? 0)) {
     throw step.retryInMs === undefined ? new Error(step.error ?? 'step failed') : new Retry(step.retryInMs);
   }
@@ -59,7 +81,7 @@ async function run(step, job) {
   if (step.permanent) throw new PermanentError('step is hopeless');
   if (step.postponeUntil && !opened.has(step.postponeUntil)) throw new Postpone(step.delayMs ?? 50);
   if (step.crash) process.exit(70);
-  emit('end', { n: step.n, partition });
+  emit('end', { n: step.n, partition, by: step.by });
   if (step.resultJson) return JSON.parse(step.resultJson);
   if (step.repeat) return step.result.repeat(step.repeat);
   return step.badResult ? { big: 1n } : step.result;
@@ -79,8 +101,11 @@ const app = new App(settings.urls, {
 const tasks = settings.tasks.map((queue) =>
   app.task('step', { queue, track: settings.track, timeoutMs: settings.timeoutMs }, run),
 );
-for (const { queue, group } of settings.consumers ?? []) app.consumer(queue, { group }, (job) => run(job.payload, job));
-const HANDLERS = { program: programs.run, row: programs.row, step: run, typed };
+for (const { queue, own, ...options } of settings.consumers ?? []) {
+  app.consumer(queue, options, options.batch ? batch : (job) => run({ ...job.payload, ...own }, job));
+}
+if (settings.aroundBatch) app.aroundRun((job, next) => (emit('around', { size: job.batch.length }), next()));
+const HANDLERS = { program: programs.run, row: programs.row, step: run, typed, batch };
 TASKS.app = app;
 for (const [name, { kind = 'task', handler, key, onFailure, ...options }] of Object.entries(settings.declare ?? {})) {
   if (kind === 'workflow') options.errors = [programs.Declined];
@@ -129,12 +154,17 @@ async function callHandle({ job, method, queue = settings.tasks[0], args = [], c
 }
 
 async function callCapture({ capture, ms, throwOnFailure = false }) {
-  if (capture === 'enqueued') return recorder.enqueued.map(({ task, args, state }) => ({ task, args, state }));
+  if (capture === 'enqueued')
+    return recorder.enqueued.map(({ task, payload, args = payload, state }) => ({ task, args, state }));
   return recorder[capture](ms ?? { throwOnFailure });
 }
 
 async function call({ queueObject, concurrency, ...command }) {
-  const { method, ...filter } = command;
+  const { method, group, to, ...filter } = command;
+  if (group) {
+    const object = app.queues(queueObject).group(group);
+    return object[method](to ?? filter);
+  }
   if (queueObject) return app.queues(queueObject)[method](filter);
   if (concurrency !== undefined) return worker.setConcurrency(concurrency);
   return (command.job ? callHandle : callCapture)(command);

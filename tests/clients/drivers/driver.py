@@ -69,6 +69,12 @@ def is_held(job: Job, step: dict[str, Any]) -> bool:
 
 
 def finish(job: Job, step: dict[str, Any]) -> object:
+    for message in step.get("emits", ()):
+        job.emit(**message)
+    if "failUntil" in step and step["failUntil"] not in opened:
+        raise ConnectionError("the service is down")
+    if job.failures < step.get("failsTimes", 0):
+        raise RuntimeError("step failed")
     throttle(step)
     if "raise" in step:
         raise ERRORS[step["raise"]]("step failed")
@@ -82,7 +88,7 @@ def finish(job: Job, step: dict[str, Any]) -> object:
         raise Postpone(step.get("delayMs", 50) / 1000)
     if step.get("crash"):
         os._exit(70)
-    emit("end", n=step["n"], partition=job.partition)
+    emit("end", n=step["n"], partition=job.partition, by=step.get("by"))
     if "resultJson" in step:
         return json.loads(step["resultJson"])
     if "repeat" in step:
@@ -113,6 +119,44 @@ async def run_async(**step: Any) -> object:
     if in_step(step):
         await job.step_async("call", lambda: throttle(step))
     return finish(job, step)
+
+
+def run_batch(jobs: list[Job]) -> list[object]:
+    """A job with `marks` fails alone, and any other fails the whole call."""
+    steps = [job.args or job.payload for job in jobs]
+    emit("batch", ns=[step["n"] for step in steps], failures=[job.failures for job in jobs],
+         changed=any("seen" in step for step in steps))
+    results: list[object] = []
+    for job, step in zip(jobs, steps):
+        step["seen"] = True
+        while is_held(job, step):
+            threading.Event().wait(0.02)
+        if in_step(step):
+            job.step("call", list)
+        try:
+            results.append(finish(job, step))
+        except Exception as error:
+            if not step.get("marks"):
+                raise
+            job.fail(error)
+            results.append(None)
+    return results
+
+
+async def run_batch_async(jobs: list[Job]) -> list[object]:
+    return run_batch(jobs)
+
+
+def to_options(declared: dict[str, Any]) -> dict[str, Any]:
+    options = to_python(declared)
+    if "batch" in options:
+        options["batch"] = queen_broker.Batch(**to_python(options["batch"]))
+    return options
+
+
+def around_batch(job: Job) -> Any:
+    emit("around", size=len(job.batch))
+    yield
 
 
 def in_step(step: dict[str, Any]) -> bool:
@@ -158,13 +202,18 @@ track = settings.get("track", settings.get("trackAll", False))
 timeout = settings.get("timeoutMs", 600_000) / 1000
 tasks = [app.task(queue=queue, name="step", timeout=timeout, track=track)(run)
          for queue in settings["tasks"]]
-for consumer in settings.get("consumers", []):
-    app.consumer(consumer["queue"], group=consumer.get("group"))(lambda job: run(**job.payload))
+batch = run_batch_async if settings.get("async") else run_batch
+for consumer in map(to_options, settings.get("consumers", [])):
+    own = consumer.pop("own", {})
+    app.consumer(**consumer)(
+        batch if "batch" in consumer else lambda job, own=own: run(**job.payload | own))
+if settings.get("aroundBatch"):
+    app.around_run(around_batch)
 HANDLERS = {"program": programs.run_async if settings.get("async") else programs.run_plain,
-            "row": programs.row, "step": run, "typed": run_typed}
+            "row": programs.row, "step": run, "typed": run_typed, "batch": batch}
 TASKS["app"] = app
 for name, declared in settings.get("declare", {}).items():
-    options = to_python(declared)
+    options = to_options(declared)
     declare, handler = getattr(app, options.pop("kind", "task")), options.pop("handler", None)
     hook = options.pop("on_failure", False)
     if "key" in options:
@@ -236,12 +285,13 @@ def call_capture(capture: str, ms: float = 0, throwOnFailure: bool = False) -> A
         return recorder.skip(ms / 1000)
     if capture == "clear":
         return recorder.clear()
-    return [{"task": job.task, "args": job.args, "state": job.state} for job in recorder.enqueued]
+    return [{"task": job.task, "args": job.args if job.task else job.payload, "state": job.state}
+            for job in recorder.enqueued]
 
 
-def call_queue(queueObject: str, method: str, **options: Any) -> Any:
+def call_queue(queueObject: str, method: str, group: str = "", **options: Any) -> Any:
     queue, [method] = app.queues[queueObject], to_python({method: None})
-    options = to_python(options)
+    queue, options = queue.group(group) if group else queue, to_python(options)
     if settings.get("async"):
         return asyncio.run(getattr(queue, f"{method}_async")(**options))
     return getattr(queue, method)(**options)

@@ -11,6 +11,19 @@ import { z } from 'zod';
 import { createApp, createProxy } from './support.mjs';
 
 export default function () {
+  it('leaves a job that the schema rejects out of its batch', async (t) => {
+    const app = createApp(t);
+    const options = { batch: { size: 3 }, track: true, schema: z.object({ n: z.coerce.number() }) };
+    app.task('double', options, (batch) => batch.map(({ args }) => args.n + args.n));
+    const jobs = capture(app);
+    for (const n of ['1', 'x', '3']) await app.push('default', { task: 'double', args: { n } }, { jobId: n });
+    await jobs.run({ throwOnFailure: false });
+    assert.deepEqual(
+      jobs.enqueued.map(({ state, result }) => result ?? state),
+      [2, 'dead', 6],
+    );
+  });
+
   it('records jobs without a request, also with a connection', async (t) => {
     const proxy = await createProxy(t);
     const app = createApp(t, {}, proxy.url);

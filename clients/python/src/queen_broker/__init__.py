@@ -1,6 +1,7 @@
 """Background jobs and ordered consumers for Queen broker."""
-from .admin import Queue
+from .admin import Group, Queue
 from .app import App, TaskDefaults
+from .batch import Batch
 from .children import ChildOutcome, Children
 from .errors import (
     ArgumentError,
@@ -22,6 +23,7 @@ from .errors import (
     ValidationError,
     WaitTimeoutError,
 )
+from .groups import DeadLetter, GroupCounts
 from .handle import ChildCounts, JobHandle, JobState, JobStatus, UnreadMessage
 from .job import Interruption, Job, ReceivedMessage, Signal, current_job
 from .limits import Limit
@@ -33,12 +35,12 @@ from .version import __version__
 from .worker import Worker
 
 __all__ = [
-    "App", "ArgumentError", "BrokerError", "BufferFullError", "Call", "ChildCounts",
-    "ChildFailedError", "ChildOutcome", "Children", "Debounce", "FailedJob", "Interrupted",
-    "Interruption", "Job", "JobFailedError", "JobHandle", "JobNotFoundError", "JobState",
-    "JobStatus", "Limit", "ListedJob", "NewJob", "PermanentError", "Postpone", "QueenError",
-    "Queue", "QueueCounts", "Receipt", "ReceivedMessage", "Retry", "Signal", "StepError",
-    "StepOverrunError", "StepTimeoutError", "Task", "TaskDefaults", "Throttled", "UnavailableError",
-    "UnreadMessage", "ValidationError", "WaitTimeoutError", "Worker", "WorkerInfo", "__version__",
-    "current_job",
+    "App", "ArgumentError", "Batch", "BrokerError", "BufferFullError", "Call", "ChildCounts",
+    "ChildFailedError", "ChildOutcome", "Children", "DeadLetter", "Debounce", "FailedJob", "Group",
+    "GroupCounts", "Interrupted", "Interruption", "Job", "JobFailedError", "JobHandle",
+    "JobNotFoundError", "JobState", "JobStatus", "Limit", "ListedJob", "NewJob", "PermanentError",
+    "Postpone", "QueenError", "Queue", "QueueCounts", "Receipt", "ReceivedMessage", "Retry",
+    "Signal", "StepError", "StepOverrunError", "StepTimeoutError", "Task", "TaskDefaults",
+    "Throttled", "UnavailableError", "UnreadMessage", "ValidationError", "WaitTimeoutError",
+    "Worker", "WorkerInfo", "__version__", "current_job",
 ]

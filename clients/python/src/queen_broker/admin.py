@@ -1,10 +1,12 @@
-"""Controls and inspects a queue."""
+"""Controls and inspects a queue and its consumer groups."""
 import asyncio
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
 from typing import TypeVar
 
 from .background import complete, wait_for
+from .groups import DeadLetter, GroupCounts, Position, time_of
+from .message import check_name
 from .options import checked
 from .producer import Producer
 from .queue_requests import QueueRequests
@@ -28,6 +30,11 @@ class Queue:
         self._producer = producer
         self._mistakes = producer.mistakes
         self._registry = registry
+
+    def group(self, name: str) -> "Group":
+        """Returns a consumer group. The queue's own counts and lists leave out named groups."""
+        check_name("the name of a group", name, 1024)
+        return Group(self, name)
 
     def pause(self) -> None:
         """No job starts until `resume`. Running jobs go on, and enqueueing works."""
@@ -95,7 +102,10 @@ class Queue:
         return await self._run_async(lambda queue: queue.workers())
 
     def retry_failed(self, *, task: str | None = None) -> int:
-        """Replays the dead letters, and returns their number. It logs each one that it skips."""
+        """Replays the dead letters, and returns their number. It logs each one that it skips.
+
+        Each returns only to the consumer group in which it died.
+        """
         return self._run(lambda queue: queue.retry_failed(task))
 
     async def retry_failed_async(self, *, task: str | None = None) -> int:
@@ -121,7 +131,55 @@ class Queue:
     def _send(self, operation: _Operation[T]) -> Future[T]:
         declared = self._registry.queues.get(self.name)
         return self._producer.call(lambda transport: operation(
-            QueueRequests(transport, self._producer.timeout, self.name, declared)))
+            QueueRequests(transport, self._producer.timeout, self.name, declared, self._mistakes)))
+
+
+@checked
+class Group:
+    """Controls one consumer group of a queue. `app.queues[name].group(name)` returns it."""
+
+    def __init__(self, queue: Queue, name: str) -> None:
+        self.name = name
+        self._mistakes = queue._mistakes
+        self._queue = queue
+
+    def counts(self) -> GroupCounts:
+        """Returns the number of messages in each state, and the group's lag."""
+        return self._queue._run(lambda queue: queue.group(self.name).counts())
+
+    async def counts_async(self) -> GroupCounts:
+        return await self._queue._run_async(lambda queue: queue.group(self.name).counts())
+
+    def dead_letters(self, *, limit: int = 100) -> list[DeadLetter]:
+        """Lists the group's dead letters, newest first."""
+        return self._queue._run(lambda queue: queue.group(self.name).dead_letters(limit))
+
+    async def dead_letters_async(self, *, limit: int = 100) -> list[DeadLetter]:
+        return await self._queue._run_async(
+            lambda queue: queue.group(self.name).dead_letters(limit))
+
+    def retry_failed(self) -> int:
+        """Appends the dead letters to their partitions for this group, and returns their number."""
+        return self._queue._run(lambda queue: queue.group(self.name).retry_failed())
+
+    async def retry_failed_async(self) -> int:
+        return await self._queue._run_async(lambda queue: queue.group(self.name).retry_failed())
+
+    def clear_failed(self) -> int:
+        """Deletes the group's dead letters, and returns their number."""
+        return self._queue._run(lambda queue: queue.group(self.name).clear_failed())
+
+    async def clear_failed_async(self) -> int:
+        return await self._queue._run_async(lambda queue: queue.group(self.name).clear_failed())
+
+    def seek(self, to: Position) -> None:
+        """Moves the group to "all", "new" or a time. Its running jobs lose their leases."""
+        time = time_of("to", to)
+        self._queue._run(lambda queue: queue.group(self.name).seek(time))
+
+    async def seek_async(self, to: Position) -> None:
+        time = time_of("to", to)
+        await self._queue._run_async(lambda queue: queue.group(self.name).seek(time))
 
 
 class Queues:

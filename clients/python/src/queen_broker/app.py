@@ -9,8 +9,10 @@ from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypedDict, TypeVar, c
 from .admin import Queues
 from .arguments import Signature
 from .background import complete
+from .batch import Batch
 from .brokers import Brokers, Tls, Token
 from .durations import Backoff, Duration, check_retries, limit
+from .groups import Position, to_subscription
 from .handle import JobHandle
 from .job import DEFAULT_TIMEOUT, Errors, Handler, Job
 from .limits import Limit, check_weights, to_options
@@ -29,6 +31,7 @@ P = ParamSpec("P")
 R = TypeVar("R")
 AnyApp = TypeVar("AnyApp", bound="App")
 OnJob = TypeVar("OnJob", bound=Callable[[Job], object])
+OnBatch = TypeVar("OnBatch", bound=Callable[[list[Job]], object])
 OnNewJob = TypeVar("OnNewJob", bound=Callable[[NewJob], object])
 OnFailure = TypeVar("OnFailure", bound=FailureHook)
 OnEvent = TypeVar("OnEvent", bound=Callable[[], object])
@@ -52,6 +55,14 @@ _TASK_DEFAULTS = TaskDefaults(queue="default", timeout=DEFAULT_TIMEOUT, retries=
 _DEFAULT: Any = object()
 
 
+def _any_arguments(**arguments: Any) -> Any:
+    """The signature with which the jobs of a batch are enqueued."""
+
+
+def _with_batch(function: Callable[..., object]) -> Callable[[Job], object]:
+    return lambda call: function(list(call.batch))
+
+
 class _Parts:
     """The constructor of App. Within one class, mypy would read it instead of `App.__new__`."""
 
@@ -69,9 +80,10 @@ class _Parts:
             raise TypeError(problems[0])
         self._track = track
         self._brokers = Brokers(url, token, tenant, tls, headers)
-        self._registry = Registry(name, self._mistakes)
-        self._producer = Producer(self._brokers, self._registry,
-                                  limit("push_timeout", push_timeout), max_buffer_bytes)
+        self._registry = Registry(name, self._mistakes,
+                                  lambda job, is_async: self._producer.prepare(job, is_async))
+        self._producer: Producer = Producer(
+            self._brokers, self._registry, limit("push_timeout", push_timeout), max_buffer_bytes)
         self.queues = Queues(self._producer, self._registry)
         """`queues[name]` returns a Queue, and declares nothing."""
 
@@ -141,6 +153,15 @@ class App(_Parts):
         at_most_once: bool = ...,
     ) -> Callable[[Callable[P, R]], Task[P, R, JobHandle[R]]]: ...
 
+    @overload
+    def task(
+        self, *, batch: Batch, queue: str = ..., name: str | None = ...,
+        timeout: Duration | None = ..., retries: int | None = ..., backoff: Backoff | None = ...,
+        expires: Duration | None = ..., key: Key | None = ..., aliases: Names = ...,
+        former_queues: Names = ..., other_queues: Names = ..., retry_on: Errors = ...,
+        no_retry_on: Errors = ..., remote: bool = ..., track: bool = ...,
+    ) -> Callable[[Callable[[list[Job]], object]], Task[..., Any, Any]]: ...
+
     def task(
         self, function: Callable[P, R] | None = None, *, queue: str = _DEFAULT,
         name: str | None = None, timeout: Duration | None = _DEFAULT,
@@ -149,6 +170,7 @@ class App(_Parts):
         key: Key | None = None, aliases: Names = (), former_queues: Names = (),
         other_queues: Names = (), retry_on: Errors = _DEFAULT, no_retry_on: Errors = _DEFAULT,
         track: bool | None = None, save_failures: bool = True, at_most_once: bool = False,
+        batch: Batch | None = None,
     ) -> Any:
         """Declares a plain or async function as a task.
 
@@ -171,11 +193,13 @@ class App(_Parts):
             retry or wait, instead of raising the same error.
         at_most_once: A tracked job that has started becomes a dead letter after any failure, crash
             or interruption, instead of starting again.
+        batch: The function takes a list of jobs, each with its `args`. If the task is tracked, it
+            may return a list with the result of each.
         """
         retries = 0 if at_most_once and retries in (_DEFAULT, None) else retries
         declare = self._declarer(
             name, remote, key, aliases, former_queues, other_queues,
-            self._track if track is None else track, save_failures, at_most_once,
+            self._track if track is None else track, save_failures, at_most_once, batch,
             **self._with_defaults(queue=queue, timeout=timeout, retries=retries, backoff=backoff,
                                   expires=expires, retry_on=retry_on, no_retry_on=no_retry_on))
         return declare if function is None else declare(function)
@@ -223,8 +247,8 @@ class App(_Parts):
     def _declarer(
         self, name: str | None, remote: bool, key: Key | None, aliases: Names, former_queues: Names,
         other_queues: Names, track: bool, save_failures: bool = True, at_most_once: bool = False,
-        is_workflow: bool = False, interruptible: bool = False, *, queue: str,
-        timeout: Duration | None, retries: int | None, backoff: Backoff | None,
+        batch: Batch | None = None, is_workflow: bool = False, interruptible: bool = False, *,
+        queue: str, timeout: Duration | None, retries: int | None, backoff: Backoff | None,
         expires: Duration | None, retry_on: Errors, no_retry_on: Errors,
     ) -> Callable[[Callable[P, R]], Task[P, R, Any]]:
         check_retries(None, backoff)
@@ -234,7 +258,8 @@ class App(_Parts):
                           for each in (retry_on, no_retry_on))
 
         def declare(function: Callable[P, R]) -> Task[P, R, Any]:
-            signature, task_name = Signature(function), name or function.__name__
+            signature = Signature(_any_arguments) if batch else Signature(function)
+            task_name = name or function.__name__
 
             def enqueued(queue: str, receipt: Receipt) -> Receipt | JobHandle[Any]:
                 if track and receipt.job_id:
@@ -243,12 +268,13 @@ class App(_Parts):
 
             arguments = Arguments(signature, is_workflow)
             handler = Handler(
-                lambda job: function(**arguments.of(job)),
+                _with_batch(function) if batch else lambda job: function(**arguments.of(job)),
                 inspect.iscoroutinefunction(function), limit("timeout", timeout), task_name, track,
                 retries, backoff, None if expires is None else limit("expires", expires),
                 is_workflow=is_workflow, decode=signature.arguments, retry_on=retried,
                 no_retry_on=fatal, saves_failures=save_failures, at_most_once=at_most_once,
-                interruptible=interruptible, mistakes=self._mistakes, find_job=self.job)
+                interruptible=interruptible, mistakes=self._mistakes, find_job=self.job,
+                batch=batch)
             queues = [queue, *other_queues]
             task = Task(task_name, queues, function, signature, handler, key, self._registry,
                         self._producer, enqueued)
@@ -290,17 +316,41 @@ class App(_Parts):
         declaration.concurrency = concurrency
         declaration.keyed |= limit_per_key is not None or bool(weights)
 
+    @overload
     def consumer(
-        self, queue: str, *, group: str | None = None, timeout: Duration | None = DEFAULT_TIMEOUT
-    ) -> Callable[[OnJob], OnJob]:
-        """Declares a handler for every message of a queue. Each `group` receives all messages."""
+        self, queue: str, *, group: str | None = ..., timeout: Duration | None = ...,
+        retries: int | None = ..., backoff: Backoff | None = ..., start: Position | None = ...,
+    ) -> Callable[[OnJob], OnJob]: ...
 
-        def declare(function: OnJob) -> OnJob:
-            is_async = inspect.iscoroutinefunction(function)
-            handler = Handler(function, is_async, limit("timeout", timeout), group=group,
-                              mistakes=self._mistakes)
+    @overload
+    def consumer(
+        self, queue: str, *, group: str | None = ..., timeout: Duration | None = ...,
+        retries: int | None = ..., backoff: Backoff | None = ..., start: Position | None = ...,
+        batch: Batch,
+    ) -> Callable[[OnBatch], OnBatch]: ...
+
+    def consumer(
+        self, queue: str, *, group: str | None = None, timeout: Duration | None = DEFAULT_TIMEOUT,
+        retries: int | None = None, backoff: Backoff | None = None, start: Position | None = None,
+        batch: Batch | None = None,
+    ) -> Any:
+        """Declares a handler for every message of a queue. Each `group` receives all messages.
+
+        timeout, retries: As for a task.
+        backoff: The default is the queue's retry delay or, if it has none, from 5 s to an hour.
+        start: Where a new group begins: "all", "new" or a time.
+        batch: The handler takes a list of jobs.
+        """
+        position = to_subscription(group, start)
+
+        def declare(function: Callable[[Any], object]) -> Callable[[Any], object]:
+            handler = Handler(
+                _with_batch(function) if batch else function, inspect.iscoroutinefunction(function),
+                limit("timeout", timeout), retries=retries, backoff=backoff, group=group,
+                mistakes=self._mistakes, batch=batch)
             self._registry.warn_if_working(f"a consumer of queue {queue}")
-            self._registry.consumers.append(Subscription(queue, group, handler))
+            self._registry.consumers.append(
+                Subscription(queue, group, handler, start=position, has_batches=bool(batch)))
             return function
 
         return declare
@@ -441,6 +491,15 @@ class _TrackingApp(App):
         remote: bool = ..., track: Literal[True] = ..., save_failures: bool = ...,
         at_most_once: bool = ...,
     ) -> Callable[[Callable[P, R]], Task[P, R, JobHandle[R]]]: ...
+
+    @overload
+    def task(
+        self, *, batch: Batch, queue: str = ..., name: str | None = ...,
+        timeout: Duration | None = ..., retries: int | None = ..., backoff: Backoff | None = ...,
+        expires: Duration | None = ..., key: Key | None = ..., aliases: Names = ...,
+        former_queues: Names = ..., other_queues: Names = ..., retry_on: Errors = ...,
+        no_retry_on: Errors = ..., remote: bool = ..., track: bool = ...,
+    ) -> Callable[[Callable[[list[Job]], object]], Task[..., Any, Any]]: ...
 
     def task(self, *args: Any, **options: Any) -> Any:
         return super().task(*args, **options)

@@ -26,6 +26,7 @@ Features = frozenset[str]
 ALL_FEATURES: Features = frozenset([
     "allJobs",
     "declarations",
+    "groups",
     "jobCounts",
     "limits",
     "liveWorkers",
@@ -205,8 +206,14 @@ def obstacle_to_declaring(is_current: bool) -> str | None:
     return None if is_current else TOO_OLD
 
 
-def counts_failures(is_current: bool, options: Mapping[str, Any]) -> bool:
-    return is_current and (options["ordering"] == "none" or options["ackMode"] == "individual")
+def counts_failures(known: Features, is_current: bool, is_cumulative: bool) -> bool:
+    """Whether pops report a message's failures."""
+    return is_current and ("groups" in known or not is_cumulative)
+
+
+def takes_retry_limit(is_current: bool) -> bool:
+    """Whether an ack's own limit replaces the queue's."""
+    return is_current
 
 
 def may_poll_settings(is_current: bool, is_ordered: bool) -> bool:

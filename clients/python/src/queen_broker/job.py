@@ -1,19 +1,25 @@
 """What a handler sees of its job, and what a worker knows of the handler."""
+import json
 import math
 import threading
-from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from contextvars import ContextVar
+from copy import copy
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
+from functools import cached_property
 from typing import Any, Literal, NamedTuple, TypeVar, overload
 
+from .arguments import to_json
 from .background import blocking
+from .batch import Batch
 from .children import Children
+from .compat import takes_retry_limit
 from .durations import MAX_WAIT, Backoff, Duration, Time, check_retries, limit
 from .errors import ArgumentError, Retry, StepError, StepOverrunError, leaves
 from .identity import Resets, idempotency_key
 from .iso import parse_time
-from .message import Call
+from .message import Call, Id, NewJob
 from .options import Mistakes, checked
 from .queues import QueueSettings
 from .states import Attempt
@@ -27,6 +33,7 @@ Interruption = Literal["timeout", "lease_lost", "shutdown", "cancelled"]
 """Why a running job is asked to stop."""
 
 DEFAULT_TIMEOUT = 3600
+MAX_EMITTED = 9999  # a transaction has at most 10,000 messages and acks
 _STEP_BACKOFF = (1, 60)
 _NO_OPTIONS = StepOptions(0, _STEP_BACKOFF, None)
 
@@ -87,7 +94,19 @@ class Job:
     """
     result: Any = field(default=None, init=False, repr=False)
     """What the handler has returned, for middleware."""
+    batch: Sequence["Job"] = field(default=(), init=False, repr=False)
+    """The jobs of a batch. Middleware and `current_job` get a copy of the first, with this list."""
     _attempt: Attempt | None = field(default=None, init=False, repr=False)
+    _failure: BaseException | None = field(default=None, init=False, repr=False)
+    _emitted: list[NewJob] | None = field(default=None, init=False, repr=False)
+    # With a factory, the constructor sets these. Adding an attribute later is slow.
+    _is_in_batch: bool = field(default_factory=bool, init=False, repr=False)
+    _has_ended: bool = field(default_factory=bool, init=False, repr=False)
+
+    @cached_property
+    def args(self) -> Any:
+        """The task's arguments as JSON, or None in a consumer."""
+        return self.payload.get("args") if self.task else None
 
     @property
     def interrupted(self) -> threading.Event:
@@ -117,6 +136,34 @@ class Job:
         Only a retry with `forget` or `restart` changes it.
         """
         return idempotency_key(self._origin, self._resets, name)
+
+    def emit(self, queue: str, payload: object, *, partition: Id | None = None,
+             headers: Mapping[str, object] | None = None) -> None:
+        """Pushes a message in the transaction that completes this job, or not at all.
+
+        partition: The default is the job's own.
+        """
+        if self.batch or self._has_ended:
+            raise RuntimeError("call emit on a job that the handler has received, before it ends")
+        self._require_no_steps()
+        emitted = vars(self).setdefault("_emitted", [])
+        if len(emitted) >= MAX_EMITTED:
+            raise ValueError(f"a job can emit at most {MAX_EMITTED} messages")
+        # The handler may change the payload afterwards.
+        emitted.append(NewJob(queue, json.loads(to_json(payload)), headers=dict(headers or {}),
+                              partition=self.partition if partition is None else partition))
+
+    def fail(self, error: BaseException | str) -> None:
+        """Treats one job of a batch as if it had raised `error`, once the handler has returned."""
+        if not self._is_in_batch or self._has_ended:
+            raise RuntimeError("fail is for the jobs of a running batch; raise the error instead")
+        self._failure = error if isinstance(error, BaseException) else Exception(error)
+
+    def _require_no_steps(self) -> None:
+        """A replay would skip the messages that a step has emitted."""
+        is_workflow = self._attempt and self._attempt.handler.is_workflow
+        if is_workflow or self._steps and self._steps.branches.reached:
+            raise StepError("a job with steps cannot emit; push the message in a step, with an id")
 
     def _time_in_payload(self, name: str) -> float | None:
         value = self.payload.get(name) if self.task else None
@@ -292,6 +339,8 @@ class Job:
         await self._tracked().wait(name, [name], time, True)
 
     def _tracked(self) -> Steps:
+        if self._is_in_batch or self.batch:
+            raise StepError("a batch handler cannot have steps or report progress")
         if self._attempt is None:
             raise StepError("only a tracked job can have steps; declare its task with app.workflow")
         if steps := self._steps:
@@ -304,7 +353,7 @@ class Job:
         """Applies the retry limits to what the job has used of them."""
         settings, self.failures = self._settings, failures
         self.last_attempt = handler.retries is not None and failures >= handler.retries
-        if handler.retries is None or not settings.counts_failures:
+        if handler.retries is None or not takes_retry_limit(settings.is_current):
             self.last_attempt |= (failures >= settings.retry_limit
                                   or 0 < settings.max_deliveries <= deliveries)
 
@@ -312,6 +361,8 @@ class Job:
         """Lets a workflow's running steps finish. Any thread may call this and `_interrupt`."""
         if self.stopping is None or reason == "cancelled":
             self.stopping = reason
+        for job in self.batch:
+            job._stop(reason)
         if self._attempt and self._attempt.handler.is_workflow:
             self._attempt.enter("stopping")
             if reason != "shutdown" and not (self._steps and self._steps.replay.operations):
@@ -326,10 +377,26 @@ class Job:
             if self._steps:
                 self._steps.functions.interrupt()
             self._attempt_interrupted.set()
+            for job in self.batch:
+                job._interrupt(interruption)
 
     def __str__(self) -> str:
         task = f" (task {self.task})" if self.task else ""
+        if len(self.batch) > 1:
+            return f"a batch of {len(self.batch)} jobs of queue {self.queue}{task}"
         return f"job {self.job_id or self.id} of queue {self.queue}{task}"
+
+
+AnyJob = TypeVar("AnyJob", bound=Job)
+
+
+def as_batch(jobs: Sequence[AnyJob]) -> AnyJob:
+    """Returns the job that stands for one call of a batch handler."""
+    call = copy(jobs[0])
+    call.batch = jobs
+    for job in jobs:
+        job._is_in_batch = True
+    return call
 
 
 CURRENT_JOB: ContextVar[Job] = ContextVar("queen_broker.job")
@@ -362,7 +429,7 @@ class DeclaredHook(NamedTuple):
     compensates: bool
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, eq=False)
 class Handler:
     run: Callable[[Job], object]
     is_async: bool
@@ -386,8 +453,14 @@ class Handler:
     retry_on: tuple[type, ...] = (BaseException,)
     no_retry_on: tuple[type, ...] = ()
     on_failure: list[DeclaredHook] = field(default_factory=list)
+    batch: Batch | None = None
 
     def __post_init__(self) -> None:
+        if not isinstance(self.batch, Batch | None):
+            raise TypeError(f"batch must be a Batch, such as Batch(100), not {self.batch!r}")
+        if self.batch and self.at_most_once:
+            raise ValueError("a task with at_most_once cannot have a batch, because the jobs of a "
+                             "batch that fails run again")
         if not self.timeout > 0:
             raise ValueError(f"timeout must be positive, not {self.timeout}")
         check_retries(self.retries, self.backoff)

@@ -1,7 +1,7 @@
 """Hooks around enqueueing and running, and the integrations that use them."""
 import inspect
 import sys
-from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import (
     AbstractAsyncContextManager,
     AbstractContextManager,
@@ -17,9 +17,12 @@ from typing import Any
 
 from . import tracing
 from .job import Job
+from .message import Message, NewJob
 
 Hook = Callable[[Any], Any]
 """Takes a NewJob or a Job, and returns a context manager, plain or async."""
+Encode = Callable[[NewJob, bool], Awaitable[Message]]
+"""Applies the hooks around enqueueing to an emitted message. Takes whether they may be async."""
 
 _NOTHING = nullcontext()
 
@@ -78,17 +81,20 @@ async def _around(hooks: Sequence[Hook], job: object, is_async: bool) -> AsyncIt
 @dataclass(frozen=True)
 class RunHooks:
     hooks: Sequence[Hook]
+    encode: Encode
     scope: Callable[[Job], AbstractContextManager[object]] = nullcontext
     """Surrounds the hooks and the log of a failure, which an error tracker turns into an event."""
 
 
-def run_hooks(declared: Sequence[Hook]) -> RunHooks:
+def run_hooks(declared: Sequence[Hook], encode: Encode) -> RunHooks:
     """Adds the hooks for the libraries that the application uses."""
     hooks: list[Hook] = [tracing.process_span] if tracing.available() else []
     if (django := sys.modules.get("django.conf")) and django.settings.configured:
         hooks.append(import_module(".django.connections", __package__).CheckedConnections)
     hooks += declared
-    return RunHooks(hooks, _sentry_scope) if "sentry_sdk" in sys.modules else RunHooks(hooks)
+    if "sentry_sdk" in sys.modules:
+        return RunHooks(hooks, encode, _sentry_scope)
+    return RunHooks(hooks, encode)
 
 
 @contextmanager

@@ -42,6 +42,7 @@ _SPELLINGS = {
     "retry_limit": "retries max_retries attempts",
     "retry_on": "autoretry_for",
     "running": "concurrency",
+    "start": "subscription_mode subscription_from auto_offset_reset",
     "task_defaults": "defaults default_job_options task_annotations",
     "timeout": "time_limit soft_time_limit",
     "timezone": "tz",
@@ -51,6 +52,7 @@ _SPELLINGS = {
 # For names that belong elsewhere.
 _ADVICE = {
     "acks_late": "a job is always acknowledged after it has run; see at_most_once",
+    "batch": "only tasks and consumers have batches, and they cannot have steps",
     "bind": "call current_job() in the task",
     **dict.fromkeys(("limit", "limiter", "rate_limit"), "set limit with app.queue"),
     "limit_per_key": "set it with app.queue",

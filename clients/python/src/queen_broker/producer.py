@@ -106,9 +106,8 @@ class Producer:
             await self.recorder.after_enqueue(is_async)
         return [await result_of(each, is_async) for each in receipts]
 
-    async def encode_child(self, job: NewJob, is_async: bool, encrypted: bool) -> Message:
-        """The hooks end when the child is encoded, because it is sent with its parent's step."""
-        job.track = True
+    async def prepare(self, job: NewJob, is_async: bool, encrypted: bool = False) -> Message:
+        """For a message that is sent with a step or an ack. The hooks end when it is encoded."""
         async with around(self._hooks(), job, is_async):
             if not self.recorder:  # the broker would create a missing queue without its options
                 await self._sender().prepare_queue(job.queue, self.timeout, is_async, encrypted)

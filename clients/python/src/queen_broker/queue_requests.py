@@ -1,6 +1,7 @@
-"""The requests behind a Queue's methods."""
+"""The requests behind the methods of a Queue and a Group."""
 import logging
 from collections.abc import AsyncIterator, Awaitable, Callable
+from datetime import datetime
 from time import monotonic
 from typing import Any
 from urllib.parse import quote, urlencode
@@ -8,8 +9,10 @@ from urllib.parse import quote, urlencode
 from . import compat
 from .arguments import to_json
 from .errors import BrokerError
+from .groups import DeadLetter, GroupCounts
 from .handle import to_status
 from .iso import parse_time
+from .options import Mistakes
 from .queue_state import NO_JOBS, ListedJob, QueueCounts, State, WorkerInfo, to_counts
 from .queues import Declaration, load_settings, queue_path
 from .transport import Transport
@@ -19,19 +22,24 @@ log = logging.getLogger(__name__)
 _MAX_PAGE = 1000  # the broker's limit
 # Stands in for every response about a declared queue that does not exist yet.
 _UNUSED = {**NO_JOBS, "pending": 0, "processing": 0, "paused": False, "jobs": [], "replayed": 0,
-           "deleted": 0, "changed": 0}
+           "deleted": 0, "changed": 0, "lagSeconds": 0}
 
 
 class QueueRequests:
     def __init__(
-        self, transport: Transport, timeout: float, name: str, declared: Declaration | None
+        self, transport: Transport, timeout: float, name: str, declared: Declaration | None,
+        mistakes: Mistakes,
     ) -> None:
+        self._mistakes = mistakes
         self._transport = transport
         self._timeout = timeout
         self._name = name
         self._declared = None if declared is None or declared.is_empty else declared
         self._path = queue_path(name)
         self._jobs_path = f"jobs/{quote(name, safe='')}"
+
+    def group(self, name: str) -> "GroupRequests":
+        return GroupRequests(self, name)
 
     async def pause(self) -> None:
         if self._declared:  # the pause must hold for the first job too
@@ -52,6 +60,7 @@ class QueueRequests:
         return int((await self._request(f"{self._path}/remove-waiting", "removed", ""))["removed"])
 
     async def counts(self) -> QueueCounts:
+        await self._point_to_groups()
         return to_counts(await compat.read_counts(self._request, self._path))
 
     async def jobs(
@@ -59,6 +68,7 @@ class QueueRequests:
     ) -> list[ListedJob]:
         if with_args:
             await self._require("allJobs", "listing jobs with their arguments")
+        await self._point_to_groups()
         jobs: list[Any] = []
         async for page in _pages(
                 lambda query: self._request(f"{self._jobs_path}?{urlencode(query)}", "jobs"),
@@ -79,14 +89,25 @@ class QueueRequests:
                 return [_to_worker(each) for each in reports if each["state"] == "live"]
 
     async def retry_failed(self, task: str | None) -> int:
-        return await self._change_all("dlq/replay", "replayed", queue=self._name, taskName=task)
+        return await self._change_all("dlq/replay", "replayed", queue=self._name, taskName=task,
+                                      toGroup=True)
 
     async def clear_failed(self, task: str | None) -> int:
+        await self._point_to_groups()
         count = await self._change_all("dlq/delete", "deleted", queue=self._name, taskName=task,
                                        consumerGroup="__QUEUE_MODE__")
         await self._change_all(self._jobs_path, "changed", action="delete", state="dead",
                                taskName=task)
         return count
+
+    async def _point_to_groups(self) -> None:
+        if self._declared and self._declared.defaults:  # it has tasks
+            return
+        found, _ = await compat.read_queue(self._transport, self._path, self._deadline())
+        if groups := found.get("consumerGroups"):
+            self._mistakes.warn(
+                f"queue {self._name} has the consumer groups {', '.join(groups)}, which its own "
+                f"counts, jobs and clear_failed leave out; use its group({groups[0]!r})")
 
     async def _require(self, feature: str, purpose: str) -> None:
         compat.require(await compat.features(self._transport, self._deadline()), feature, purpose)
@@ -112,6 +133,45 @@ class QueueRequests:
 
     def _deadline(self) -> float:
         return monotonic() + self._timeout
+
+
+class GroupRequests:
+    def __init__(self, queue: QueueRequests, name: str) -> None:
+        self._queue = queue
+        self._name = name
+        self._filter = {"queue": queue._name, "consumerGroup": name}
+
+    async def counts(self) -> GroupCounts:
+        await self._queue._require("groups", "the counts of a group")
+        found = await self._queue._request(
+            f"{self._queue._path}/counts?{urlencode({'group': self._name})}", "lagSeconds")
+        return GroupCounts(found["waiting"], found["running"], found["ready"], found["dead"],
+                           found["waiting"] + found["running"], found["lagSeconds"])
+
+    async def dead_letters(self, limit: int) -> list[DeadLetter]:
+        async def read(query: Any) -> Any:
+            page = await self._queue._request(f"dlq?{urlencode(query)}", "messages")
+            return page | page["pagination"]
+
+        found: list[Any] = []
+        async for page in _pages(read, **self._filter, limit=min(limit, _MAX_PAGE)):
+            found += page["messages"]
+            if len(found) >= limit:
+                break
+        return [DeadLetter(each["id"], each["partition"], each.get("data"), each.get("headers", {}),
+                           each["errorMessage"], each.get("errorType"),
+                           parse_time(each["failedAt"])) for each in found[:limit]]
+
+    async def retry_failed(self) -> int:
+        return await self._queue._change_all("dlq/replay", "replayed", **self._filter, toGroup=True)
+
+    async def clear_failed(self) -> int:
+        return await self._queue._change_all("dlq/delete", "deleted", **self._filter)
+
+    async def seek(self, time: datetime | None) -> None:
+        group, queue = quote(self._name, safe=""), quote(self._queue._name, safe="")
+        body = to_json({"timestamp": time.isoformat()}) if time else to_json({"toEnd": True})
+        await self._queue._request(f"consumer-groups/{group}/queues/{queue}/seek", "success", body)
 
 
 def _to_listed(job: Any) -> ListedJob:

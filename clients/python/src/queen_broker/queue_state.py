@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Literal, NamedTuple, Protocol
 
+from .groups import GroupBackend
 from .handle import JobState, JobStatus
 
 State = JobState | Literal["suspended"]
@@ -72,6 +73,7 @@ class WorkerInfo:
 
 
 class QueueBackend(Protocol):
+    def group(self, name: str) -> GroupBackend: ...
     async def pause(self) -> None: ...
     async def resume(self) -> None: ...
     async def is_paused(self) -> bool: ...

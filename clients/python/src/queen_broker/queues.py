@@ -25,6 +25,8 @@ TASK_QUEUE = {
     "retentionEnabled": True,
     "completedRetentionSeconds": 86_400,
 }
+TASK_BACKOFF = (5, 3600)
+"""The same delays in seconds, for the consumers of a queue that sets none."""
 # The broker removes these from a declaration only if the next one names their defaults.
 _NAMED_DEFAULTS = {"rateWindow": "bucket", "partitionRateWindow": "bucket", "weights": {}}
 
@@ -68,7 +70,7 @@ class QueueSettings:
     retry_limit: int = 3
     max_deliveries: int = 0
     counts_failures: bool = False
-    """Whether pops report a message's failures, and acks may have a retry limit."""
+    """Whether pops report a message's failures."""
     is_current: bool = True
     """From `compat.read_queue`, for the other functions of that module."""
     encrypted: bool = False
@@ -77,6 +79,10 @@ class QueueSettings:
     keyed: bool = False
     has_notices: bool = False
     """Whether the queue is subscribed to failure notices."""
+    cumulative: bool = True
+    has_retry_delay: bool = False
+    max_running: int = 0
+    max_in_flight: int = 0
 
 
 async def load_settings(
@@ -98,6 +104,7 @@ async def load_settings(
         response = await transport.request("configure", body, expect="options", deadline=deadline)
         if applied := options and response.get("applied"):
             log.info("queue %s has new values for %s", queue, ", ".join(applied))
+        found["unsetOptions"] = response.get("unsetOptions", ())
         return response["options"]
 
     found, is_current = await compat.read_queue(transport, queue_path(queue), deadline)
@@ -165,8 +172,11 @@ def queue_path(queue: str) -> str:
 
 def _to_settings(options: Mapping[str, Any], is_current: bool, found: Any) -> QueueSettings:
     ordered = options["ordering"] != "none"
-    counts_failures = compat.counts_failures(is_current, options)
-    return QueueSettings(ordered, options["leaseTime"], options["retryLimit"],
-                         options["maxDeliveries"], counts_failures, is_current,
-                         options.get("encryptionEnabled", False), keyed=options.get("keyed", False),
-                         has_notices=found.get("failureHooks", False))
+    return QueueSettings(
+        ordered, options["leaseTime"], options["retryLimit"], options["maxDeliveries"],
+        is_current=is_current, encrypted=options.get("encryptionEnabled", False),
+        keyed=options.get("keyed", False), has_notices=found.get("failureHooks", False),
+        cumulative=ordered and options.get("ackMode") != "individual",
+        has_retry_delay=("retryDelay" not in found.get("unsetOptions", ())
+                         or options.get("retryBackoff", 1) != 1),
+        max_running=options.get("maxRunning", 0), max_in_flight=options.get("maxInFlight", 0))

@@ -1,7 +1,7 @@
 """Everything that an application declares."""
 import inspect
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -9,7 +9,7 @@ from . import notices
 from .errors import PermanentError, UnknownTask
 from .job import DeclaredHook, Handler, task_name
 from .message import check_name, check_priority
-from .middleware import Hook
+from .middleware import Encode, Hook
 from .options import Mistakes
 from .queues import TASK_QUEUE, Declaration
 
@@ -65,6 +65,9 @@ class Subscription:
     source: str | None = None
     """If this queue has failure notices, the queue of their jobs."""
     on_failure: list[DeclaredHook] = field(default_factory=list)
+    start: Mapping[str, str] = field(default_factory=dict)
+    """The parameters of a pop that say where a new group begins."""
+    has_batches: bool = False
 
     @property
     def compensates(self) -> bool:
@@ -90,6 +93,7 @@ class Subscription:
 class Registry:
     name: str | None
     mistakes: Mistakes
+    encode: Encode
     queues: dict[str, Declaration] = field(default_factory=dict)
     task_queues: dict[str, Subscription] = field(default_factory=dict)
     consumers: list[Subscription] = field(default_factory=list)
@@ -142,6 +146,7 @@ class Registry:
             if name in handlers:
                 raise ValueError(f"queue {queue} already has a task named {name}")
             handlers[name] = handler
+        self.task_queues[queue].has_batches |= handler.batch is not None
 
     def add_hook(
         self, hooks: list[DeclaredHook], hook: Callable[[Any], object] | None, compensates: bool

@@ -69,7 +69,7 @@ class Sender:
         self, queue: str, timeout: float, is_async: bool, encrypted: bool
     ) -> None:
         """Creates a missing queue as it is declared, and encrypted for an encrypted parent."""
-        if queue not in self._checked:
+        if queue not in self._checked and queue in self._registry.queues:
             deadline = monotonic() + timeout
             await result_of(self.call(lambda _: self._create(queue, deadline, encrypted)), is_async)
 

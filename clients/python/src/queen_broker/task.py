@@ -64,7 +64,8 @@ class Task(Generic[P, R, E]):
                 raise TypeError(f"task {name} must accept {parameter.name} by keyword")
 
     def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
-        if CURRENT_JOB.get(None) or not (recorder := self._producer.recorder):
+        recorder = self._producer.recorder
+        if CURRENT_JOB.get(None) or not recorder or self._handler.batch:
             return self._function(*args, **kwargs)
         arguments = dict(zip(self._signature.parameters, args), **kwargs)
         result: R = recorder.call(self.queue, self._handler, arguments,
@@ -108,7 +109,8 @@ class Task(Generic[P, R, E]):
             job = unused.pop() if unused else self._job(args, kwargs)
             if is_invoked:
                 job.payload["invoked"] = True
-            return await self._producer.encode_child(job, is_async, encrypted)
+            job.track = True
+            return await self._producer.prepare(job, is_async, encrypted)
 
         return Call(encode, self._decode_result)
 

@@ -3,22 +3,19 @@ import asyncio
 import json
 import sys
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import Future
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from contextvars import copy_context
-from dataclasses import dataclass, field
-from datetime import datetime, timezone
 from functools import partial
 from threading import RLock
-from typing import Any, Literal
+from typing import Any
 from urllib.parse import parse_qs
 from uuid import uuid4
 
 from . import testing_loop
 from .app import App
 from .arguments import to_json
-from .children import COUNTS
 from .compat import ALL_FEATURES
 from .durations import MAX_WAIT, Duration, milliseconds
 from .errors import (
@@ -30,144 +27,23 @@ from .errors import (
     WaitTimeoutError,
     describe,
 )
-from .handle import ChildCounts, JobHandle, JobState, JobStatus
-from .job import Handler, Job
-from .memory import StoredSteps
+from .handle import JobHandle, JobStatus
+from .job import Handler, Job, as_batch
 from .message import Message, NewJob, Receipt
 from .middleware import run_hooks
 from .notices import NO_HOOK, SUFFIX
 from .producer import resolved
 from .queues import QueueSettings
-from .testing_calls import call_as_job, cancel_running
+from .registry import Subscription
+from .testing_calls import call_as_job
+from .testing_job import DUE, UNFINISHED, RecordedJob, count_children
 from .testing_queue import RecordedQueue
 from .worker.execution import Execution
-from .worker.outcome import RELEASED, Outcome, failed
+from .worker.outcome import RELEASED, Outcome, failed, is_failure
 
-_DUE = ("waiting", "retrying")
-_UNFINISHED = (*_DUE, "scheduled", "running")
+__all__ = ["RecordedJob", "Recorder", "capture"]
+
 _MAX_DEPTH = 10  # of children; the broker's limit
-
-
-@dataclass(eq=False)
-class RecordedJob:
-    """A job as the broker would have received it, and what has become of it."""
-
-    queue: str
-    task: str | None
-    payload: Any
-    id: str
-    job_id: str | None
-    partition: str | None
-    priority: int
-    delay: float
-    headers: dict[str, Any]
-    connection: object
-    state: JobState
-    attempts: int = 0
-    failures: int = 0
-    result: Any = None
-    """The return value of a tracked task, as JSON."""
-    last_error: str | None = None
-    error: BaseException | None = None
-    progress: Any = None
-    waits_for: str | None = None
-    children: dict[str, list["RecordedJob"]] = field(default_factory=dict, repr=False)
-    """By the name of their step."""
-    _outcomes: dict[str, list[Any]] = field(default_factory=dict, repr=False)
-    """Of the children, when they were joined."""
-    _list: list[Any] = field(default_factory=list, repr=False)
-    """The children that wait for the end of their list."""
-    _depth: int = field(default=0, repr=False)
-    _debounce_key: str | None = field(default=None, repr=False)
-    _exists: Callable[[], bool] = field(default=lambda: True, repr=False)
-    _error_type: str | None = field(default=None, repr=False)
-    _notice: "RecordedJob | None" = field(default=None, repr=False)
-    """Of its current ending, for the failure hooks."""
-
-    def __post_init__(self) -> None:
-        self._steps = StoredSteps(self._join)
-        self._origin = str(uuid4())
-        self._delivery: Job | None = None
-        self._overrun: str | None = None
-        """The error of a step that has not stopped after its timeout, in the current attempt."""
-        self._failure: Any = None
-        """Of an invoked child: its last error, for the parent."""
-        self._failed = self
-        """Of a notice: the job that has ended."""
-        self._compensates = False
-        """Of a notice: a hook that compensates has started."""
-        self._created_at = datetime.now(timezone.utc).isoformat()
-
-    @property
-    def args(self) -> Any:
-        """The task's arguments, as JSON."""
-        return self.payload["args"]
-
-    @property
-    def steps(self) -> dict[str, Any]:
-        """The stored values by their names, as JSON."""
-        stored = self._steps.signals | self._steps.entries
-        return {name: each["value"] for name, each in stored.items()}
-
-    def _all_children(self) -> list["RecordedJob"]:
-        return [child for each in self.children.values() for child in each]
-
-    def _join(self, name: str) -> dict[str, int] | None:
-        if (counts := _count(self.children[name])).unfinished:
-            return None
-        self._outcomes[name] = [
-            {"index": index, "queue": each.queue, "jobId": each.job_id, "outcome": each.state,
-             "result": each._failure if each.state == "dead" else each.result,
-             "error": each.last_error if each.state == "dead" else None}
-            for index, each in enumerate(self.children[name])]
-        return dict(zip(COUNTS, counts))
-
-    def _due_notice(self) -> "RecordedJob | None":
-        if self.state in ("dead", "cancelled") and not self._notice:
-            payload = {
-                "queue": self.queue, "transactionId": self.id, "jobId": self.job_id, "uid": self.id,
-                "state": self.state, "cause": "failed" if self.state == "dead" else "cancelled",
-                "attempts": self.attempts, "error": self.last_error, "errorType": self._error_type,
-                "failedStep": self._steps.failed_step, "data": self.payload, "id": self._origin}
-            name = f"notice:{self.id}"
-            self._notice = RecordedJob(self.queue + SUFFIX, None, payload, name, name, None, 0, 0,
-                                       self.headers, None, "waiting")
-            self._notice._failed = self
-        return self._notice
-
-    def _cancel(self) -> None:
-        was_running = self.state == "running"
-        if self.state in _UNFINISHED:
-            self.state, self.waits_for = "cancelled", None
-        if was_running and self._delivery:
-            cancel_running(self._delivery)
-        for child in self._all_children() if self.state != "completed" else ():
-            child._cancel()
-
-    @property
-    def _compensation(self) -> Literal["compensating", "compensated"] | None:
-        if not (self.state == "dead" and self._notice and self._notice._compensates):
-            return None
-        return "compensating" if self._notice.state in _UNFINISHED else "compensated"
-
-    def _revive(self, now: int, forget: Sequence[str] = (), children: bool = False,
-                restart: bool = False, force: bool = False) -> None:
-        if self._compensation == "compensating" or self._compensation and not (restart or force):
-            raise BrokerError("a failure hook undoes the job's steps; once it has finished, retry "
-                              "with restart or force (status 409)", 409, "conflict")
-        if restart and self._notice and self._notice.state in ("running", "scheduled", "retrying"):
-            raise BrokerError("restart the job once its hook has finished (status 409)", 409,
-                              "conflict")
-        if restart:
-            self._steps = StoredSteps(self._join, self._steps.restarts + 1)
-            self.children, self.progress = {}, None
-        self._steps.repair(list(forget), now)
-        self.state, self.failures, self._notice = "waiting", 0, None
-        for name in forget:
-            self.children.pop(name, None)
-        for child in self._all_children() if children else ():
-            if child.state == "dead" and not child._compensation:
-                child._revive(now)
 
 
 @contextmanager
@@ -193,7 +69,8 @@ class Recorder:
         self._only_due = False
         self._runs = 0  # in progress
         self._error: BaseException | None = None  # to be raised after the failure hooks
-        self._holds: set[tuple[str, str | None]] = set()  # queues and keys, until the next run
+        self._holds: set[tuple[str, str | None, str | None]] = set()
+        """Queues with their groups and keys, until the next run."""
         self._paused: set[str] = set()
         self._registry = app._registry
         self._producer = app._producer
@@ -225,20 +102,18 @@ class Recorder:
         It skips delays, but a job that is postponed or given a delay meanwhile waits for the next
         call. With `raise_errors`, it raises the error of a job that becomes a dead letter.
         """
-        hooks = run_hooks(self._registry.around_run)
+        hooks = run_hooks(self._registry.around_run, self._registry.encode)
         for recorded, execution in self._executions():
-            recorded.state = "running"
             if execution.handler.is_async:
                 outcome = _wait(execution, execution.run_async(hooks))
             else:
                 outcome = copy_context().run(execution.run, hooks, _wait)
-            self._finish(recorded, execution, outcome, raise_errors)
+            self._finish_call(recorded, execution, outcome, raise_errors)
 
     async def run_async(self, *, raise_errors: bool = True) -> None:
         """Like `run`, for async tests. Async handlers run in the caller's event loop."""
-        hooks = run_hooks(self._registry.around_run)
+        hooks = run_hooks(self._registry.around_run, self._registry.encode)
         for recorded, execution in self._executions():
-            recorded.state = "running"
             if execution.handler.is_async:
                 outcome = await asyncio.create_task(execution.run_async(hooks))
             else:
@@ -246,7 +121,7 @@ class Recorder:
                 wait = partial(_wait, loop=asyncio.get_running_loop())
                 outcome = await (asgiref.sync_to_async(execution.run)(hooks, wait) if asgiref
                                  else asyncio.to_thread(execution.run, hooks, wait))
-            self._finish(recorded, execution, outcome, raise_errors)
+            self._finish_call(recorded, execution, outcome, raise_errors)
 
     def record(self, job: NewJob, message: Message) -> Receipt:
         """The producer calls this instead of sending the job."""
@@ -299,7 +174,7 @@ class Recorder:
         return "debounceKey" not in item and bool({message_id, job_id} & self._ids) and any(
             other.queue == item["queue"] and (
                 (other.id, other.partition) == (message_id, item.get("partition"))
-                or (job_id and other.job_id == job_id and other.state in _UNFINISHED))
+                or (job_id and other.job_id == job_id and other.state in UNFINISHED))
             for other in self.enqueued)
 
     def _add(self, item: Any, task: str | None, connection: object, depth: int = 0) -> RecordedJob:
@@ -313,9 +188,10 @@ class Recorder:
         self._ids |= {job.id, job.job_id or job.id}
         return job
 
-    def _settings(self, job: RecordedJob) -> QueueSettings:
+    def _settings(self, job: RecordedJob, handler: Handler | None = None) -> QueueSettings:
         options = self._registry.queue(job.queue.removesuffix(SUFFIX)).merged
-        ordered = options.get("ordering") == "partition" and not job.queue.endswith(SUFFIX)
+        default = "partition" if handler and handler.batch else None
+        ordered = options.get("ordering", default) == "partition" and not job.queue.endswith(SUFFIX)
         return QueueSettings(ordered, counts_failures=True,
                              retry_limit=options.get("retryLimit", 3), features=ALL_FEATURES)
 
@@ -371,7 +247,7 @@ class Recorder:
             return {"status": "retried"}
         notice._compensates |= compensates
         is_late = any((each.queue, each.job_id) == (ended.queue, ended.job_id)
-                      and (each.attempts or each.waits_for or each.state not in _UNFINISHED)
+                      and (each.attempts or each.waits_for or each.state not in UNFINISHED)
                       for each in self._jobs[self._jobs.index(ended) + 1:])
         return {"status": "superseded" if is_late else "saved"}
 
@@ -397,28 +273,49 @@ class Recorder:
             if job.waits_for and job._steps.finish_waits(job._steps.suspension, self._now):
                 job.state, job.waits_for = "waiting", None
 
-    def _finish(
-        self, job: RecordedJob, execution: Execution, outcome: Outcome, raise_errors: bool
+    def _finish_call(
+        self, jobs: list[RecordedJob], execution: Execution, outcome: Outcome, raise_errors: bool
     ) -> None:
+        is_split = len(jobs) > 1 and is_failure(outcome)
+        deliveries = execution.job.batch or [execution.job]
+        for job, delivery, own in zip(jobs, deliveries, outcome.get("each", [outcome] * len(jobs))):
+            delivery._has_ended = True
+            job._max_batch = (len(jobs) + 1) // 2 if is_split else None
+            if is_split or "each" in outcome and own is RELEASED:
+                job.attempts -= 1
+                job.state = "waiting" if job.state == "running" else job.state
+            else:
+                self._finish(job, delivery, delivery._failure or execution.error, own, raise_errors)
+            self._show_groups(job._original)
+
+    def _show_groups(self, job: RecordedJob) -> None:
+        if job._copies and not self._subscription(job):
+            job._follow_groups()
+
+    def _finish(self, job: RecordedJob, delivery: Job, error: BaseException | None,
+                outcome: Outcome, raise_errors: bool) -> None:
         if job._overrun:
-            outcome, job._overrun = failed(execution.job, job._overrun, "Timeout"), None
+            outcome, job._overrun = failed(delivery, job._overrun, "Timeout"), None
         name, write = outcome.get("wait", (None, None))
         if write and "timeoutMs" in write:  # a step has postponed the job until the next run
             outcome, name, write = RELEASED, None, None
         if write and job.state == "running":
-            response = self._link(job, execution.job, "write", to_json(write)).result()
+            response = self._link(job, delivery, "write", to_json(write)).result()
             if "error" in response:
-                outcome = failed(execution.job, f"the job cannot wait for {name}: "
+                outcome = failed(delivery, f"the job cannot wait for {name}: "
                                  f"{response['error']}", "StepError", permanent=True)
             elif response["status"] != "suspended":
                 outcome = RELEASED
         status = outcome["status"]
         if hold := outcome.get("hold"):
-            self._holds.add((job.queue, None if hold == "queue" else execution.job.partition))
-        elif status == "postponed" and not name and self._settings(job).ordered:
-            self._holds.add((job.queue, execution.job.partition))
+            key = None if hold == "queue" else delivery.partition
+            self._holds.add((job.queue, job._group, key))
+        elif status == "postponed" and not name and delivery._settings.ordered:
+            self._holds.add((job.queue, job._group, delivery.partition))
         if status == "completed":
             job.state, job.result = "completed", json.loads(outcome.get("result", "null"))
+            for item in json.loads(f"[{outcome.get('emits', '')}]"):
+                self._add(item, None, None)
         elif job.state == "cancelled":
             pass
         elif status in ("postponed", "suspended"):
@@ -430,36 +327,49 @@ class Recorder:
             job.failures += 1
             job.last_error, job._error_type = outcome["error"], outcome["errorType"]
             job._failure = json.loads(outcome.get("result", "null"))
-            job.error = execution.error or JobFailedError(outcome["error"])
-            job.state = "dead" if status == "dlq" or execution.job.last_attempt else "retrying"
-            if job.state == "dead" and raise_errors and not execution.job._is_invoked:
+            job.error = error or JobFailedError(outcome["error"])
+            job.state = "dead" if status == "dlq" or delivery.last_attempt else "retrying"
+            if job.state == "dead" and raise_errors and not delivery._is_invoked:
                 self._error = self._error or job.error
 
-    def _due(self, skipped: set[RecordedJob]) -> Iterator[RecordedJob]:
-        """Yields by priority. A scan for each job would make a large fan-out quadratic."""
+    def _due(self, skipped: set[RecordedJob]) -> Iterator[tuple[RecordedJob, list[RecordedJob]]]:
+        """Yields by priority, with all jobs of the scan. A scan for each would be quadratic."""
         while True:
             self._wake()
             jobs = self.enqueued
             notices = filter(None, [job._due_notice() for job in jobs])
-            due = [job for job in [*notices, *(() if self._error else jobs)]
-                   if job.state in _DUE and job not in skipped]
+            due = [job for job in [*notices, *(() if self._error else self._with_copies(jobs))]
+                   if job.state in DUE and job not in skipped]
             if not due:
                 return
             before = len(self._jobs), self._error
-            for job in sorted(due, key=self._rank):
-                holds = self._holds & {(job.queue, None), (job.queue, job.partition or "Default")}
-                if holds or job.queue in self._paused:
+            due.sort(key=self._rank)
+            for job in due:
+                if self._is_held(job):
                     skipped.add(job)
-                while job.state in _DUE and job not in skipped and before == (
+                while job.state in DUE and job not in skipped and before == (
                         len(self._jobs), self._error):
-                    yield job
+                    yield job, due
+
+    def _with_copies(self, jobs: list[RecordedJob]) -> Iterator[RecordedJob]:
+        """Each consumer group receives the message."""
+        for job in jobs:
+            yield job
+            for each in () if job.state in ("cancelled", "removed") else self._registry.consumers:
+                if each.group and each.queue == job.queue:
+                    yield job._in_group(each.group)
+
+    def _is_held(self, job: RecordedJob) -> bool:
+        keys = (None, job.partition or "Default")
+        return (job.queue in self._paused or self._only_due and job.connection is not None
+                or any((job.queue, job._group, key) in self._holds for key in keys))
 
     def _rank(self, job: RecordedJob) -> tuple[bool, int]:
         """Hooks come first, because a job that reuses an id waits for them."""
         has_priority = job.priority and not self._settings(job).ordered
         return not job.queue.endswith(SUFFIX), -job.priority if has_priority else 0
 
-    def _executions(self) -> Iterator[tuple[RecordedJob, Execution]]:
+    def _executions(self) -> Iterator[tuple[list[RecordedJob], Execution]]:
         self._holds = self._holds if self._only_due else set()
         self._runs += 1
         try:
@@ -470,46 +380,63 @@ class Recorder:
         if error:
             raise error
 
-    def _deliveries(self) -> Iterator[tuple[RecordedJob, Execution]]:
+    def _deliveries(self) -> Iterator[tuple[list[RecordedJob], Execution]]:
         current = set(self.enqueued)
-        skipped = {job for job in current if self._only_due and job.connection is not None}
+        skipped: set[RecordedJob] = set()
         notices = filter(None, (each._notice for each in self._jobs))
-        for job in () if self._only_due else [*self._jobs, *notices]:
+        for job in () if self._only_due else [*self._with_copies(self._jobs), *notices]:
             if job._debounce_key and job not in current:
                 job._exists = lambda: False
             job._debounce_key = None  # a later call causes another run
             if job.state == "scheduled" and not job.waits_for:
                 job.state = "waiting"
-        for job in self._due(skipped):
-            subscriptions = [s for s in self._registry.subscriptions if s.queue == job.queue]
-            try:
-                handlers = [each.route(job.payload) for each in subscriptions]
-            except UnknownTask:
-                handlers = []
-            if not handlers or handlers[0] is NO_HOOK:  # another program runs it
-                skipped.add(job)
+        for first, due in self._due(skipped):
+            if not (handler := self._handler(first)):  # another program runs it
+                skipped.add(first)
                 continue
-            job.attempts += 1
-            for handler in handlers:  # each consumer group receives the message
-                delivery = self._delivery(job, handler, json.loads(json.dumps(job.payload)))
-                yield job, Execution(delivery, handler, partial(self._link, job))
-                if job.state != "completed":
-                    break
+            jobs = self._batch(first, handler, due) if handler.batch else [first]
+            for job in jobs:
+                job.state, job.attempts = "running", job.attempts + 1
+            deliveries = [self._delivery(job, handler, json.loads(json.dumps(job.payload)))
+                          for job in jobs]
+            call = as_batch(deliveries) if handler.batch else deliveries[0]
+            yield jobs, Execution(call, handler, partial(self._link, first))
+
+    def _subscription(self, job: RecordedJob) -> Subscription | None:
+        return next((each for each in self._registry.subscriptions
+                     if (each.queue, each.group or None) == (job.queue, job._group)), None)
+
+    def _handler(self, job: RecordedJob) -> Handler | None:
+        with suppress(UnknownTask):
+            if (subscription := self._subscription(job)) and (
+                    handler := subscription.route(job.payload)) is not NO_HOOK:
+                return handler
+        return None
+
+    def _batch(
+        self, first: RecordedJob, handler: Handler, due: list[RecordedJob]
+    ) -> list[RecordedJob]:
+        assert handler.batch
+        jobs, stopped_partitions = [], set()
+        for job in due[due.index(first):]:
+            if (job.queue, job._group) != (first.queue, first._group) or job.state not in DUE:
+                continue
+            if self._handler(job) is not handler or job._max_batch != first._max_batch:
+                stopped_partitions.update([job.partition] * self._settings(job, handler).ordered)
+            elif job.partition not in stopped_partitions and not self._is_held(job):
+                jobs.append(job)
+            if len(jobs) == (first._max_batch or handler.batch.size):
+                break
+        return jobs or [first]
 
     def _delivery(self, job: RecordedJob, handler: Handler, payload: Any) -> Job:
         delivery = job._delivery = Job(
             job.id, job.queue, job.partition or "Default", payload, job.headers, job.attempts,
             job.job_id, handler.task,
             has_steps=not job._steps.is_empty, _origin=job._origin,
-            _settings=self._settings(job), _created_at=job._created_at)
+            _settings=self._settings(job, handler), _created_at=job._created_at)
         delivery._count(handler, job.failures, job.attempts)
         return delivery
-
-
-def _count(jobs: list[RecordedJob]) -> ChildCounts:
-    states = Counter[str](job.state for job in jobs)
-    finished = [states[each] for each in COUNTS[1:]]
-    return ChildCounts._make([len(jobs), *finished, len(jobs) - sum(finished)])
 
 
 def _wait(
@@ -535,7 +462,7 @@ class _RecordedHandle(JobHandle[Any]):
             job.state, job.attempts, job.result, job.last_error, progress=job.progress,
             waits_for=job.waits_for, suspended=bool(job.waits_for),
             failed_step=job._steps.failed_step,
-            children=_count(job._all_children()) if job.children else None,
+            children=count_children(job._all_children()) if job.children else None,
             job_id=job.job_id, task=job.task, compensation=job._compensation,
             hook_ran=bool(job._notice and job._notice.state != "waiting")))
 
@@ -545,7 +472,7 @@ class _RecordedHandle(JobHandle[Any]):
     def _post(self, route: str, name: str, body: str) -> Future[bool]:
         job, sent, now = self._job(), json.loads(body), self.recorder._now
         if route == "messages":
-            stored = job._steps.send(name, sent, now, job.state not in _UNFINISHED)
+            stored = job._steps.send(name, sent, now, job.state not in UNFINISHED)
         elif job.state in ("completed", "cancelled", "removed"):
             raise BrokerError(f"{self} is {job.state} (status 409)", 409, "conflict")
         else:
@@ -559,23 +486,23 @@ class _RecordedHandle(JobHandle[Any]):
             job._cancel()
         elif job.state == "dead":
             job._revive(self.recorder._now, **(repair or {}))
-        elif job.state in ("scheduled", *_DUE) and not job.waits_for and not repair:
+        elif job.state in ("scheduled", *DUE) and not job.waits_for and not repair:
             job.state = "waiting"
         else:
             raise BrokerError(f"{self} is {job.state} (status 409)", 409, "conflict")
         return self._status()
 
     def _wait(self, timeout: Duration | None) -> JobStatus:
-        if self._job().state in _UNFINISHED:
+        if self._job().state in UNFINISHED:
             self.recorder.run(raise_errors=False)
         return self._finished()
 
     async def _wait_async(self, timeout: Duration | None) -> JobStatus:
-        if self._job().state in _UNFINISHED:
+        if self._job().state in UNFINISHED:
             await self.recorder.run_async(raise_errors=False)
         return self._finished()
 
     def _finished(self) -> JobStatus:
-        if (state := self._job().state) in _UNFINISHED:
+        if (state := self._job().state) in UNFINISHED:
             raise WaitTimeoutError(f"{self} is still {state}")
         return self._status().result()

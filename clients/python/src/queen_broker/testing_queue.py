@@ -1,18 +1,26 @@
-"""A Queue's methods in the test mode, where they act on the recorded jobs."""
+"""The methods of a Queue and a Group in the test mode, where they act on the recorded jobs."""
 from collections import Counter
+from datetime import datetime
 from typing import TYPE_CHECKING
 
-from .handle import JobStatus
+from .groups import DeadLetter, GroupCounts
+from .handle import JobState, JobStatus
+from .iso import parse_time
 from .queue_state import NO_JOBS, ListedJob, QueueCounts, State, WorkerInfo, to_counts
+from .testing_job import DUE, UNFINISHED, RecordedJob
 
 if TYPE_CHECKING:
-    from .testing import RecordedJob, Recorder
+    from .testing import Recorder
 
 
 class RecordedQueue:
     def __init__(self, recorder: "Recorder", name: str) -> None:
         self._recorder = recorder
         self._name = name
+
+    def group(self, name: str) -> "RecordedGroup":
+        return RecordedGroup(self._recorder, name, [
+            job for job in self._select() if job.state not in ("cancelled", "removed")])
 
     async def pause(self) -> None:
         self._recorder._paused.add(self._name)
@@ -51,36 +59,74 @@ class RecordedQueue:
         return []
 
     async def retry_failed(self, task: str | None) -> int:
+        groups = {name for job in self._select() for name in job._copies if task is None}
+        count = sum([await self.group(name).retry_failed() for name in groups])
         dead = [job for job in self._select("dead", task) if not job._compensation]
         for job in dead:
             job._revive(self._recorder._now)
-        return len(dead)
+        return count + len(dead)
 
     async def clear_failed(self, task: str | None) -> int:
         for job in (dead := self._select("dead", task)):
             job._exists = lambda: False
         return len(dead)
 
-    def _status(self, job: "RecordedJob") -> JobStatus:
+    def _status(self, job: RecordedJob) -> JobStatus:
         if job.job_id:
             return self._recorder.handle(self._name, job.job_id).status()
         return JobStatus(job.state, job.attempts, last_error=job.last_error, task=job.task)
 
-    def _select(self, state: State | None = None, task: str | None = None) -> list["RecordedJob"]:
+    def _select(self, state: State | None = None, task: str | None = None) -> list[RecordedJob]:
         return [job for job in self._recorder.enqueued
                 if job.queue == self._name and task in (None, job.task)
                 and state in (None, job.state, _listed_state(job))]
 
 
-def _is_kept(job: "RecordedJob") -> bool:
+class RecordedGroup:
+    def __init__(self, recorder: "Recorder", name: str, jobs: list[RecordedJob]) -> None:
+        self._recorder = recorder
+        self._jobs = [job._in_group(name) for job in jobs]
+        self._dead = [job for job in self._jobs if job.state == "dead"]
+
+    async def counts(self) -> GroupCounts:
+        lag, ready, running = (sum(job.state in states for job in self._jobs)
+                               for states in (UNFINISHED, DUE, ["running"]))
+        return GroupCounts(lag - running, running, ready, len(self._dead), lag, 0)
+
+    async def dead_letters(self, limit: int) -> list[DeadLetter]:
+        return [DeadLetter(job.id, job.partition or "Default", job.payload, job.headers,
+                           job.last_error, job._error_type, parse_time(job._created_at))
+                for job in self._dead[::-1][:limit]]
+
+    async def retry_failed(self) -> int:
+        return self._move(self._dead, "waiting")
+
+    async def clear_failed(self) -> int:
+        return self._move(self._dead, "completed")
+
+    async def seek(self, time: datetime | None) -> None:
+        for job in self._jobs:
+            if time and parse_time(job._created_at) >= time:
+                self._move([job], "waiting")
+            elif job.state != "dead":
+                self._move([job], "completed")
+
+    def _move(self, jobs: list[RecordedJob], state: JobState) -> int:
+        for job in jobs:
+            job.state, job.attempts, job.failures = state, 0, 0
+            self._recorder._show_groups(job._original)
+        return len(jobs)
+
+
+def _is_kept(job: RecordedJob) -> bool:
     return bool(job.job_id) or job.state not in ("completed", "cancelled", "removed")
 
 
-def _listed_state(job: "RecordedJob") -> State:
+def _listed_state(job: RecordedJob) -> State:
     return "suspended" if job.waits_for else job.state
 
 
-def _remove(jobs: list["RecordedJob"]) -> int:
+def _remove(jobs: list[RecordedJob]) -> int:
     for job in jobs:
         job.state, job.waits_for = "removed", None
     return len(jobs)

@@ -1,6 +1,6 @@
 """Hooks that create spans, if the application has OpenTelemetry's API."""
 import logging
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import cache
 from importlib import import_module
@@ -50,14 +50,22 @@ def send_span(job: NewJob) -> Iterator[None]:
 @contextmanager
 def process_span(job: "Job") -> Iterator[None]:
     api = _api()
-    carrier = {key: value for key, value in job.headers.items() if isinstance(value, str)}
-    token = api.context.attach(api.propagate.extract(carrier, api.context.Context()))
+    # A span has one parent, so that of a batch links to its producers instead.
+    producers = (api.trace.get_current_span(_context_of(each)).get_span_context()
+                 for each in job.batch)
+    links = [api.trace.Link(each) for each in producers if each.is_valid]
+    token = api.context.attach(api.context.Context() if job.batch else _context_of(job))
     try:
-        with _span("process", api.trace.SpanKind.CONSUMER, job):
+        with _span("process", api.trace.SpanKind.CONSUMER, job, len(job.batch), links):
             vars(job)["_trace"] = api.context.get_current()
             yield
     finally:
         api.context.detach(token)
+
+
+def _context_of(job: "Job") -> Any:
+    carrier = {key: value for key, value in job.headers.items() if isinstance(value, str)}
+    return _api().propagate.extract(carrier, _api().context.Context())
 
 
 def step_span(job: "Job", step: Operation) -> AbstractContextManager[None]:
@@ -98,18 +106,21 @@ def in_trace_of(job: "Job") -> Iterator[None]:
 
 
 @contextmanager
-def _span(operation: str, kind: object, job: "Job | NewJob") -> Iterator[None]:
+def _span(operation: str, kind: object, job: "Job | NewJob", batch_size: int = 0,
+          links: Sequence[object] = ()) -> Iterator[None]:
+    subject: dict[str, object] = ({"messaging.batch.message_count": batch_size} if batch_size
+                                  else {"messaging.message.id": str(job.id)})
     attributes = {
         "messaging.system": "queen",
         "messaging.operation.name": operation,
         "messaging.operation.type": operation,
         "messaging.destination.name": job.queue,
-        "messaging.message.id": str(job.id),
+        **subject,
         **({"queen.task.name": job.task} if job.task else {}),
     }
     with _api().tracer.start_as_current_span(
         " ".join(filter(None, (operation, job.queue, job.task))), kind=kind, attributes=attributes,
-        record_exception=False, set_status_on_exception=False,
+        links=links, record_exception=False, set_status_on_exception=False,
     ) as span:
         try:
             yield

@@ -85,6 +85,7 @@ class Transport:
         self, path: str, body: str | None = None, *, expect: str | None, method: str | None = None,
         deadline: float = math.inf, wait: float = 0, max_pause: float = _MAX_RETRY_AFTER,
         on_headers: Callable[[], None] | None = None, must_wait: Callable[[], bool] | None = None,
+        read: Callable[[str], Any] | None = None,
     ) -> Any:
         """Returns the parsed response, or None for 204. Raises BrokerError or UnavailableError.
 
@@ -96,6 +97,7 @@ class Transport:
         max_pause: The longest Retry-After that is obeyed.
         on_headers: Called when a response begins to arrive.
         must_wait: No attempt is made while it returns true.
+        read: Replaces `parse` for a successful response.
         """
         addresses = self._brokers.addresses
         path = path if path.startswith("/") else f"/api/v1/{path}"
@@ -107,7 +109,8 @@ class Transport:
             broker = self._current
             address = addresses[broker]
             timeout = wait + min(max(deadline - monotonic(), _MIN_ATTEMPT), _MAX_ATTEMPT)
-            send = partial(self._send, address, method, path, body, expect, timeout, on_headers)
+            send = partial(self._send, address, method, path, body, expect, timeout, on_headers,
+                           read or parse)
             try:
                 permit: Any = nullcontext() if wait else self._permits
                 async with permit:
@@ -171,7 +174,8 @@ class Transport:
 
     async def _send(
         self, address: Address, method: str, path: str, body: str | None, expect: str | None,
-        timeout: float, on_headers: Callable[[], None] | None, token: str | None,
+        timeout: float, on_headers: Callable[[], None] | None, read: Callable[[str], Any],
+        token: str | None,
     ) -> Any:
         data = None if body is None else body.encode()
         # A download may take any time while it makes progress. aiohttp does not report the
@@ -188,7 +192,7 @@ class Transport:
             text = (await response.read()).decode(errors="replace")
         if response.status == 204 and expect == "messages":
             return None
-        value = _parse(text)
+        value = read(text) if response.status < 300 else parse(text)
         if response.status >= 300 or not _has(value, expect):
             raise _to_error(response.status, value, text, response.headers.get("Retry-After", ""))
         # For example, the queue's mode does not allow a priority or a job id.
@@ -198,7 +202,7 @@ class Transport:
         return value
 
 
-def _parse(text: str) -> Any:
+def parse(text: str) -> Any:
     try:
         return json.loads(text)
     except json.JSONDecodeError:

@@ -1,6 +1,6 @@
 // Sends the children of a step, and reads their outcomes.
 import { randomUUID } from 'node:crypto';
-import { MAX_CHARACTERS, MAX_ITEMS, takeBatch } from '../batch.js';
+import { MAX_CHARACTERS, MAX_ITEMS, takeBatch } from '../request-size.js';
 import { ChildFailedError, StepError } from '../errors.js';
 import type { Call, ChildOutcome } from './api.js';
 import { members, type ChildRow, type StepRequest, type StepResponse } from './protocol.js';

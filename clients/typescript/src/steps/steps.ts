@@ -69,6 +69,11 @@ export class Steps {
     if (job.interruption) this.interrupt();
   }
 
+  /** Whether the handler has reached a step or a wait. */
+  get isUsed(): boolean {
+    return this.#reached.size > 0;
+  }
+
   /** Follows the job's interruption. */
   interrupt(): void {
     this.replay.enter('halted');

@@ -1,11 +1,19 @@
-import type { Saved } from '../arguments.js';
+import { toJson, type Saved } from '../arguments.js';
 import { StepDialect, type Features } from '../compat.js';
 import type { Duration, Time } from '../durations.js';
-import { describe, lacksKey } from '../errors.js';
+import { describe, lacksKey, StepError } from '../errors.js';
 import { idempotencyKey, type MessageIds, type Resets } from '../identity.js';
-import { Interrupted, type Handler, type Interruption, type Job } from '../job.js';
-import type { Logger } from '../logger.js';
-import { PROGRESS, STEP, WAIT } from '../option-tables.js';
+import {
+  Interrupted,
+  type BatchJob,
+  type EmitOptions,
+  type Handler,
+  type Interruption,
+  type Job,
+  type RunningJob,
+} from '../job.js';
+import { reject, type Logger } from '../logger.js';
+import { EMIT, PROGRESS, STEP, WAIT } from '../option-tables.js';
 import { checkOptions, toMs } from '../options.js';
 import type {
   Call,
@@ -24,6 +32,9 @@ import type { Envelope } from '../task-queue.js';
 
 /** How long an interrupted handler may take to return before the worker stops waiting for it. A guess. */
 export const INTERRUPT_MS = 3000;
+
+/** A transaction has at most 10,000 messages and acks. */
+const MAX_EMITTED = 9999;
 
 /** A message in the response to a pop. */
 export interface PoppedMessage extends MessageIds {
@@ -48,14 +59,23 @@ export function isFirstStart({ deliveryAttempt, hasSteps }: PoppedMessage): bool
 }
 
 /** A job as plain data, which another process can receive. */
-export type JobData = Omit<Job, 'signal' | 'enqueuedAt' | 'idempotencyKey' | keyof JobSteps> &
+export type JobData = Omit<Job, 'signal' | 'enqueuedAt' | 'idempotencyKey' | 'batch' | keyof JobSteps> &
   Pick<
     Attempt,
-    'messageId' | 'origin' | 'enqueued' | 'hasSteps' | 'hasRetries' | 'features' | 'isWorkflow' | 'finishesSteps'
-  >;
+    | 'messageId'
+    | 'origin'
+    | 'enqueued'
+    | 'hasSteps'
+    | 'hasRetries'
+    | 'features'
+    | 'isWorkflow'
+    | 'finishesSteps'
+    | 'isOrdered'
+    | 'hasRetryDelay'
+  > & { readonly batch?: readonly JobData[] };
 
 /** One attempt to run a job. Handlers see it as a `Job`. */
-export class Attempt implements Job {
+export class Attempt implements RunningJob, BatchJob {
   readonly id: string;
   /** The broker's id of the job's first message. */
   readonly origin?: string;
@@ -80,6 +100,18 @@ export class Attempt implements Job {
   readonly isWorkflow: boolean;
   /** Whether running steps have the grace period after a cancellation or a lost lease. */
   readonly finishesSteps: boolean;
+  readonly isOrdered: boolean;
+  /** Whether the queue sets a retry delay. */
+  readonly hasRetryDelay: boolean;
+  declare batch?: readonly Attempt[];
+  declare args: unknown;
+  /** The argument of `fail`. */
+  declare failure?: { readonly error: unknown };
+  /** Whether a batch's handler has not received this job, because its arguments or a predecessor's are invalid. */
+  declare isLeftOut?: true;
+  /** `payload` is JSON, and `item` is set when the middleware has seen the message. */
+  declare emitted?: { queue: string; payload: string; options: EmitOptions; item?: string }[];
+  hasEnded = false;
   stopping?: Interruption;
   interruption?: Interruption;
   /** The error of a step that has not stopped after its timeout. */
@@ -89,6 +121,8 @@ export class Attempt implements Job {
   readonly #link: StepLink;
   #log!: Logger;
   #handler!: Handler;
+  /** The job that stands for the call of this job's batch. */
+  #call?: Attempt;
   #resets?: Resets;
   #steps?: Steps;
   #dialect?: StepDialect;
@@ -114,7 +148,17 @@ export class Attempt implements Job {
     this.features = data.features;
     this.isWorkflow = data.isWorkflow;
     this.finishesSteps = data.finishesSteps;
+    this.isOrdered = data.isOrdered;
+    this.hasRetryDelay = data.hasRetryDelay;
     this.#link = link;
+  }
+
+  /** Returns the job that stands for one call of a batch handler. */
+  static ofBatch(jobs: readonly Attempt[]): Attempt {
+    const call = new Attempt({ ...jobs[0]!, hasSteps: undefined }, jobs[0]!.#link);
+    call.batch = jobs;
+    for (const job of jobs) job.#call = call;
+    return call;
   }
 
   /** Undefined until a task's handler uses steps, unless the job has some. */
@@ -140,7 +184,7 @@ export class Attempt implements Job {
   }
 
   get signal(): AbortSignal {
-    return this.#steps?.functions.signal ?? this.attemptSignal;
+    return this.#steps?.functions.signal ?? (this.#call ?? this).attemptSignal;
   }
 
   /** The signal that `signal` returns outside a step with a timeout. */
@@ -150,6 +194,31 @@ export class Attempt implements Job {
 
   idempotencyKey(name: string): string {
     return idempotencyKey(this.origin, this.#resets, name);
+  }
+
+  emit(queue: string, payload: unknown, given: EmitOptions = {}): void {
+    const call = this.#call ?? this;
+    if (this.batch || call.hasEnded)
+      throw new Error('call emit on a job that the handler has received, before it ends');
+    this.requireNoSteps();
+    const { partition = this.partition, headers } = checkOptions('emit', given, EMIT, reject);
+    if ((this.emitted ??= []).length >= MAX_EMITTED)
+      throw new RangeError(`a job can emit at most ${MAX_EMITTED} messages`);
+    // The handler may change the payload afterwards.
+    const options = { partition, headers: { ...headers } };
+    this.emitted.push({ queue, payload: toJson(payload ?? null, queue, call.#handler.warn), options });
+  }
+
+  fail(error: unknown): void {
+    if (!this.#call || this.#call.hasEnded)
+      throw new Error('fail is for the jobs of a running batch; throw the error instead');
+    this.failure = { error: typeof error === 'string' ? new Error(error) : error };
+  }
+
+  /** A replay would skip the messages that a step has emitted. */
+  requireNoSteps(): void {
+    if (!this.isWorkflow && !this.#steps?.isUsed) return;
+    throw new StepError('a job with steps cannot emit; push the message in a step, with an id');
   }
 
   /** Must be called in the handler's process before the handler is. */
@@ -199,7 +268,7 @@ export class Attempt implements Job {
   }
 
   progress(value: unknown, options?: ProgressOptions): Promise<void> {
-    const wait = checkOptions('progress', options, PROGRESS, this.#handler.warn)?.wait ?? false;
+    const wait = checkOptions('progress', options, PROGRESS, (this.#call ?? this).#handler.warn)?.wait ?? false;
     const written = this.#withSteps((steps) => steps.progress(value, wait));
     // A handler need not await it.
     written.catch((error: unknown) => {
@@ -233,6 +302,7 @@ export class Attempt implements Job {
   /** A workflow then ends when its running steps have. */
   askToStop(reason: Interruption): void {
     if (!this.stopping || reason === 'cancelled') this.stopping = reason;
+    for (const job of this.batch ?? []) job.stopping = this.stopping;
     if (this.isWorkflow) this.#steps?.replay.enter('stopping');
   }
 
@@ -244,13 +314,16 @@ export class Attempt implements Job {
 
   interrupt(interruption: Interruption): void {
     this.stopping ??= interruption;
+    for (const job of this.batch ?? []) job.stopping = this.stopping;
     this.interruption ??= interruption;
     (this.#controller ??= new AbortController()).abort(new Interrupted(interruption));
     this.#steps?.interrupt();
   }
 
   toString(): string {
-    return `job ${this.jobId ?? this.id} of ${this.task === undefined ? '' : `task ${this.task} in `}queue ${this.queue}`;
+    const size = this.batch?.length ?? 1;
+    const subject = size > 1 ? `a batch of ${size} jobs` : `job ${this.jobId ?? this.id}`;
+    return `${subject} of ${this.task === undefined ? '' : `task ${this.task} in `}queue ${this.queue}`;
   }
 
   #timeoutOf(method: string, options?: WaitOptions): number | undefined {
@@ -259,6 +332,7 @@ export class Attempt implements Job {
 
   /** A handler may await an operation long after it has failed, or never. That must not end the process. */
   #withSteps<Result>(operation: (steps: Steps) => Promise<Result>): Promise<Result> {
+    if (this.#call ?? this.batch) throw new StepError('a batch handler cannot have steps or report progress');
     const result = operation((this.#steps ??= new Steps(this, this.#log, this.#handler)));
     result.catch(() => undefined);
     return result;

@@ -3,7 +3,7 @@ import { Worker as Thread } from 'node:worker_threads';
 import { QueenError, report } from '../errors.js';
 import type { Internals } from '../internals.js';
 import type { Interruption } from '../job.js';
-import type { StepRequest, StepResponse } from '../steps/protocol.js';
+import type { StepLink, StepRequest, StepResponse } from '../steps/protocol.js';
 import { Attempt, type JobData } from './attempt.js';
 import { Channel } from './channel.js';
 import { execute } from './execution.js';
@@ -70,14 +70,16 @@ export async function serveSupervisor(app: Internals, maxMemoryMb = 0): Promise<
   const api: ChildApi = {
     async run(data, group) {
       // A handler may outlive its job, and must not write to the next one.
-      const job: Attempt = new Attempt(data, async (...request) =>
-        job === current ? supervisor.call('step', ...request) : { status: 'lost' },
-      );
+      const link: StepLink = async (...request) =>
+        job === current ? supervisor.call('step', ...request) : { status: 'lost' };
+      const job: Attempt = data.batch
+        ? Attempt.ofBatch(data.batch.map((each) => new Attempt(each, link)))
+        : new Attempt(data, link);
       current = job;
       const subscription = registry.subscriptions.find(
         (each) => each.queue === job.queue && (each.group ?? '') === group,
       );
-      const handler = subscription?.handlerOf(job.task, job.payload);
+      const handler = subscription?.handlerOf(job.task, job.payload, job.hasRetryDelay);
       if (!handler) throw new QueenError('a child process has no handler for the job; its code may have changed');
       const outcome = await new Promise<Outcome>((resolve) => execute(app, job, handler, resolve));
       current = undefined;

@@ -11,15 +11,9 @@ import type { Envelope } from '../task-queue.js';
 import { within } from '../time.js';
 import { runAtMostOnce } from './at-most-once.js';
 import { Attempt, INTERRUPT_MS, isFirstStart, type PoppedMessage } from './attempt.js';
-import {
-  COMPLETED,
-  completedWith,
-  outcomeOf,
-  RELEASED,
-  UNDECRYPTABLE,
-  withSavedError,
-  type Outcome,
-} from './outcome.js';
+import { outcomesOf } from './batch-call.js';
+import { completion, encodeEmitted, failureOf } from './endings.js';
+import { COMPLETED, RELEASED, UNDECRYPTABLE, type Outcome } from './outcome.js';
 
 /** The `errorType` of a job that is postponed because a newer worker may know its task. */
 export const UNKNOWN_TASK = 'UnknownTask';
@@ -48,12 +42,13 @@ export function admit(
   } catch (error) {
     outcome = { status: 'dlq', error: describe(error), errorType: 'InvalidPayload' };
   }
-  const handler = subscription.handlerOf(task, message.data);
+  const { hasRetryDelay = false } = settings;
+  const handler = subscription.handlerOf(task, message.data, hasRetryDelay);
   const { retries, expiresMs } = handler?.policy ?? {};
   const envelope = (handler && subscription.taskOf ? message.data : {}) as Partial<Envelope>;
   const { enqueuedAt, expiresAt, expiresInMs } = envelope;
   const attempt = message.deliveryAttempt;
-  const failures = message.failures ?? (countsFailures(settings) ? 0 : attempt - 1);
+  const failures = message.failures ?? (countsFailures(features, settings) ? 0 : attempt - 1);
   const outOfDeliveries = retries === undefined && settings.maxDeliveries > 0 && attempt >= settings.maxDeliveries;
   const data = {
     id: message.originalTransactionId ?? message.transactionId,
@@ -72,6 +67,8 @@ export function admit(
     hasSteps: message.hasSteps,
     hasRetries: retries === undefined ? settings.retryLimit > 0 && settings.maxDeliveries !== 1 : retries > 0,
     features,
+    isOrdered: settings.ordering !== 'none',
+    hasRetryDelay,
     isWorkflow: handler?.workflow !== undefined,
     finishesSteps: handler?.workflow !== undefined && !handler.policy.interruptible,
   };
@@ -119,7 +116,7 @@ export function execute(app: Internals, job: Attempt, handler: Handler, done: Do
 
 /** Calls a handler through the middleware. A callback reports the end one microtask sooner than a promise would. */
 export function callHandler(
-  { registry: { aroundRun }, log }: Internals,
+  { registry: { aroundRun }, producer, log }: Internals,
   job: Attempt,
   handler: Handler,
   done: Done,
@@ -130,17 +127,28 @@ export function callHandler(
     if (job.steps) void job.steps.finish(ending, error).then((outcome) => done(outcome, error));
     else done(ending, error);
   };
-  const succeed = (result: unknown) =>
-    end((handler.storesResult && job.jobId !== undefined) || job.isInvoked ? completedWith(result) : COMPLETED);
   const fail = (error: unknown) => {
-    if (job.interruption) return end(RELEASED, error); // a handler that stops because it is interrupted has not failed
-    const outcome = outcomeOf(error, handler, job.failures);
-    end(job.isInvoked ? withSavedError(outcome, error) : outcome, error);
+    job.hasEnded = true;
+    // A handler that stops because it is interrupted has not failed.
+    end(job.interruption ? RELEASED : failureOf(job, handler, error), error);
+  };
+  const complete = (result: unknown): Outcome =>
+    job.batch
+      ? { status: 'completed', each: outcomesOf(job.batch, handler, result) }
+      : completion(job, handler, result);
+  const succeed = (result: unknown) => {
+    job.hasEnded = true;
+    if (!job.emitted && !job.batch) return end(complete(result));
+    encodeEmitted(producer, job)
+      .then(() => complete(result))
+      .then(end, fail);
   };
   // Middleware must not take a suspension for a failure.
   const run = async () => {
     try {
-      return await (workflow ? job.steps!.run(() => handler.run(job)) : handler.run(job));
+      const result = await (workflow ? job.steps!.run(() => handler.run(job)) : handler.run(job));
+      if (job.emitted ?? job.batch) await encodeEmitted(producer, job); // in the middleware's context
+      return result;
     } catch (error) {
       if (job.steps?.replay.halted?.outcome?.status !== 'postponed') throw error;
       return undefined;

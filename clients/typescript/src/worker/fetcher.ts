@@ -1,15 +1,16 @@
 // Pops the jobs of one subscription as its pool has room for them.
 import { ackFields, mayPollSettings } from '../compat.js';
 import { BrokerError, describe } from '../errors.js';
-import { IMPLICIT_QUEUE, type Queues } from '../queues.js';
+import { MAX_BATCH_SIZE } from '../job.js';
+import { IMPLICIT_QUEUE, isCumulative, type Queues } from '../queues.js';
 import { now, pause } from '../time.js';
 import type { Drain } from './drain.js';
 import type { Isolation } from './isolation.js';
-import type { Delivery, Popped, Refill } from './keeper/client.js';
+import type { Delivery, Popped, Refill, Sequence } from './keeper/client.js';
 import type { PopRequest } from './keeper/protocol.js';
-import type { Pool, Sequence, Shared } from './pool.js';
+import type { Pool, Shared } from './pool.js';
+import { MAX_POP } from './prefetch.js';
 
-const MAX_BATCH = 1000;
 const MAX_PARTITIONS = 64; // as the broker's autopilot
 const MAX_LEASE_SECONDS = 604_800; // the broker's limit
 // These are guesses.
@@ -24,7 +25,7 @@ export class Fetcher {
   readonly #pool: Pool;
   readonly #isolation?: Isolation;
   readonly #drain?: Drain;
-  #maxBatch = MAX_BATCH;
+  #maxBatch = MAX_BATCH_SIZE;
 
   constructor(shared: Shared, pool: Pool, isolation?: Isolation, drain?: Drain) {
     this.#shared = shared;
@@ -52,6 +53,7 @@ export class Fetcher {
         await pause(ERROR_PAUSE_MS, state.stopping.signal);
       }
       if (sequences) await this.#dispatch(sequences);
+      else if (drain) pool.batches.flush();
     }
     await state.until(() => pool.refilling === 0);
   }
@@ -111,11 +113,13 @@ export class Fetcher {
     return {
       queue: subscription.queue,
       group: subscription.group,
+      start: subscription.start,
+      hasBatches: subscription.hasBatches,
       ordered: settings.ordering !== 'none',
       ...ackFields(features, settings, subscription.taskOf !== undefined),
       aliases: subscription.aliases,
       batch,
-      partitions: settings.keyed || limited ? batch : Math.min(batch, MAX_PARTITIONS),
+      partitions: Math.min(batch, settings.keyed || limited || subscription.hasBatches ? MAX_POP : MAX_PARTITIONS),
       leaseSeconds: Math.min(settings.leaseTime, MAX_LEASE_SECONDS),
       waitMs: this.#drain ? DRAIN_WAIT_MS : WAIT_MS,
     };
@@ -125,9 +129,13 @@ export class Fetcher {
     this.#pool.limited = limited;
     // On a slow network, a batch must arrive within a third of its lease.
     const affordable = (deliveries.length * request.leaseSeconds * 1000) / 3 / Math.max(transferMs, 0.001);
-    this.#maxBatch = Math.min(Math.max(Math.floor(affordable), 1), MAX_BATCH);
+    this.#maxBatch = Math.min(Math.max(Math.floor(affordable), 1), MAX_BATCH_SIZE);
 
-    if (request.ordered) return byPartition(deliveries);
+    if (request.ordered) {
+      const sequences = byPartition(deliveries);
+      if (isCumulative(this.#pool.settings)) for (const each of sequences) this.#correctCounts(each);
+      return sequences;
+    }
     if (this.#pool.settings.ordering !== 'none') {
       this.#shared.keeper.release(deliveries); // the queue has become ordered during the pop
       return [];
@@ -136,9 +144,20 @@ export class Fetcher {
     return deliveries.sort((a, b) => (b.message.priority ?? 0) - (a.message.priority ?? 0)).map((each) => [each]);
   }
 
+  /** A cumulative queue reports the counts of a partition's first message for all of them. */
+  #correctCounts(sequence: Sequence): void {
+    const { subscription, settings } = this.#pool;
+    const first = sequence[0]!.message;
+    const { deliveryAttempt, failures = 0 } = first;
+    if (deliveryAttempt > 1 || failures > 0) for (const { message } of sequence.slice(1)) message.failures = 0;
+    const isLast = settings.maxDeliveries > 0 && deliveryAttempt >= settings.maxDeliveries;
+    if (subscription.hasBatches && deliveryAttempt > failures + 1 && isLast) first.lastDelivery = true;
+  }
+
   async #dispatch(sequences: Sequence[]): Promise<void> {
     const { state, keeper } = this.#shared;
     if (state.stopped || this.#drain?.finished) return keeper.release(sequences.flat());
+    if (this.#pool.subscription.hasBatches) this.#pool.batches.notePop(sequences);
     const suspect = this.#isolation && sequences.find(([first]) => first!.message.lastDelivery)?.[0];
     if (!suspect) return this.#pool.add(sequences);
     keeper.release(sequences.flat().filter((each) => each !== suspect));

@@ -28,6 +28,14 @@ export interface Outcome {
   readonly result?: string;
   /** The write that takes the place of a postponed job's ack. */
   readonly wait?: Suspension;
+  /** The items of a push, which commits with this ack. */
+  readonly emits?: string;
+  /** Of a batch whose handler has returned: the outcomes of its jobs. */
+  readonly each?: readonly Outcome[];
+}
+
+export function isFailure({ status }: Outcome): boolean {
+  return status === 'failed' || status === 'dlq';
 }
 
 export const COMPLETED: Outcome = { status: 'completed' };

@@ -3,26 +3,26 @@
 // A slot runs one sequence at a time: the jobs that a pop took from one partition or, without ordering,
 // a single job. A sequence ends at the first job that does not complete, and its other jobs are released.
 // No ack can therefore complete a job that did not run, even in a cumulative queue.
+// The sequences of batch handlers wait in `Batches`, and each of their calls takes one slot.
 import { setImmediate } from 'node:timers/promises';
 import type { Features } from '../compat.js';
 import { QueenError } from '../errors.js';
-import { failedTaskOf } from '../failures.js';
-import type { Interruption, Policy, Subscription } from '../job.js';
+import type { Handler, Interruption, Policy, Subscription } from '../job.js';
 import { IMPLICIT_QUEUE } from '../queues.js';
 import { MAX_TIMER_MS, now } from '../time.js';
-import { INTERRUPT_MS, type Attempt } from './attempt.js';
-import { admit, UNKNOWN_TASK, type Runner } from './execution.js';
+import { Attempt, INTERRUPT_MS } from './attempt.js';
+import { Plan, type Call } from './batch-plan.js';
+import { Batches } from './batches.js';
+import { admit, type Admission, type Runner } from './execution.js';
+import { FailureLog } from './failure-log.js';
 import type { JobLog } from './job-log.js';
-import type { Delivery, KeeperClient, Refill } from './keeper/client.js';
-import { COMPLETED, RELEASED, stillRunning, timedOut, type Outcome } from './outcome.js';
-import { Prefetch } from './prefetch.js';
+import type { Delivery, KeeperClient, Refill, Sequence } from './keeper/client.js';
+import { isFailure, RELEASED, stillRunning, timedOut, type Outcome } from './outcome.js';
+import { MAX_POP, Prefetch } from './prefetch.js';
 import type { WorkerState } from './state.js';
 
 /** Handlers that never wait for I/O would otherwise keep the rest of the program from running. A guess. */
 const YIELD_AFTER_MS = 10;
-const UNKNOWN_TASK_WARNING_MS = 60_000;
-
-export type Sequence = Delivery[];
 
 /** What the pools and fetchers of a worker share. */
 export interface Shared {
@@ -39,6 +39,8 @@ interface Execution {
   readonly job: Attempt;
   readonly policy: Policy;
   readonly startedAt: number;
+  /** Of a batch, until its jobs have an outcome. */
+  call?: Call;
   /** The handler has outlived its timeout and its lease. */
   stuck: boolean;
   /** Another job has throttled the queue, so `rest` must not start. */
@@ -59,7 +61,9 @@ export class Pool {
   refilling = 0;
   /** Returns the means to pop a job with an ack. The fetcher sets it. */
   refill?: () => Refill;
+  readonly batches: Batches;
   readonly #shared: Shared;
+  readonly #failures: FailureLog;
   readonly #prefetch = new Prefetch();
   readonly #running = new Set<Execution>();
   readonly #waiting: Sequence[] = [];
@@ -70,8 +74,6 @@ export class Pool {
   #queueHolds = 0;
   #dispatching = false;
   #yieldedAt = 0;
-  readonly #unknownTasks = new Set<string | undefined>();
-  #unknownTasksSince = 0;
 
   constructor(
     shared: Shared,
@@ -79,18 +81,26 @@ export class Pool {
     public concurrency: number,
   ) {
     this.#shared = shared;
+    this.#failures = new FailureLog(shared.state.log);
+    this.batches = new Batches(shared.keeper, this, () => {
+      this.dispatch();
+      this.batches.releaseStale();
+      this.dispatch(); // a timer may fire just before its batch is due
+      shared.state.notify();
+    });
   }
 
   /** How many jobs to pop now. The prefetched jobs are refilled when half of them have started. */
   get demand(): number {
     const target = this.limited ? 0 : this.#prefetch.target(this.concurrency);
     if (this.isolating || this.#queueHolds > 0 || this.#waitingJobs > target / 2) return 0;
-    return this.#freeSlots + target - this.#waitingJobs;
+    const slots = this.#freeSlots + target - this.#waitingJobs;
+    return this.subscription.hasBatches && slots > 0 ? this.batches.demand(slots) : Math.min(slots, MAX_POP);
   }
 
   /** Whether no job is waiting or running, apart from those whose handlers are stuck. */
   get idle(): boolean {
-    if (this.#waiting.length + this.#continuing.length > 0) return false;
+    if (this.#waiting.length + this.#continuing.length > 0 || this.batches.dueAt < Infinity) return false;
     if (this.refilling > 0 && !this.#shared.state.stopped) return false;
     for (const { stuck } of this.#running) if (!stuck) return false;
     return true;
@@ -98,7 +108,7 @@ export class Pool {
 
   add(sequences: Sequence[]): void {
     if (this.#queueHolds > 0) return this.#shared.keeper.release(sequences.flat());
-    for (const sequence of sequences) {
+    for (const sequence of this.subscription.hasBatches ? this.batches.add(sequences) : sequences) {
       this.#waiting.push(sequence);
       this.#waitingJobs += sequence.length;
     }
@@ -119,6 +129,7 @@ export class Pool {
 
   /** Gives up the jobs that have not started, or those of one partition. */
   releaseWaiting(partition?: string): void {
+    this.batches.release(partition);
     for (const list of [this.#continuing, this.#waiting]) {
       for (const sequence of list.splice(0)) {
         if (partition === undefined || sequence[0]!.message.partition === partition)
@@ -134,6 +145,8 @@ export class Pool {
     if (!execution) return;
     const { job, policy } = execution;
     const { state, runner, graceMs } = this.#shared;
+    // The keeper may mean an earlier call of the same batch.
+    if (policy.batch && interruption === 'timeout' && now() < execution.startedAt + policy.timeoutMs) return;
     if (interruption === 'cancelled') state.log.info(`${job.toString()} has been cancelled`);
     if (interruption === 'lease_lost') state.log.warn(`${job.toString()} has lost its lease`);
     if (interruption === 'timeout') {
@@ -146,12 +159,24 @@ export class Pool {
     execution.grace ??= setTimeout(() => this.#endGrace(job, interruption), Math.min(graceMs, MAX_TIMER_MS));
   }
 
+  /** The keeper itself interrupts only the batches whose first job has this lease. */
+  lost(leaseId: string): void {
+    for (const { call, delivery } of this.#running) {
+      const isAffected = delivery.leaseId !== leaseId && call?.deliveries.some((each) => each.leaseId === leaseId);
+      if (isAffected) this.interrupt(delivery.leaseId, delivery.index, 'lease_lost');
+    }
+  }
+
   /** Fails the worker if no slot is left for other jobs. */
   abandoned(leaseId: string, index: number): void {
     const execution = this.#find(leaseId, index);
     if (!execution) return;
     const { state } = this.#shared;
-    this.#logFailure(execution.job, stillRunning(execution.policy, 0, execution.job.overrun));
+    const { job, policy, call } = execution;
+    // Each half with a job that never returns would take another slot for good.
+    if (call) this.#endCall(execution, call, timedOut(policy, job.failures), 1);
+    else this.#failures.failed(job, stillRunning(policy, 0, job.overrun));
+    this.dispatch();
     setTimeout(() => {
       execution.stuck = true;
       if ([...this.#running].filter(({ stuck }) => stuck).length >= this.concurrency) {
@@ -180,7 +205,7 @@ export class Pool {
   }
 
   get #canStart(): boolean {
-    const hasSlot = this.#waiting.length > 0 && this.#running.size < this.concurrency;
+    const hasSlot = (this.#waiting.length > 0 || this.batches.isDue) && this.#running.size < this.concurrency;
     return (hasSlot || this.#continuing.length > 0) && this.#shared.runner.free;
   }
 
@@ -191,7 +216,10 @@ export class Pool {
   }
 
   #find(leaseId: string, index: number): Execution | undefined {
-    return [...this.#running].find(({ delivery }) => delivery.index === index && delivery.leaseId === leaseId);
+    // An abandoned call of a batch may have the same first job as a later one.
+    return [...this.#running]
+      .reverse()
+      .find(({ delivery }) => delivery.index === index && delivery.leaseId === leaseId);
   }
 
   /** Starts one job at a time, so that a handler that has returned is recorded before the next one can block. */
@@ -199,8 +227,9 @@ export class Pool {
     while (this.#canStart) {
       const time = now();
       let sequence = this.#continuing.shift();
-      if (!sequence) this.#waitingJobs -= (sequence = this.#waiting.shift()!).length;
-      this.#start(sequence, time);
+      if (!sequence && !this.batches.isDue) this.#waitingJobs -= (sequence = this.#waiting.shift()!).length;
+      if (sequence) this.#start(sequence, time);
+      else this.#startCall(this.batches.take(), time);
       if (now() - this.#yieldedAt > YIELD_AFTER_MS) {
         await setImmediate();
         this.#yieldedAt = now();
@@ -212,63 +241,124 @@ export class Pool {
     this.#shared.state.notify();
   }
 
-  #start(sequence: Sequence, startedAt: number): void {
-    const { state, keeper, runner } = this.#shared;
-    const delivery = sequence[0]!;
-    const { job, handler, outcome } = admit(
+  #admit(delivery: Delivery): Admission {
+    return admit(
       this.subscription,
       delivery.message,
       this.settings,
-      keeper.linkOf(delivery),
+      this.#shared.keeper.linkOf(delivery),
       this.features,
     );
+  }
+
+  #start(sequence: Sequence, startedAt: number): void {
+    const { state, keeper } = this.#shared;
+    const delivery = sequence[0]!;
+    const { job, handler, outcome } = this.#admit(delivery);
+    if (handler?.policy.batch) {
+      const tails = sequence.length > 1 ? [sequence.slice(1)] : [];
+      return this.#startCall(new Plan(keeper, handler, [delivery], tails), startedAt); // a last delivery
+    }
     if (state.stopped || !keeper.take(delivery, handler?.policy)) {
       keeper.release(sequence);
       this.#prefetch.reset();
       return;
     }
     sequence.shift();
-    if (handler) {
-      const execution = { delivery, rest: sequence, job, policy: handler.policy, startedAt, stuck: false };
-      this.#running.add(execution);
-      this.#shared.jobLog?.started(job);
-      runner.run(this.subscription, job, handler, (ending) => this.#end(execution, ending));
-    } else {
-      keeper.finish(delivery, outcome, sequence);
-      if (outcome.errorType === UNKNOWN_TASK) this.#logUnknownTask(job);
-      else if (outcome === COMPLETED)
-        state.log.warn(`dropped ${job.toString()}: no worker has known its task for a day`);
-      else if (outcome.error !== undefined) this.#logFailure(job, outcome);
-    }
+    if (handler) this.#run({ delivery, rest: sequence, job, policy: handler.policy, startedAt, stuck: false }, handler);
+    else this.#refuse(delivery, job, outcome, sequence);
+  }
+
+  #startCall(plan: Plan, startedAt: number): void {
+    if (this.#shared.state.stopped) return plan.release();
+    const call = plan.nextCall(this.#admit.bind(this), this.#refuse.bind(this));
+    const { deliveries, jobs, handler } = call;
+    if (!handler) return this.#continueBatch(plan);
+    const { policy } = handler;
+    this.#shared.keeper.startCall(deliveries, policy);
+    const job = Attempt.ofBatch(jobs);
+    this.#run({ delivery: deliveries[0]!, rest: [], job, policy, startedAt, call, stuck: false }, handler);
+  }
+
+  #run(execution: Execution, handler: Handler): void {
+    this.#running.add(execution);
+    this.#shared.jobLog?.started(execution.job);
+    this.#shared.runner.run(this.subscription, execution.job, handler, (ending) => this.#end(execution, ending));
+  }
+
+  #refuse(delivery: Delivery, job: Attempt, outcome: Outcome, rest: Sequence = []): void {
+    this.#shared.keeper.finish(delivery, outcome, rest);
+    this.#failures.refused(job, outcome);
   }
 
   #end(execution: Execution, ending: Outcome): void {
     if (!this.#running.delete(execution)) return;
     clearTimeout(execution.grace);
-    const { state, keeper } = this.#shared;
-    const { delivery, rest, job, policy, startedAt } = execution;
+    const { job, policy, startedAt, call } = execution;
     // A handler that returns late has still done its work.
     const isLate = job.interruption === 'timeout' && ending.status !== 'completed';
     const outcome = isLate ? timedOut(policy, job.failures, job.overrun) : ending;
     const durationMs = now() - startedAt;
     this.#shared.jobLog?.ended(job, outcome, durationMs);
-    const freesSlot = rest.length === 0 && this.#freeSlots > this.#waitingJobs;
+    if (call) this.#endCall(execution, call, outcome, Math.ceil(call.jobs.length / 2));
+    else if (!policy.batch) this.#endJob(execution, outcome, durationMs);
+    this.dispatch();
+    this.#shared.state.notify();
+  }
+
+  #endJob({ delivery, rest, job, policy, held }: Execution, outcome: Outcome, durationMs: number): void {
+    const { state, keeper } = this.#shared;
+    const freesSlot = rest.length === 0 && this.#freeSlots > this.#waitingJobs && !this.subscription.hasBatches;
     const isHeld = this.#queueHolds > 0 || outcome.hold === 'queue';
     const refills = this.limited && freesSlot && !isHeld && !this.isolating && !state.stopped;
     if (keeper.finish(delivery, outcome, rest, durationMs, refills ? this.refill : undefined)) {
-      if (outcome.error !== undefined) this.#logFailure(job, outcome);
-      if (outcome.hold === 'queue') void state.supervise(this.#holdQueue());
-      else if (outcome.hold) this.releaseWaiting(job.partition);
+      this.#afterAck(job, outcome);
       if (outcome.status === 'completed' && rest.length > 0) {
-        if (this.isolating || state.stopped || execution.held) keeper.release(rest);
+        if (this.isolating || state.stopped || held) keeper.release(rest);
+        else if (this.batches.handlerOf(rest[0]!)) this.batches.add([rest]);
         else this.#continuing.push(rest);
       }
     } else if (!job.interruption) {
-      this.#logFailure(job, timedOut(policy, 0)); // the handler blocked the event loop until now
+      this.#failures.failed(job, timedOut(policy, 0)); // the handler blocked the event loop until now
     }
     this.#prefetch.record(durationMs);
-    this.dispatch();
-    state.notify();
+  }
+
+  /** If the call has failed, its jobs run again in calls of `partSize`. */
+  #endCall(execution: Execution, call: Call, outcome: Outcome, partSize: number): void {
+    const { keeper } = this.#shared;
+    const { plan, deliveries, jobs } = call;
+    execution.call = undefined;
+    keeper.endCall(execution.delivery);
+    this.batches.noteCall(call, outcome);
+    if (jobs.length > 1 && isFailure(outcome)) {
+      this.#failures.failed(execution.job, outcome);
+      plan.split(deliveries, partSize);
+    } else {
+      const durationMs = Math.round(now() - execution.startedAt);
+      const stopped = new Set<string>();
+      jobs.forEach((job, index) => {
+        const own = outcome.each?.[index] ?? outcome;
+        keeper.finish(deliveries[index]!, own, [], Math.floor((durationMs + index) / jobs.length));
+        this.#afterAck(job, own);
+        if (own.hold || (job.isOrdered && own.status !== 'completed')) stopped.add(job.partition);
+      });
+      plan.release(stopped);
+    }
+    if (execution.held) plan.release();
+    this.#continueBatch(plan);
+  }
+
+  #continueBatch(plan: Plan): void {
+    if (this.isolating || this.#shared.state.stopped || this.#queueHolds > 0) plan.release();
+    else if (plan.parts.length > 0) this.batches.resume(plan);
+    else if (plan.tails.length > 0) this.add(plan.tails);
+  }
+
+  #afterAck(job: Attempt, outcome: Outcome): void {
+    if (outcome.error !== undefined) this.#failures.failed(job, outcome);
+    if (outcome.hold === 'queue') void this.#shared.state.supervise(this.#holdQueue());
+    else if (outcome.hold) this.releaseWaiting(job.partition);
   }
 
   /** Starts no job until the broker enforces the hold. */
@@ -280,22 +370,5 @@ export class Pool {
     await this.#shared.keeper.channel.call('flush', { queue, group });
     this.#queueHolds--;
     this.#shared.state.notify();
-  }
-
-  #logFailure(job: Attempt, { status, error }: Outcome): void {
-    const { log } = this.#shared.state;
-    const failed = `${job.toString()} failed in attempt ${job.attempt}${job.traceId ? ` (trace ${job.traceId})` : ''}`;
-    if (status === 'dlq' || job.lastAttempt) log.error(`${failed} and becomes a dead letter: ${error}`);
-    else log.warn(`${failed}: ${error}`);
-  }
-
-  #logUnknownTask({ payload, task = failedTaskOf(payload), queue }: Attempt): void {
-    if (now() - this.#unknownTasksSince > UNKNOWN_TASK_WARNING_MS) {
-      this.#unknownTasks.clear();
-      this.#unknownTasksSince = now();
-    }
-    if (this.#unknownTasks.has(task)) return;
-    this.#unknownTasks.add(task);
-    this.#shared.state.log.warn(`unknown task ${task} in queue ${queue}; its jobs wait for a worker that has it`);
   }
 }

@@ -2,6 +2,10 @@
 const HORIZON_MS = 100;
 /** The most jobs that wait in a worker, however short they are. A guess: two full pops. */
 export const MAX_PREFETCH = 2000;
+/** The most jobs of a pop, unless one batch has more. */
+export const MAX_POP = 1000;
+/** A job that has found no slot by then is released for other workers. A guess. */
+export const MAX_WAIT_MS = 1000;
 /** The weight of the newest duration in the mean. A guess. */
 const WEIGHT = 0.1;
 

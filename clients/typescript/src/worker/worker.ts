@@ -228,6 +228,7 @@ export class Worker {
       token: (rejected) => (rejected === undefined ? tokens.get() : tokens.replace(rejected)),
       interrupt: (...job) => this.#pools.forEach((pool) => pool.interrupt(...job)),
       abandoned: (...job) => this.#pools.forEach((pool) => pool.abandoned(...job)),
+      lost: (leaseId) => this.#pools.forEach((pool) => pool.lost(leaseId)),
       ping: () => undefined,
     };
   }

@@ -2,7 +2,7 @@
 
 A lone ack goes out at once, and those of jobs that end close together share a request. Only one
 request is in flight: in a cumulative queue, a nack that overtook the acks before it would redeliver
-their jobs.
+their jobs. The acks of jobs that have emitted messages go in a transaction with those.
 """
 import asyncio
 import logging
@@ -17,6 +17,7 @@ from ..compat import ack_members
 from ..errors import QueenError, is_invalid
 from ..journal import lacks_key
 from ..outbox import take
+from ..transport import parse
 from .delivery import Delivery
 from .gathering import Gathering
 from .outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, failed, without_result
@@ -26,6 +27,7 @@ log = logging.getLogger(__name__)
 
 _MAX_CHARACTERS = 2**19  # a guess, far below the broker's limit
 _WARNING_INTERVAL = 60  # seconds; a guess
+_REJECTION_DELAY_MS = 5000  # for a job whose transaction fails while it has its lease; a guess
 _quoted = lru_cache(maxsize=1024)(to_json)
 
 Ack = tuple[Delivery, Outcome]
@@ -57,6 +59,13 @@ class Acks:
         self._gathering.ended(urgent=outcome["status"] != "completed")
         self._submit(job, outcome)
 
+    def complete(self, jobs: list[Delivery]) -> None:
+        """Like `add`, for many jobs that have completed without a result."""
+        self._gathering.ended(urgent=False, jobs=len(jobs))
+        self._unsent += [(job, COMPLETED) for job in jobs]
+        self.pending += len(jobs)
+        self._start_sending()
+
     def release(self, jobs: Iterable[Delivery]) -> None:
         for job in jobs:
             self.add(job, RELEASED)
@@ -72,6 +81,9 @@ class Acks:
                         "is in encryption.decryption_keys", job)
         self.queue_holds += outcome.get("hold") == "queue"
         self._unsent.append((job, outcome))
+        self._start_sending()
+
+    def _start_sending(self) -> None:
         if not self.sending:
             self.sending = True
             self._state.spawn(self._run())
@@ -81,9 +93,14 @@ class Acks:
             await self._gathering.wait()
             batch = take(self._unsent, _size, _MAX_CHARACTERS)
             await self._state.steps.progress.flush(job for job, _ in batch)
+            rest = batch
+            if any("emits" in outcome or job.lease.stopped_partitions for job, outcome in batch):
+                rest = await self._commit(batch)
             # A pop would take the released jobs again.
-            releases = all(outcome == RELEASED for _, outcome in batch)
-            await (self._send(batch) if releases else self.with_pop(partial(self._send, batch)))
+            if not all(outcome == RELEASED for _, outcome in rest):
+                await self.with_pop(partial(self._send, rest))
+            elif rest:
+                await self._send(rest)
             for job, outcome in batch:
                 self.queue_holds -= outcome.get("hold") == "queue"
                 job.lease.finish_one()
@@ -106,6 +123,50 @@ class Acks:
             self._submit(job, RELEASED)
         self.pending -= 1
         self._state.notify()
+
+    async def _commit(self, batch: list[Ack]) -> list[Ack]:
+        """Stores the emitted messages. Returns the acks that must still be sent."""
+        committed: list[Ack] = []
+        rest: list[Ack] = []
+        for job, outcome in batch:
+            if job.partition_id in job.lease.stopped_partitions:
+                rest.append((job, RELEASED))
+            elif "emits" in outcome or outcome["status"] == "completed" and job._settings.ordered:
+                committed.append((job, outcome))
+            else:
+                rest.append((job, outcome))
+        try:
+            if not committed or not (reason := await self._transact(committed)):
+                return rest
+            is_invalid_message = False
+        except QueenError as error:
+            reason, is_invalid_message = str(error), is_invalid(error)
+        if half := len(committed) // 2:  # one job fails the whole transaction
+            return [ack for part in (committed[:half], committed[half:], rest)
+                    for ack in await self._commit(part)]
+        job = committed[0][0]
+        if is_invalid_message:
+            outcome = failed(job, f"an emitted message cannot be stored: {reason}", "InvalidEmit",
+                             permanent=True)
+        else:
+            log.warning("the ack of %s was rejected: %s", job, reason)
+            outcome = {"status": "postponed", "delayMs": _REJECTION_DELAY_MS}
+        if job._settings.ordered:
+            job.lease.stopped_partitions.add(job.partition_id)
+        return [(job, outcome), *await self._commit(rest)]
+
+    async def _transact(self, batch: list[Ack]) -> str | None:
+        """Returns the reason if the transaction has not committed."""
+        head = f'{{"type":"ack","consumerGroup":{to_json(self._group)},'
+        operations = [head + _encode(job, outcome)[1:] for job, outcome in batch]
+        operations += [f'{{"type":"push","items":[{outcome["emits"]}]}}'
+                       for _, outcome in batch if "emits" in outcome]
+        response = await self._state.transport.request(
+            "transaction", f'{{"operations":[{",".join(operations)}]}}', expect="success",
+            max_pause=LEASE_PAUSE)
+        # The ids are random, so a duplicate means that an earlier send has committed.
+        has_committed = response["success"] or response["reason"] == "duplicate"
+        return None if has_committed else str(response["error"])
 
     async def _send(self, batch: list[Ack], pop: str = "") -> Any:
         try:
@@ -138,7 +199,7 @@ class Acks:
             try:
                 return await self._state.transport.request(
                     "ack/batch", body, expect="results" if pop else None, max_pause=LEASE_PAUSE,
-                    must_wait=self.pop_must_wait if pop else None)
+                    must_wait=self.pop_must_wait if pop else None, read=_read_results)
             except QueenError as error:
                 deadline = deadline or monotonic() + batch[0][0].lease.seconds
                 if pop or is_invalid(error) or monotonic() > deadline:
@@ -147,8 +208,16 @@ class Acks:
             await asyncio.sleep(LEASE_PAUSE)
 
 
+def _read_results(text: str) -> Any:
+    """Parsing them would take a tenth of an empty job's time, so one success stands for all."""
+    is_list = text.startswith('[{"index":0,"') and text.endswith("}]")
+    return [{"success": True}] if is_list and '"success":false' not in text else parse(text)
+
+
 def _size(ack: Ack) -> int:
-    return len(ack[1].get("result") or ack[1].get("error", ""))
+    if ack[1] is COMPLETED:
+        return 0
+    return len(ack[1].get("result") or ack[1].get("error", "")) + len(ack[1].get("emits", ""))
 
 
 def _encode(job: Delivery, outcome: Outcome) -> str:
@@ -156,12 +225,10 @@ def _encode(job: Delivery, outcome: Outcome) -> str:
     run = f',"taskName":{_quoted(job.task)}{job.run_fields}' if job.task else job.run_fields
     run, outcome = ack_members(job._settings.is_current, run, outcome)
     ack = f"{{{job.fence}{run}"
-    if outcome == COMPLETED:
-        return ack + "}"
     if "result" in outcome:
         ack += f',"result":{outcome["result"]}'
-        if outcome["status"] == "completed":
-            return ack + "}"
         outcome = outcome.copy()
         del outcome["result"]
+    if outcome["status"] == "completed":
+        return ack + "}"
     return f"{ack},{to_json(outcome)[1:]}"

@@ -20,7 +20,7 @@ from typing import Any
 from ..background import Threads
 from ..command import configure_logging, load_app
 from ..errors import Interrupted
-from ..job import Handler, Job
+from ..job import Handler, Job, as_batch
 from ..journal import new_response
 from ..registry import Registry
 from .channel import Channel
@@ -125,8 +125,9 @@ async def _serve(registry: Registry, connection: socket.socket, main_thread: _Ma
         while message := await channel.receive():
             match message:
                 case "run", group, fields:
-                    job = Job(*fields)
-                    handler = subscriptions[job.queue, group].route(job.payload)
+                    jobs = [Job(*each) for each in fields]
+                    handler = subscriptions[jobs[0].queue, group].route(jobs[0].payload)
+                    job = as_batch(jobs) if handler.batch else jobs[0]
                     handler = main_thread.guarded(handler)
                     runner.start(execution := Execution(job, handler, link), report)
                 case "stop", reason if execution:

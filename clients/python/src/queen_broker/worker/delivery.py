@@ -22,7 +22,7 @@ class Delivery(Job):
         super().__init__(  # by position, which is faster
             chosen_id, queue, message["partition"], message["data"],
             message.get("headers", {}), attempt, message.get("jobId"), None,
-            message.get("failures", 0) if settings.counts_failures else attempt - 1,
+            message.get("failures", 0 if settings.counts_failures else attempt - 1),
             False, message.get("hasSteps", False), settings, message["createdAt"],
             message["transactionId"], origin,
         )
@@ -47,6 +47,13 @@ class Delivery(Job):
     @property
     def may_start(self) -> bool:
         return self.lease.live and not (self.job_id and self.cancelled)
+
+    def renewed(self) -> "Delivery":
+        """Returns the same delivery for another call of its handler."""
+        message = self.lease.original(self.partition_id, self.offset)
+        job = Delivery(self.queue, message, self.lease, self._settings)
+        job.failures, job.run_fields = self.failures, self.run_fields
+        return job
 
     def assign(self, handler: Handler) -> None:
         """Fills in the fields that depend on the task."""
@@ -85,11 +92,15 @@ class Delivery(Job):
         except ValueError:
             return _timestamp(self._created_at)
 
-    def measure(self, started_at: float, ended_at: float) -> None:
-        self.run_fields = f',"durationMs":{round((ended_at - started_at) * 1000)}'
+    def measure(self, started_at: float, duration_ms: int) -> None:
+        self.run_fields = f',"durationMs":{duration_ms}'
         if self.task and (age := self.age) >= 0:
             wait = max(age - (monotonic() - started_at), 0)
             self.run_fields += f',"waitMs":{round(wait * 1000)}'
+
+
+Sequence = list[Delivery]
+"""The jobs that a pop took from an ordered partition, or a single job. The next is the last."""
 
 
 @lru_cache(maxsize=64)  # the messages of one push have the same time

@@ -22,8 +22,11 @@ Wait = Callable[["Execution", Awaitable[Any]], Any]
 class Execution:
     """Call `run` or `run_async` in a context of the job's own. Neither raises."""
 
+    _emits: dict[Job, list[str]] | None = None
+    """The messages that each job has emitted, as JSON."""
+
     def __init__(self, job: Job, handler: Handler, link: Link) -> None:
-        if job.job_id:
+        if job.job_id and not job.batch:
             job._attempt = Attempt(link, handler)
         self.job = job
         self.handler = handler
@@ -62,13 +65,19 @@ class Execution:
                 async with around(hooks.hooks, job, is_async=not wait):
                     job.result = result = await (
                         self._call_tracked(attempt, wait) if attempt else self._call(wait))
+                    if job._emitted or job.batch:  # in the context that the hooks have made
+                        await self._encode_emitted(hooks, not wait)
+                if hooks.hooks:  # a hook may have emitted too
+                    await self._encode_emitted(hooks, not wait)
+                if job.batch:
+                    return {"status": "completed", "each": self._of_batch(result)}
             except BaseException as error:
                 self.error = error
                 if self._lacks_key():
                     return UNDECRYPTABLE
                 # A handler that stops because it is interrupted has not failed.
                 return RELEASED if job.interruption else raised(job, self.handler, error)
-            return UNDECRYPTABLE if attempt and self._lacks_key() else self._completed(result)
+            return UNDECRYPTABLE if attempt and self._lacks_key() else self._completed(job, result)
 
     def free_frames(self) -> None:
         """Frees the handler's local variables, once its failure has been logged.
@@ -77,7 +86,11 @@ class Execution:
         triggered by the number of objects and not by their size.
         """
         drop_tracebacks(self.error)
-        self.job.result = None
+        self.job.result, self.job._has_ended = None, True
+        for job in self.job.batch:
+            job._has_ended = True
+            if job._failure is not None:
+                drop_tracebacks(job._failure)
         if self.job._steps:
             self.job._steps.free_frames()
 
@@ -106,13 +119,49 @@ class Execution:
     def _lacks_key(self) -> bool:
         return self.job._attempt is not None and self.job._attempt.lacks_key
 
-    def _completed(self, result: object) -> Outcome:
-        if self.job._attempt and (suspension := self.job._attempt.suspension):
+    async def _encode_emitted(self, hooks: RunHooks, is_async: bool) -> None:
+        emits = self._emits = self._emits or {}
+        for job in self.job.batch or [self.job]:
+            if job._emitted and job._failure is None:
+                job._require_no_steps()
+                encoded = emits.setdefault(job, [])
+                for emitted in job._emitted[len(encoded):]:
+                    own_id, message = str(emitted.id), await hooks.encode(emitted, is_async)
+                    if message.id != own_id:  # a duplicate would keep the job from completing
+                        raise TypeError("a hook cannot give an id to an emitted message")
+                    encoded.append(message.json)
+
+    def _of_batch(self, results: Any) -> list[Outcome]:
+        jobs = self.job.batch
+        if not (isinstance(results, (list, tuple)) and len(results) == len(jobs)):
+            if results is not None and self.handler.stores_result:
+                raise TypeError("a tracked batch must return None, or a result for each job")
+            if not self._emits and all(job._failure is None for job in jobs):
+                return [COMPLETED] * len(jobs)
+            results = [None] * len(jobs)
+        outcomes, stopped_partitions = [], set()
+        for job, result in zip(jobs, results):
+            if job.partition in stopped_partitions:
+                outcome = RELEASED
+            elif job._failure is None:
+                outcome = self._completed(job, result)
+            else:
+                outcome = raised(job, self.handler, job._failure)
+            if outcome["status"] != "completed" and job._settings.ordered:
+                stopped_partitions.add(job.partition)
+            outcomes.append(outcome)
+        return outcomes
+
+    def _completed(self, job: Job, result: object) -> Outcome:
+        if job._attempt and (suspension := job._attempt.suspension):
             return {"status": "suspended", "wait": suspension}
-        if result is None or self.job.job_id is None:
-            return COMPLETED
-        is_wanted = self.handler.stores_result or self.job._is_invoked
-        return completed_with(self.job, result) if is_wanted else COMPLETED
+        outcome = COMPLETED
+        if result is not None and job.job_id and (self.handler.stores_result or job._is_invoked):
+            outcome = completed_with(job, result)
+        if self._emits and job in self._emits and outcome["status"] == "completed":
+            outcome = outcome.copy()
+            outcome["emits"] = ",".join(self._emits[job])
+        return outcome
 
 
 OnReturn = Callable[[Any, Outcome], None]

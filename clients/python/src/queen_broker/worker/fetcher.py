@@ -11,18 +11,20 @@ from urllib.parse import quote, urlencode
 
 from .. import compat
 from ..arguments import to_json
+from ..batch import MAX_SIZE
 from ..errors import QueenError
 from ..queues import Declaration, QueueSettings, load_settings, subscribe
 from ..registry import Registry
+from ..transport import parse
 from .acks import Send
-from .delivery import Delivery
+from .delivery import Delivery, Sequence
 from .lease import Lease
-from .pool import Pool, Sequence
+from .pool import Pool
+from .prefetch import MAX_POP
 from .state import WorkerState
 
 log = logging.getLogger(__name__)
 
-_MAX_BATCH = 1000
 _MAX_PARTITIONS = 64  # as the broker's autopilot
 _MAX_LEASE = 604_800  # the broker's limit
 # Seconds; all are guesses.
@@ -47,7 +49,7 @@ class Fetcher:
         self._subscribed_at = -math.inf
         self._all_idle = all_idle
         self._settings = QueueSettings()
-        self._max_batch = _MAX_BATCH
+        self._max_batch = MAX_SIZE
         self._responded_at = 0.0
         pool.acks.with_pop = self._acknowledge_and_pop
         pool.acks.pop_must_wait = pool.has_steps_to_save
@@ -88,19 +90,23 @@ class Fetcher:
 
     async def _fetch(self, wait: int) -> None:
         with self._pop() as pop:
-            query = {**pop, "wait": "true", "timeout": wait * 1000}
+            query = {**pop, **self._pool.subscription.start, "wait": "true", "timeout": wait * 1000}
             if group := self._pool.subscription.group:
                 query["consumerGroup"] = group
             response = await self._state.transport.request(
                 f"pop/queue/{quote(self._queue, safe='')}?{urlencode(query)}",
                 expect="messages", wait=wait, on_headers=self._note_response,
-                must_wait=self._pool.has_steps_to_save)
+                must_wait=self._pool.has_steps_to_save,
+                read=_with_text if self._pool.subscription.has_batches else None)
+        if not response and self._state.options.drain:
+            self._pool.batches.flush()
+            self._pool.fill()
         self._receive(response or {}, pop["leaseSeconds"], self._responded_at)
 
     async def _acknowledge_and_pop(self, send: Send) -> None:
         """A limited queue has no prefetched job, so this saves a free slot a round trip."""
         if not (self._pool.limited and self._pool.accepts_jobs and self._pool.demand > 0
-                and not self._pool.has_steps_to_save()):
+                and not (self._pool.has_steps_to_save() or self._pool.subscription.has_batches)):
             await send("")
             return
         with self._pop() as pop:
@@ -111,10 +117,10 @@ class Fetcher:
     def _pop(self) -> Iterator[dict[str, Any]]:
         """Yields the parameters of a pop, and keeps its slots from being requested again."""
         pool, batch = self._pool, min(self._pool.demand, self._max_batch)
-        spread = self._settings.keyed or pool.limited
+        spread = self._settings.keyed or pool.limited or pool.subscription.has_batches
         pool.requested += batch
         try:
-            yield {"batch": batch, "partitions": batch if spread else min(batch, _MAX_PARTITIONS),
+            yield {"batch": batch, "partitions": min(batch, MAX_POP if spread else _MAX_PARTITIONS),
                    "leaseSeconds": min(self._settings.lease_seconds, _MAX_LEASE),
                    "consumerId": self._state.id}
         finally:
@@ -129,7 +135,7 @@ class Fetcher:
             # A lease cannot be renewed while its jobs are arriving, so a slow link gets fewer.
             is_slow = monotonic() - responded_at > seconds / 3
             self._max_batch = (max(len(messages) // 2, 1) if is_slow
-                               else min(2 * self._max_batch, _MAX_BATCH))
+                               else min(2 * self._max_batch, MAX_SIZE))
             self._dispatch(messages, Lease(self._state, response, seconds, responded_at,
                                            self._pool.on_lease_change))
 
@@ -142,6 +148,11 @@ class Fetcher:
             messages.sort(key=lambda message: message.get("priority", 0), reverse=True)
         jobs = [Delivery(self._queue, message, lease, settings) for message in messages]
         pool.acks.expect(len(jobs))
+        sequences = _by_partition(jobs) if settings.ordered else [[job] for job in jobs]
+        for sequence in sequences if settings.cumulative else ():
+            self._correct_counts(sequence)
+        if pool.subscription.has_batches:
+            pool.batches.note_pop(sequences)
         suspect = next((job for job in jobs if job.last_delivery), None)
         if not pool.accepts_jobs:
             pool.acks.release(jobs)
@@ -149,7 +160,15 @@ class Fetcher:
             pool.acks.release(job for job in jobs if job is not suspect)
             pool.isolate(suspect)
         else:
-            pool.add(_by_partition(jobs) if settings.ordered else [[job] for job in jobs], lease)
+            pool.add(sequences, lease)
+
+    def _correct_counts(self, sequence: Sequence) -> None:
+        """A cumulative queue reports the counts of a partition's first message for all of them."""
+        first = sequence[-1]
+        for job in sequence[:-1] if first.failures else ():
+            job.failures = 0
+        if self._pool.subscription.has_batches and first.attempt > first.failures + 1:
+            first.last_delivery = 0 < self._settings.max_deliveries <= first.attempt
 
     async def _load_settings(self) -> QueueSettings:
         transport = self._state.transport
@@ -165,7 +184,8 @@ class Fetcher:
         features = await compat.features(transport)
         if self._pool.subscription.compensates:
             compat.require(features, "sagas", "hooks that compensate")
-        return replace(settings, features=features)
+        return replace(settings, features=features, counts_failures=compat.counts_failures(
+            features, settings.is_current, settings.cumulative))
 
     async def _watch_settings(self) -> None:
         """Notices above all when the queue becomes ordered, which a pop does not report."""
@@ -178,6 +198,11 @@ class Fetcher:
                 log.warning("cannot read the settings of queue %s: %s", self._queue, error)
             if self._settings.ordered and not was_ordered:
                 log.warning("queue %s has become ordered", self._queue)
+
+
+def _with_text(text: str) -> Any:
+    response = parse(text)
+    return response | {"text": text} if isinstance(response, dict) else response
 
 
 def _by_partition(jobs: list[Delivery]) -> list[Sequence]:

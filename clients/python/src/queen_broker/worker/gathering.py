@@ -19,11 +19,11 @@ class Gathering:
     def received(self, jobs: int) -> None:
         self._open += jobs
 
-    def ended(self, urgent: bool) -> None:
-        self._open -= 1
+    def ended(self, urgent: bool, jobs: int = 1) -> None:
+        self._open -= jobs
         if self._slow > self._open:
             self._slow = self._open
-        self._gathered += 1
+        self._gathered += jobs
         self._urgent |= urgent
         if not self._wait_ended.is_set() and self._is_complete:
             self._wait_ended.set()

@@ -9,6 +9,7 @@ from typing import Any
 from ..arguments import to_json
 from ..compat import lacks_route
 from ..errors import QueenError
+from ..transport import parse
 from .state import LEASE_PAUSE, WorkerState
 
 log = logging.getLogger(__name__)
@@ -30,6 +31,12 @@ class Lease:
         self.granted_at = granted_at
         self.cancelled: set[tuple[str, int]] = set()
         """The partition ids and offsets that the broker has reported."""
+        self.stopped_partitions: set[str] = set()
+        """The ordered partitions in which a job's emitted messages may not have been stored."""
+        self._text: str = response.get("text", "")
+        self._originals: dict[tuple[str, int], str] = {}
+        self.mean_bytes = len(self._text) / len(response["messages"])
+        """Of a message. Only a subscription with batches has this and `original`."""
         self._state = state
         self._on_change = on_change
         self._messages = len(response["messages"])
@@ -47,6 +54,14 @@ class Lease:
     def at_risk(self) -> bool:
         """Whether a renewal is overdue, or has failed."""
         return monotonic() > self._expires_at - self.seconds / 2
+
+    def original(self, partition_id: str, offset: int) -> Any:
+        """Returns a message as it has arrived. A handler may have changed its payload since."""
+        if self._text:
+            for each in parse(self._text)["messages"]:
+                self._originals[each["partitionId"], each["offset"]] = to_json(each)
+            self._text = ""
+        return parse(self._originals[partition_id, offset])
 
     def finish_one(self) -> None:
         """Records that one of the messages has been acknowledged."""

@@ -25,7 +25,7 @@ class LocalRunner:
     def __init__(
         self, registry: Registry, control_loop: asyncio.AbstractEventLoop, threads: Threads
     ) -> None:
-        self._hooks = run_hooks(registry.around_run)
+        self._hooks = run_hooks(registry.around_run, registry.encode)
         self._context, self._task_context = copy_context(), copy_context()
         self._loop = asyncio.get_running_loop()
         self._to_handlers = Mailbox(self._loop)

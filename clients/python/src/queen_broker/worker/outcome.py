@@ -7,11 +7,12 @@ from contextlib import suppress
 from typing import Any, Literal, TypedDict
 
 from ..arguments import to_stored
-from ..compat import has_holds
+from ..compat import has_holds, takes_retry_limit
 from ..durations import retry_delay
 from ..errors import Postpone, Retry, Throttled, decisive, describe, is_permanent
 from ..failures import to_failure
 from ..job import Handler, Job
+from ..queues import TASK_BACKOFF
 from ..tracing import in_trace_of
 
 log = logging.getLogger(__name__)
@@ -31,6 +32,10 @@ class Outcome(TypedDict, total=False):
     """JSON. An invoked child that fails has its error here."""
     wait: tuple[str, dict[str, Any]]
     """The name for which a suspended job waits, and the write that is its ack."""
+    emits: str
+    """The items of a push, which commits with this ack."""
+    each: list["Outcome"]
+    """Of a batch whose handler has returned: the outcomes of its jobs."""
 
 
 COMPLETED: Outcome = {"status": "completed"}
@@ -38,6 +43,10 @@ RELEASED: Outcome = {"status": "postponed"}
 """The worker gives the job up, and another can take it at once."""
 UNDECRYPTABLE: Outcome = {"status": "postponed", "delayMs": 30_000, "errorType": "Undecryptable"}
 """The job waits until the broker has its key. The delay is a guess."""
+
+
+def is_failure(outcome: Outcome) -> bool:
+    return outcome["status"] in ("failed", "dlq")
 
 
 def completed_with(job: Job, result: object) -> Outcome:
@@ -80,10 +89,12 @@ def raised(job: Job, handler: Handler, error: BaseException) -> Outcome:
 
 def failed(job: Job, cause: BaseException | str, kind: str, *, permanent: bool = False) -> Outcome:
     """Also logs the failure. Only the last is an ERROR, which error trackers report."""
-    is_last = permanent or job.last_attempt
+    is_split = len(job.batch) > 1
+    is_last = (permanent or job.last_attempt) and not is_split
+    fate = " and is split" if is_split else " and becomes a dead letter" if is_last else ""
     with in_trace_of(job):
         log.log(logging.ERROR if is_last else logging.WARNING, "%s failed in attempt %d%s: %s", job,
-                job.attempt, " and becomes a dead letter" if is_last else "",
+                job.attempt, fate,
                 cause if isinstance(cause, str) else describe(cause),
                 exc_info=None if isinstance(cause, str) else cause)
     text = cause if isinstance(cause, str) else _format(cause)
@@ -100,9 +111,11 @@ def still_running(job: Job, overrun: str) -> Outcome:
 def with_retry_policy(outcome: Outcome, job: Job, handler: Handler) -> Outcome:
     """Completes a `failed` outcome."""
     outcome = outcome.copy()
-    if handler.backoff and "delayMs" not in outcome:
-        outcome["delayMs"] = retry_delay(handler.backoff, job.failures)
-    if handler.retries is not None and job._settings.counts_failures:
+    is_consumer = not (handler.task or handler.is_hook)
+    default = TASK_BACKOFF if is_consumer and not job._settings.has_retry_delay else None
+    if (backoff := handler.backoff or default) and "delayMs" not in outcome:
+        outcome["delayMs"] = retry_delay(backoff, job.failures)
+    if handler.retries is not None and takes_retry_limit(job._settings.is_current):
         outcome["retryLimit"] = handler.retries
     elif handler.retries is not None and job.last_attempt:
         outcome["status"] = "dlq"

@@ -3,6 +3,7 @@
 A slot runs one sequence at a time: the jobs that a pop took from one partition or, without
 ordering, a single job. A sequence ends at the first job that does not complete, and its other jobs
 are released. No ack can therefore complete a job that did not run, even in a cumulative queue.
+The sequences of batch handlers wait in `Batches`, and each of their calls takes one slot.
 
 Only the control loop uses a pool, with one exception: a thread switch costs more than a short job,
 so the thread that has run a job takes the next one itself, in `_Slot.follow`.
@@ -13,44 +14,42 @@ import math
 from collections import deque
 from contextlib import suppress
 from time import monotonic
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
-from ..errors import PermanentError, QueenError, UnknownTask
-from ..job import Handler, Interruption, Job
-from ..notices import NO_HOOK
+from ..errors import QueenError
+from ..job import Handler, Interruption, Job, as_batch
 from ..registry import Subscription
 from . import job_log
 from .acks import Acks
-from .delivery import Delivery
+from .admission import Admission
+from .batch_plan import Plan
+from .batches import Batches
+from .delivery import Delivery, Sequence
 from .execution import Execution, Runner
 from .lease import Lease
 from .outcome import (
     COMPLETED,
     RELEASED,
-    UNDECRYPTABLE,
     Outcome,
     failed,
+    is_failure,
     still_running,
     with_retry_policy,
 )
-from .prefetch import MAX_PREFETCH, Prefetch
+from .prefetch import MAX_POP, MAX_PREFETCH, MAX_WAIT, Prefetch
 from .state import WorkerState
 
 log = logging.getLogger(__name__)
 
-# Seconds; all are guesses.
-_MAX_WAIT = 1  # after which a sequence that has not started is released
+# Seconds; a guess.
 _MAX_ISOLATION_WAIT = 10  # for the other jobs of the queue, before a last delivery starts anyway
-_WARNING_INTERVAL = 60
-_UNKNOWN_DELAYS = (5, 300)  # the shortest and the longest, for the job of an unknown task
-_MAX_NOTICE_AGE = 86_400  # after which the notice of an unknown task is dropped
-
-Sequence = list[Delivery]
-"""Its next job is the last element."""
 
 
 class _Slot(Execution):
     job: Delivery
+    plan: Plan | None = None
+    """The batch that this call belongs to."""
+    is_abandoned = False
 
     def __init__(self, pool: "Pool", job: Delivery, handler: Handler, rest: Sequence) -> None:
         super().__init__(job, handler, pool.link)
@@ -76,6 +75,9 @@ class _Slot(Execution):
         if self.job.interruption or self.held or not self.pool.accepts_jobs or "hold" in outcome:
             return None
         if self.pool.logs_jobs:  # a job must not start before the control loop has logged that
+            return None
+        if self.pool.subscription.has_batches and (
+                self.plan or self.rest or self.pool.batches.due_at <= self.ended_at):
             return None
         if not self.rest:
             if len(self.pool.running) > self.pool.concurrency:  # it has been lowered
@@ -139,7 +141,8 @@ class Pool:
         self._isolating = False
         self._timer: asyncio.TimerHandle | None = None  # one is cheaper than one for each job
         self._due_at = math.inf
-        self._unknown_tasks: dict[str, float] = {}
+        self._admission = Admission(subscription)
+        self.batches = Batches(subscription, self.acks, self._on_batch_due)
         turns.pools.append(self)
         state.steps.on_overrun.append(self._end_overrun)
 
@@ -161,13 +164,17 @@ class Pool:
         if self.acks.pending and self in self.turns.line:
             return 0  # the pop would miss the job that is being released, and waste the turn
         if (room := self._room) > 0 or self.running:
-            return max(room, 0) + target - self._waiting_jobs - self.requested
-        # Other queues have all the processes. With one job, this queue can take its turn.
-        return int(not self._waiting and not self.requested and self not in self.turns.line)
+            slots = max(room, 0) + target - self._waiting_jobs
+        else:  # other queues have all the processes, and with one job this queue can take its turn
+            slots = int(not self._waiting and self not in self.turns.line)
+        if self.subscription.has_batches and slots > 0:
+            return self.batches.demand(slots) - self.requested
+        return min(slots - self.requested, MAX_POP)
 
     @property
     def busy(self) -> bool:
-        return bool(self.running or self._waiting) or self._isolating
+        return bool(self.running or self._waiting or self._isolating
+                    or self.batches.due_at < math.inf)
 
     @property
     def idle(self) -> bool:
@@ -181,16 +188,23 @@ class Pool:
             for slot in self.running)
 
     def add(self, sequences: list[Sequence], lease: Lease) -> None:
-        """Takes the sequences of one pop."""
+        """Takes the sequences of one pop, or those that have waited for a batch."""
+        if self.subscription.has_batches:
+            sequences = self.batches.add(sequences)
         self._waiting += sequences
         self._waiting_jobs += sum(map(len, sequences))
         self.fill()
         if self._waiting:
-            self._state.loop.call_later(_MAX_WAIT, self._release_stale, lease)
+            self._state.loop.call_later(MAX_WAIT, self._release_stale, lease)
 
     def fill(self) -> None:
-        while self._room > 0 and not self._state.stopped and (sequence := self._take()):
-            self._start(sequence)
+        while self._room > 0 and not self._state.stopped:
+            if self.subscription.has_batches and (plan := self.batches.take()):
+                self._start_batch(plan)
+            elif sequence := self._take():
+                self._start(sequence)
+            else:
+                break
 
     def claim(self) -> Sequence:
         """Any thread may call this and `admit`. The sequence is empty if none is waiting."""
@@ -201,23 +215,13 @@ class Pool:
 
     def admit(self, sequence: Sequence) -> _Slot | _Refusal:
         job = sequence.pop()
-        if not job.may_start:
-            return _Refusal(job, RELEASED, sequence)
-        if job.undecryptable:
-            return _Refusal(job, UNDECRYPTABLE, sequence)
-        try:
-            handler = self.subscription.route(job.payload)
-        except PermanentError as error:
-            outcome = failed(job, str(error), "InvalidPayload", permanent=True)
-            return _Refusal(job, outcome, sequence)
-        except UnknownTask as error:
-            return _Refusal(job, self._postpone_unknown(job, str(error)), sequence)
-        if handler is NO_HOOK:
-            return _Refusal(job, COMPLETED, sequence)
-        job.assign(handler)
-        if reason := job.expiry(handler):
-            return _Refusal(job, failed(job, reason, "Expired", permanent=True), sequence)
-        return _Slot(self, job, handler, sequence)
+        if not isinstance(admitted := self._admission.admit(job), Handler):
+            return _Refusal(job, admitted, sequence)
+        if not admitted.batch:
+            return _Slot(self, job, admitted, sequence)
+        slot = _Slot(self, as_batch([job]), admitted, [])  # a last delivery
+        slot.plan = Plan(admitted, [], [sequence] if sequence else [], self.acks)
+        return slot
 
     def isolate(self, job: Delivery) -> None:
         """Runs a job on its last delivery without the other jobs of its queue.
@@ -231,6 +235,7 @@ class Pool:
         self._state.spawn(self._run_alone(job))
 
     def release_waiting(self) -> None:
+        self.batches.release()
         while sequence := self._take():
             self._release(sequence)
 
@@ -238,7 +243,11 @@ class Pool:
         """Notifies the handlers whose job is cancelled or whose lease is lost."""
         for slot in self.running:
             job = slot.job
-            if job.lease is lease and not (job.interruption or slot.grace or job.may_start):
+            if slot.plan:  # the cancellation of one job must not interrupt the others
+                if not (job.interruption or all(each.lease.live for each in _jobs_of(slot))):
+                    self._withdraw(slot, "lease_lost")
+                    log.warning("%s has lost its lease", job)
+            elif job.lease is lease and not (job.interruption or slot.grace or job.may_start):
                 self._withdraw(slot, "cancelled" if job.cancelled else "lease_lost")
                 log.log(logging.INFO if job.cancelled else logging.WARNING, "%s has %s", job,
                         "been cancelled" if job.cancelled else "lost its lease")
@@ -282,6 +291,7 @@ class Pool:
     def _release_held(self, partition_id: str | None) -> None:
         for slot in self.running:
             slot.held |= partition_id is None
+        self.batches.release(partition_id)
         for sequence in list(iter(self._take, [])):
             if partition_id in (None, sequence[0].partition_id):
                 self._release(sequence)
@@ -291,7 +301,7 @@ class Pool:
 
     def _release_stale(self, lease: Lease) -> None:
         if self._state.transport.failing and self._waiting:  # no other worker could get them
-            self._state.loop.call_later(_MAX_WAIT, self._release_stale, lease)
+            self._state.loop.call_later(MAX_WAIT, self._release_stale, lease)
             return
         while sequence := self.claim():
             if sequence[0].lease.granted_at > lease.granted_at:
@@ -299,8 +309,17 @@ class Pool:
             self._waiting_jobs -= len(sequence)
             self._release(sequence)
             self._prefetch.reset()
-            if self._state.options.processes and not self.running and self not in self.turns.line:
-                self.turns.line.append(self)
+            self._wait_for_turn()
+
+    def _wait_for_turn(self) -> None:
+        if self._state.options.processes and not self.running and self not in self.turns.line:
+            self.turns.line.append(self)
+
+    def _on_batch_due(self) -> None:
+        self.fill()
+        if self.batches.release_stale():
+            self._wait_for_turn()
+        self._state.notify()
 
     async def _run_alone(self, job: Delivery) -> None:
         state = self._state
@@ -325,6 +344,22 @@ class Pool:
             self.turns.runner.start(slot, self._returned)
         return slot
 
+    def _start_batch(self, plan: Plan) -> None:
+        if not (jobs := plan.next_call(self._admission.admit)):
+            return self._continue_batch(plan)
+        slot = _Slot(self, as_batch(jobs), plan.handler, [])
+        slot.plan = plan
+        self._register(slot)
+        self.turns.runner.start(slot, self._returned)
+
+    def _continue_batch(self, plan: Plan) -> None:
+        if not self.accepts_jobs:
+            plan.release()
+        elif plan.parts:
+            self.batches.resume(plan)
+        elif plan.tails:
+            self.add(plan.tails, plan.tails[-1][0].lease)
+
     def _register(self, admitted: _Slot | _Refusal) -> _Slot | None:
         if isinstance(admitted, _Refusal):
             self.acks.add(admitted.job, admitted.outcome)
@@ -337,25 +372,9 @@ class Pool:
             self._check_at(admitted.deadline)
         return admitted
 
-    def _postpone_unknown(self, job: Delivery, task: str) -> Outcome:
-        """The delay is the job's age, so it doubles each time."""
-        now, age, shown = monotonic(), job.time_in_queue, ascii(task[:200])[1:-1]
-        if self.subscription.source and age > _MAX_NOTICE_AGE:
-            log.warning("dropping a failure notice of queue %s for the unknown task %s",
-                        self.subscription.source, shown)
-            return COMPLETED
-        if self._unknown_tasks.get(task, 0) <= now:
-            log.warning("queue %s has jobs of the unknown task %s, which are postponed until a "
-                        "worker knows it", self.subscription.queue, shown)
-            if len(self._unknown_tasks) > MAX_PREFETCH:  # any producer can invent names
-                self._unknown_tasks.clear()
-            self._unknown_tasks[task] = now + _WARNING_INTERVAL
-        job.task = task[:255].encode(errors="replace").decode()
-        delay = min(max(age, _UNKNOWN_DELAYS[0]), _UNKNOWN_DELAYS[1])
-        return {"status": "postponed", "delayMs": round(delay * 1000), "errorType": "UnknownTask"}
-
     def _returned(self, slot: _Slot, outcome: Outcome) -> None:
-        self._prefetch.record((slot.ended_at or monotonic()) - slot.created_at)
+        if not slot.plan:
+            self._prefetch.record((slot.ended_at or monotonic()) - slot.created_at)
         self._waiting_jobs -= slot.taken
         if slot in self.running:
             # A job with a successor has ended before its timeout was noticed.
@@ -379,20 +398,51 @@ class Pool:
         self.running.remove(slot)
         if slot.grace:
             slot.grace.cancel()
-        job = slot.job
-        if slot.started_at is not None:
-            job.measure(slot.started_at, slot.ended_at or monotonic())
-        if outcome["status"] == "failed":
-            outcome = with_retry_policy(outcome, job, slot.handler)
+        job, ended_at = slot.job, slot.ended_at or monotonic()
         if self.logs_jobs:
-            job_log.ended(job, outcome, (slot.ended_at or monotonic()) - slot.created_at)
+            job_log.ended(job, outcome, ended_at - slot.created_at)
+        if slot.plan:
+            return self._finish_call(slot, slot.plan, outcome, ended_at)
+        if slot.started_at is not None:
+            job.measure(slot.started_at, round((ended_at - slot.started_at) * 1000))
+        self._acknowledge(job, slot.handler, outcome)
+        if not slot.rest:
+            return
+        if outcome["status"] != "completed" or not self.accepts_jobs or slot.held:
+            self._release(slot.rest)
+        elif self.batches.handler_of(slot.rest[-1]):
+            self.batches.add([slot.rest])
+        else:
+            self._start(slot.rest)
+
+    def _finish_call(self, slot: _Slot, plan: Plan, outcome: Outcome, ended_at: float) -> None:
+        jobs = _jobs_of(slot)
+        if slot.started_at is not None:
+            share, extra = divmod(round((ended_at - slot.started_at) * 1000), len(jobs))
+            for index, job in enumerate(jobs):
+                job.measure(slot.started_at, share + (index < extra))
+        self.batches.note_call(plan.handler, jobs, outcome)
+        outcomes = outcome.get("each", [outcome] * len(jobs))
+        if outcomes.count(COMPLETED) == len(jobs):
+            self.acks.complete(jobs)
+        elif len(jobs) > 1 and is_failure(outcome):
+            # Each half with a job that never returns would take another slot for good.
+            plan.split(jobs, 1 if slot.is_abandoned else math.ceil(len(jobs) / 2))
+        else:
+            for job, each in zip(jobs, outcomes):
+                self._acknowledge(job, plan.handler, each)
+            plan.release({job.partition_id for job, each in zip(jobs, outcomes) if "hold" in each
+                          or job._settings.ordered and each["status"] != "completed"})
+        if slot.held:
+            plan.release()
+        self._continue_batch(plan)
+
+    def _acknowledge(self, job: Delivery, handler: Handler, outcome: Outcome) -> None:
+        if outcome["status"] == "failed":
+            outcome = with_retry_policy(outcome, job, handler)
         self.acks.add(job, outcome)
         if hold := outcome.get("hold"):
             self._release_held(None if hold == "queue" else job.partition_id)
-        if slot.rest and outcome["status"] == "completed" and self.accepts_jobs and not slot.held:
-            self._start(slot.rest)
-        elif slot.rest:
-            self._release(slot.rest)
 
     def _check_at(self, time: float) -> None:
         if self._timer:
@@ -432,16 +482,22 @@ class Pool:
         if slot not in self.running:
             return
         if self._state.steps.overdue and not self._state.stopped:  # it may be waiting for its save
-            self._state.loop.call_later(_MAX_WAIT, self._abandon, slot)
+            self._state.loop.call_later(MAX_WAIT, self._abandon, slot)
             return
         log.warning("the handler of %s ignores its interruption, and is left behind", slot.job)
         self._stuck += 1
+        slot.is_abandoned = True
         if slot.overrun and not self._state.stopped:  # or else the step ends with its process
             slot.overdue = still_running(slot.job, slot.overrun)
         self._finish(slot, slot.overdue or RELEASED)
+        self.fill()
         self._state.notify()
         blocks_loop = slot.task and asyncio.current_task(slot.task.get_loop()) is slot.task
         if (blocks_loop or self._stuck >= self.concurrency) and not self._state.stopped:
             held = "the event loop" if blocks_loop else f"every slot of queue {slot.job.queue}"
             self._state.fail(QueenError(f"{held} has a handler that has outlived its timeout; "
                                         "--processes can end such handlers"))
+
+
+def _jobs_of(slot: _Slot) -> list[Delivery]:
+    return cast(list[Delivery], slot.job.batch)

@@ -79,7 +79,7 @@ class _Child:
     async def run(self, execution: Execution, link: Link) -> Outcome:
         job = execution.job
         execution.started_at = monotonic()
-        fields = [getattr(job, name) for name in _JOB_FIELDS]
+        fields = [[getattr(each, name) for name in _JOB_FIELDS] for each in job.batch or [job]]
         try:
             self.channel.send(("run", execution.handler.group, fields))
         except RecursionError:

@@ -1,18 +1,20 @@
 // Sends the acks of one subscription. A lone ack goes out at once, and those of jobs that end close together
 // share a request. Only one request is in flight: in a cumulative queue, a nack that overtook the acks
-// before it would redeliver their jobs.
+// before it would redeliver their jobs. The acks of jobs that have emitted messages go in a transaction with those.
 import { setImmediate } from 'node:timers/promises';
-import { sendHalves, takeBatch } from '../../batch.js';
+import { sendHalves, takeBatch } from '../../request-size.js';
 import { describe, hasStatus } from '../../errors.js';
 import { listOf, objectWith } from '../../http/shapes.js';
 import { members } from '../../steps/protocol.js';
 import { now, pause } from '../../time.js';
-import { afterSuspension, withoutResult, UNDECRYPTABLE, type Outcome } from '../outcome.js';
+import { afterSuspension, RELEASED, withoutResult, UNDECRYPTABLE, type Outcome } from '../outcome.js';
 import { Gathering } from './gathering.js';
 import type { Context, Lease } from './lease.js';
 import type { PopBody, PopRequest } from './protocol.js';
 
 const RETRY_MS = 1000; // a guess
+/** For a job whose transaction fails while it has its lease. A guess. */
+const REJECTION_DELAY_MS = 5000;
 const WARNING_INTERVAL_MS = 60_000; // a guess
 
 export interface Ack {
@@ -58,11 +60,12 @@ export class Acks {
     await setImmediate(); // collects the acks of this turn of the event loop
     while (this.#unsent.length > 0) {
       await this.#gathering.wait();
-      const batch = takeBatch(this.#unsent, ({ outcome }) => (outcome.result ?? outcome.error)?.length ?? 0);
+      const batch = takeBatch(this.#unsent, lengthOf);
       await this.#context.progress.flush(batch);
       const waits = batch.some(({ outcome }) => outcome.wait);
-      const acks = waits ? (await Promise.all(batch.map((ack) => this.#suspend(ack)))).flat() : batch;
+      let acks = waits ? (await Promise.all(batch.map((ack) => this.#suspend(ack)))).flat() : batch;
       this.#warnOfMissingKey(acks);
+      if (acks.some(({ outcome, lease }) => outcome.emits ?? lease.stopped.size)) acks = await this.#commit(acks);
       if (acks.length > 0) await this.#send(acks);
       for (const { lease, next } of batch) {
         lease.unacknowledged--;
@@ -89,6 +92,56 @@ export class Acks {
     const instead = afterSuspension(outcome, await steps.send(lease, index, 'write', members(outcome.wait)));
     if (instead?.error) state.log.error(`${this.#describe(ack)} has failed: ${instead.error}`);
     return instead ? [{ ...ack, outcome: instead }] : [];
+  }
+
+  /** Stores the emitted messages. Returns the acks that must still be sent. */
+  async #commit(batch: Ack[]): Promise<Ack[]> {
+    const committed: Ack[] = [];
+    const rest: Ack[] = [];
+    for (const ack of batch) {
+      const { lease, index, outcome } = ack;
+      if (lease.stopped.has(index)) rest.push({ ...ack, outcome: RELEASED });
+      else (outcome.emits || (outcome.status === 'completed' && lease.isOrdered) ? committed : rest).push(ack);
+    }
+    try {
+      if (committed.length > 0) await this.#transact(committed);
+      return rest;
+    } catch (error) {
+      const left: Ack[] = [];
+      // One job fails the whole transaction.
+      if (committed.length === 1) left.push(this.#rejected(committed[0]!, error));
+      else await sendHalves(committed, async (half) => void left.push(...(await this.#commit(half))));
+      return [...left, ...(await this.#commit(rest))];
+    }
+  }
+
+  async #transact(batch: Ack[]): Promise<void> {
+    const { transport, state } = this.#context;
+    const head = members({ type: 'ack', consumerGroup: this.#group });
+    const operations = batch.map((ack) => `{${head},${encode(ack)}}`);
+    for (const { outcome } of batch) if (outcome.emits) operations.push(`{"type":"push","items":[${outcome.emits}]}`);
+    type Response = { success: boolean; reason?: string; error?: string };
+    const { success, reason, error } = await transport.request<Response>('transaction', {
+      body: `{"operations":[${operations.join(',')}]}`,
+      expect: objectWith('success'),
+      urgent: true,
+      signal: state.closed.signal,
+    });
+    // The ids are random, so a duplicate means that an earlier send has committed.
+    if (!success && reason !== 'duplicate') throw new Error(error);
+  }
+
+  /** Returns the nack of a job whose transaction has failed. */
+  #rejected(ack: Ack, cause: unknown): Ack {
+    const { log } = this.#context.state;
+    ack.lease.stopAfter(ack.index);
+    if (!hasStatus(cause, 400, 413)) {
+      log.warn(`the ack of ${this.#describe(ack)} was rejected: ${describe(cause)}`);
+      return { ...ack, outcome: { status: 'postponed', delayMs: REJECTION_DELAY_MS } };
+    }
+    const error = `an emitted message cannot be stored: ${describe(cause)}`;
+    log.error(`${this.#describe(ack)} becomes a dead letter: ${error}`);
+    return { ...ack, outcome: { status: 'dlq', error, errorType: 'InvalidEmit' } };
   }
 
   /** The transport repeats a request through an outage. A rejected one is repeated for the length of a lease. */
@@ -151,6 +204,10 @@ export class Acks {
     const { jobId, transactionId } = lease.messages[index]!;
     return `job ${jobId ?? transactionId} of queue ${this.#queue}`;
   }
+}
+
+function lengthOf({ outcome }: Ack): number {
+  return ((outcome.result ?? outcome.error)?.length ?? 0) + (outcome.emits?.length ?? 0);
 }
 
 /** Parsing the results would take a tenth of an empty job's time. A response in any other form is parsed. */

@@ -2,11 +2,12 @@ import { Worker as Thread } from 'node:worker_threads';
 import { QueenError } from '../../errors.js';
 import type { Policy } from '../../job.js';
 import type { StepLink } from '../../steps/protocol.js';
+import { now } from '../../time.js';
 import type { PoppedMessage } from '../attempt.js';
 import { Channel } from '../channel.js';
 import { RELEASED, type Outcome } from '../outcome.js';
 import type { WorkerState } from '../state.js';
-import { DONE, ENDED, WAITING, type HostApi, type KeeperApi, type KeeperOptions } from './protocol.js';
+import { DONE, ENDED, HELD, REVOKED, WAITING, type HostApi, type KeeperApi, type KeeperOptions } from './protocol.js';
 import type { PopBody, PopRequest, PopResult } from './protocol.js';
 import { SOURCE } from './source.js';
 import { summarize } from './summary.js';
@@ -19,6 +20,33 @@ export interface Delivery {
   readonly times: Float64Array;
   /** The position of the message in its pop. */
   readonly index: number;
+  /** Only a subscription with batches has this. */
+  readonly arrival?: Arrival;
+}
+
+/** The jobs that a pop took from an ordered partition, or a single job. */
+export type Sequence = Delivery[];
+
+/** What a batch needs to know of a pop. */
+export class Arrival {
+  readonly at = now();
+  /** Of a message. */
+  readonly meanBytes: number;
+  /** The text of the pop or, once one is needed, of each message. */
+  #text: string | string[];
+
+  constructor(text: string, messages: number) {
+    this.meanBytes = text.length / messages;
+    this.#text = text;
+  }
+
+  /** Returns a message as it has arrived. A handler may have changed its payload since. */
+  original(index: number): PoppedMessage {
+    if (typeof this.#text === 'string') {
+      this.#text = (JSON.parse(this.#text) as PopBody).messages.map((each) => JSON.stringify(each));
+    }
+    return JSON.parse(this.#text[index]!) as PoppedMessage;
+  }
 }
 
 export interface Popped {
@@ -70,8 +98,9 @@ export class KeeperClient {
     if (ticket !== undefined) this.channel.notify('adopt', ticket, summarize(body, request));
     for (const { detail } of errors) this.#state.log.error(detail);
     if (messages.length === 0) return undefined;
+    const arrival = request.hasBatches ? new Arrival(text, messages.length) : undefined;
     return {
-      deliveries: messages.map((message, index) => ({ message, leaseId, cells, times, index })),
+      deliveries: messages.map((message, index) => ({ message, leaseId, cells, times, index, arrival })),
       transferMs,
       limited,
     };
@@ -82,6 +111,22 @@ export class KeeperClient {
     if (Atomics.compareExchange(cells, index, WAITING, policy ? this.#idOf(policy) : ENDED) !== WAITING) return false;
     if (policy) times[2 * index] = Date.now();
     return true;
+  }
+
+  /** Takes a job for a batch, unless it must not start. The keeper then only renews its lease. */
+  hold({ cells, index }: Delivery): boolean {
+    return cells[index] === HELD || Atomics.compareExchange(cells, index, WAITING, HELD) === WAITING;
+  }
+
+  /** The keeper applies the timeout of a batch's call to its first job. */
+  startCall(deliveries: readonly Delivery[], policy: Policy): void {
+    const time = Date.now();
+    for (const { times, index } of deliveries) times[2 * index] = time;
+    Atomics.store(deliveries[0]!.cells, deliveries[0]!.index, this.#idOf(policy));
+  }
+
+  endCall({ cells, index }: Delivery): void {
+    Atomics.store(cells, index, HELD);
   }
 
   linkOf({ leaseId, index }: Delivery): StepLink {
@@ -99,8 +144,13 @@ export class KeeperClient {
   ): boolean {
     times[2 * index + 1] = durationMs;
     const cell = cells[index]!;
-    const plain = cell !== ENDED && outcome.status === 'completed' && outcome.result === undefined && !refill;
-    if (cell !== ENDED && (cell < 0 || Atomics.compareExchange(cells, index, cell, plain ? DONE : ENDED) !== cell)) {
+    const plain = cell !== ENDED && outcome.status === 'completed' && !(outcome.result ?? outcome.emits ?? refill);
+    if (cell === HELD || cell === REVOKED) {
+      Atomics.store(cells, index, plain ? DONE : ENDED); // the keeper does not end the job of a batch
+    } else if (
+      cell !== ENDED &&
+      (cell < 0 || Atomics.compareExchange(cells, index, cell, plain ? DONE : ENDED) !== cell)
+    ) {
       this.channel.notify('returnedLate', leaseId, index);
       return false;
     }
@@ -124,10 +174,12 @@ export class KeeperClient {
     return true;
   }
 
-  /** Gives up jobs of one pop that have not started. */
-  release([first, ...rest]: readonly Delivery[]): void {
-    const indexes = rest.map((each) => each.index);
-    if (first) this.channel.notify('finish', first.leaseId, first.index, RELEASED, indexes);
+  /** Gives up jobs that are not running. */
+  release(deliveries: readonly Delivery[]): void {
+    for (const leaseId of new Set(deliveries.map((each) => each.leaseId))) {
+      const [first, ...rest] = deliveries.filter((each) => each.leaseId === leaseId).map(({ index }) => index);
+      this.channel.notify('finish', leaseId, first!, RELEASED, rest);
+    }
   }
 
   async close(): Promise<void> {

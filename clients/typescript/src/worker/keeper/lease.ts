@@ -6,18 +6,26 @@ import { now } from '../../time.js';
 import type { PoppedMessage } from '../attempt.js';
 import type { Channel } from '../channel.js';
 import { COMPLETED, RELEASED, stillRunning, type Outcome } from '../outcome.js';
+import { MAX_WAIT_MS } from '../prefetch.js';
 import type { WorkerState } from '../state.js';
 import type { Ack, Acks } from './acks.js';
 import type { Progress } from './progress.js';
-import { DONE, WAITING, WITHDRAWN, type HostApi, type PopBody, type PopRequest, type PopResult } from './protocol.js';
+import {
+  DONE,
+  HELD,
+  REVOKED,
+  WAITING,
+  WITHDRAWN,
+  type HostApi,
+  type PopBody,
+  type PopRequest,
+  type PopResult,
+} from './protocol.js';
 import type { StepRequests } from './steps.js';
 import type { Summary } from './summary.js';
 
-// These are guesses.
-/** The pause after the broker has rejected a renewal. */
+/** The pause after the broker has rejected a renewal. A guess. */
 const RETRY_MS = 1000;
-/** A sequence that has not started by then is released for other workers. */
-const MAX_WAIT_MS = 1000;
 
 export interface Pop extends PopResult {
   readonly request: PopRequest;
@@ -46,6 +54,8 @@ export interface Context {
 
 /** A job that the keeper has seen running. */
 interface Run {
+  /** Tells the calls of a batch apart, which can have the same first job. */
+  readonly startedAt: number;
   deadline: number;
   /** The error of a step that has not stopped after its timeout. */
   overrun?: string;
@@ -60,6 +70,8 @@ export class Lease {
   readonly cells: Int32Array;
   readonly times: Float64Array;
   readonly receivedAt = now();
+  /** The indexes of the jobs that must not complete. */
+  readonly stopped = new Set<number>();
   unacknowledged: number;
 
   readonly #context: Context;
@@ -132,7 +144,8 @@ export class Lease {
 
   /** Acknowledges the jobs that the host has marked as done. */
   collect(): void {
-    for (const index of this.#open) if (this.cells[index] === DONE) this.finish(index, COMPLETED);
+    for (const index of this.#open)
+      if (this.cells[index] === DONE && !this.#follows(index)) this.finish(index, COMPLETED);
   }
 
   /** The indexes of the jobs whose handlers are running. */
@@ -142,8 +155,20 @@ export class Lease {
 
   /** The first outcome of a job counts. */
   finish(index: number, outcome: Outcome, next?: Ack['next']): void {
+    let first = index;
+    while (this.#follows(first) && this.cells[first - 1] === DONE) first--;
+    while (first < index) this.finish(first++, COMPLETED);
     if (this.#open.delete(index)) this.#acks.add({ lease: this, index, outcome, next });
     else next?.resolve();
+  }
+
+  get isOrdered(): boolean {
+    return this.#request.ordered;
+  }
+
+  /** Marks the successors of a job whose emitted messages may not have been stored. */
+  stopAfter(index: number): void {
+    while (this.#continues(++index)) this.stopped.add(index);
   }
 
   taskOf(index: number): string | undefined {
@@ -173,6 +198,7 @@ export class Lease {
     if (index < 0) return;
     this.#cancelled.add(index);
     this.#withdraw(index);
+    Atomics.compareExchange(this.cells, index, HELD, REVOKED);
   }
 
   /** Does whatever is due. The keeper calls this many times a second. */
@@ -186,6 +212,8 @@ export class Lease {
       const cell = this.cells[index]!;
       if (cell > 0) {
         this.#watch(index, cell, time);
+      } else if (cell === HELD || cell === REVOKED) {
+        if (expired || this.#cancelled.has(index)) Atomics.compareExchange(this.cells, index, HELD, REVOKED);
       } else if (this.#continues(index)) {
         if (expired) this.#withdraw(index); // the host releases it after the jobs before it
       } else {
@@ -203,15 +231,16 @@ export class Lease {
     return before === WAITING || before === WITHDRAWN;
   }
 
-  /** Whether a job runs after the one before it. A pop groups its messages by partition. */
   #continues(index: number): boolean {
-    return (
-      this.#request.ordered && index > 0 && this.messages[index]?.partitionId === this.messages[index - 1]!.partitionId
-    );
+    return this.#summary.continues[index] === 1;
+  }
+
+  /** Whether the job's ack must wait for that of the job before it, which may have emitted messages. */
+  #follows(index: number): boolean {
+    return this.#continues(index) && this.#open.has(index - 1);
   }
 
   #endSequence(index: number, outcome: Outcome): void {
-    if (this.#continues(index)) this.collect(); // a nack must not overtake the acks before it
     this.finish(index, outcome);
     while (this.#continues(++index)) if (this.#withdraw(index)) this.finish(index, RELEASED);
   }
@@ -219,8 +248,9 @@ export class Lease {
   #watch(index: number, policyId: number, time: number): void {
     const policy = this.#context.policies.get(policyId);
     if (!policy) return; // its message is on the way
-    if (!this.#runs.has(index)) {
-      this.#runs.set(index, { deadline: time + policy.timeoutMs, reported: new Set() });
+    const startedAt = this.times[2 * index]!;
+    if (this.#runs.get(index)?.startedAt !== startedAt) {
+      this.#runs.set(index, { startedAt, deadline: time + policy.timeoutMs, reported: new Set() });
       // Until a job ends, each start shows that the host is still filling free slots.
       if (this.#open.size === this.#summary.offsets.length) this.#staleAt = time + MAX_WAIT_MS;
     }
@@ -229,14 +259,15 @@ export class Lease {
       if (!reported.has(interruption)) this.#context.host.notify('interrupt', this.id, index, interruption);
       reported.add(interruption);
     };
-    if (this.#cancelled.has(index)) report('cancelled');
+    // The cancellation of one job must not interrupt the others of its batch.
+    if (this.#cancelled.has(index) && !policy.batch) report('cancelled');
     if (this.#lostAt < Infinity) report('lease_lost');
     if (time >= deadline) report('timeout');
     // During an outage, the handler may only be waiting for its save.
     if (time < deadline + this.#context.holdMs || this.#context.steps.overdue) return;
-    if (Atomics.compareExchange(this.cells, index, policyId, WITHDRAWN) !== policyId) return;
+    if (Atomics.compareExchange(this.cells, index, policyId, policy.batch ? HELD : WITHDRAWN) !== policyId) return;
     this.times[2 * index + 1] = Math.max(Date.now() - this.times[2 * index]!, 0);
-    this.#endSequence(index, stillRunning(policy, this.messages[index]!.failures ?? 0, overrun));
+    if (!policy.batch) this.#endSequence(index, stillRunning(policy, this.messages[index]!.failures ?? 0, overrun));
     this.#context.abandoned(this, index);
   }
 
@@ -262,7 +293,8 @@ export class Lease {
       state.log.warn(`cannot renew lease ${this.id}: ${describe(error)}`);
       renewAt = now() + RETRY_MS;
     }
-    if (now() >= this.#expiresAt) this.#lostAt = now();
-    else this.#renewAt = renewAt;
+    if (now() < this.#expiresAt) return void (this.#renewAt = renewAt);
+    this.#lostAt = now();
+    if (this.#request.hasBatches) this.#context.host.notify('lost', this.id);
   }
 }

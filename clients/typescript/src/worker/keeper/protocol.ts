@@ -1,7 +1,7 @@
 // The keeper is a thread that pops, renews leases, sends acks and enforces timeouts, so that none of this depends on
 // the event loop of the handlers. This file is what the two threads agree on.
 import type { TransportSettings } from '../../http/settings.js';
-import type { Interruption, Policy } from '../../job.js';
+import type { Interruption, Policy, Subscription } from '../../job.js';
 import type { Logger } from '../../logger.js';
 import type { StepRequest, StepResponse } from '../../steps/protocol.js';
 import type { PoppedMessage } from '../attempt.js';
@@ -18,6 +18,10 @@ export const DONE = -1;
 export const ENDED = -2;
 /** The keeper has taken the job from the host. */
 export const WITHDRAWN = -3;
+/** The job belongs to a batch, and only the host ends it. During a call, its first job is running instead. */
+export const HELD = -4;
+/** Such a job has been cancelled, or its lease has ended, so it must not start. */
+export const REVOKED = -5;
 
 export interface HealthOptions {
   /** A file that is touched every second while the worker is healthy. */
@@ -46,7 +50,9 @@ export interface Description {
 export interface PopRequest {
   readonly queue: string;
   readonly group?: string;
+  readonly start?: Subscription['start'];
   readonly ordered: boolean;
+  readonly hasBatches?: boolean;
   /** Whether the acks have the names and waiting times of tasks. */
   readonly reportsTasks: boolean;
   readonly reportsDurations: boolean;
@@ -109,7 +115,12 @@ export interface HostApi {
   log(level: keyof Logger, message: string): void;
   token(rejected?: string): Promise<string | undefined>;
   interrupt(leaseId: string, index: number, interruption: Interruption): void;
-  /** The keeper has reported the failure of a job whose handler has not returned since its timeout. */
+  /**
+   * The keeper has reported the failure of a job whose handler has not returned since its timeout.
+   * That of a batch is left to the host.
+   */
   abandoned(leaseId: string, index: number): void;
+  /** A lease whose jobs may be in batches has ended. */
+  lost(leaseId: string): void;
   ping(): void;
 }

@@ -1,7 +1,7 @@
 // Makes the requests for the steps of all jobs. A lone write goes out at once, and those that arrive during a
 // request share the next one.
 import { setImmediate } from 'node:timers/promises';
-import { sendHalves, takeBatch } from '../../batch.js';
+import { sendHalves, takeBatch } from '../../request-size.js';
 import { isUnknownRoute, tooOldFor } from '../../compat.js';
 import { BrokerError, describe, hasStatus, lacksKey, UnavailableError } from '../../errors.js';
 import { objectWith } from '../../http/shapes.js';

@@ -12,14 +12,17 @@ export interface Summary {
   readonly labels: string[];
   readonly labelIndexes: Uint32Array;
   readonly offsets: Float64Array;
+  /** 1 if the job runs after the one before it. A pop groups its messages by partition. */
+  readonly continues: Uint8Array;
   /** When the job entered its queue, or 0 if it has started before. */
   readonly queuedAt: Float64Array;
 }
 
-export function summarize({ leaseId, messages }: PopBody, { reportsTasks, aliases }: PopRequest): Summary {
+export function summarize({ leaseId, messages }: PopBody, { reportsTasks, aliases, ordered }: PopRequest): Summary {
   const labels: string[] = [];
   const labelIndexes = new Uint32Array(messages.length);
   const offsets = new Float64Array(messages.length);
+  const continues = new Uint8Array(messages.length);
   const queuedAt = new Float64Array(messages.length);
   let previousTask: unknown;
   let time = 0;
@@ -35,7 +38,8 @@ export function summarize({ leaseId, messages }: PopBody, { reportsTasks, aliase
     if (createdAt !== previous?.createdAt) time = Date.parse(createdAt);
     labelIndexes[index] = labels.length - 1;
     offsets[index] = message.offset;
+    if (ordered && partitionId === previous?.partitionId) continues[index] = 1;
     if (isFirstStart(message)) queuedAt[index] = time;
   });
-  return { leaseId, labels, labelIndexes, offsets, queuedAt };
+  return { leaseId, labels, labelIndexes, offsets, continues, queuedAt };
 }

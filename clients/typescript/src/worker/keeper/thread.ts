@@ -101,6 +101,7 @@ class Keeper implements KeeperApi, Context {
       wait: 'true',
       timeout: `${waitMs}`,
       consumerId: this.consumerId,
+      ...request.start,
       ...(group && { consumerGroup: group }),
     });
     let grantedAt = 0;
@@ -119,7 +120,6 @@ class Keeper implements KeeperApi, Context {
   async finishAndPop(leaseId: string, index: number, outcome: Outcome, request: PopRequest) {
     const lease = this.#leases.get(leaseId);
     if (!lease) return undefined;
-    if (outcome.status !== 'completed') lease.collect(); // a nack must not overtake the acks before it
     const body = await new Promise<PopBody | undefined>((resolve) =>
       lease.finish(index, outcome, { request, resolve }),
     );
@@ -168,7 +168,6 @@ class Keeper implements KeeperApi, Context {
 
   finish(leaseId: string, index: number, outcome: Outcome, rest: number[]): void {
     const lease = this.#leases.get(leaseId);
-    if (outcome.status !== 'completed') lease?.collect(); // a nack must not overtake the acks before it
     lease?.finish(index, outcome);
     for (const each of rest) lease?.finish(each, RELEASED);
   }

@@ -1,0 +1,33 @@
+// The outcome of a job whose handler has returned or thrown, with the messages that it has emitted.
+import { randomUUID } from 'node:crypto';
+import type { Handler } from '../job.js';
+import type { Producer } from '../producer.js';
+import type { Attempt } from './attempt.js';
+import { COMPLETED, completedWith, outcomeOf, withSavedError, type Outcome } from './outcome.js';
+
+/** Passes the emitted messages of a job or a batch through the middleware, each once. */
+export async function encodeEmitted(producer: Producer, call: Attempt): Promise<void> {
+  for (const job of call.batch ?? [call]) {
+    if (!job.emitted || job.failure) continue;
+    job.requireNoSteps();
+    for (const emitted of job.emitted.filter(({ item }) => item === undefined)) {
+      const id = randomUUID();
+      const message = await producer.prepare(emitted.queue, JSON.parse(emitted.payload), { id, ...emitted.options });
+      // A duplicate would keep the job from completing.
+      if (message.id !== id) throw new TypeError('middleware cannot give an id to an emitted message');
+      emitted.item = message.json;
+    }
+  }
+}
+
+/** Must follow `encodeEmitted`. */
+export function completion(job: Attempt, { storesResult }: Handler, result: unknown): Outcome {
+  const outcome = (storesResult && job.jobId !== undefined) || job.isInvoked ? completedWith(result) : COMPLETED;
+  if (!job.emitted?.length || outcome.status !== 'completed') return outcome;
+  return { ...outcome, emits: job.emitted.map(({ item }) => item).join(',') };
+}
+
+export function failureOf(job: Attempt, handler: Handler, error: unknown): Outcome {
+  const outcome = outcomeOf(error, handler, job.failures);
+  return job.isInvoked ? withSavedError(outcome, error) : outcome;
+}

@@ -1,0 +1,221 @@
+"""Handlers that take many jobs in one call."""
+import random
+import subprocess
+
+from support.broker import eventually
+from support.scenario import only, slow, steps
+from support.streams import AT_ONCE, MODES, StreamScenario
+
+HOUR = 3_600_000
+
+
+class BatchScenario(StreamScenario):
+    def calls(self, count=1):
+        return [each["ns"] for each in self.events.wait("batch", count)]
+
+    def task(self, size, **options):
+        return {"queue": self.queue, "handler": "batch", "batch": {"size": size}, **options}
+
+    def enqueue(self, *jobs):
+        """Each job is the name of a task, and its arguments."""
+        self.broker.call("push", {"items": [
+            {"queue": self.queue, "jobId": str(args["n"]), "payload": {"task": task, "args": args}}
+            for task, args in jobs]})
+
+
+class Filling(BatchScenario):
+    def test_a_batch_spans_pops_and_partitions_and_starts_when_it_is_full(self):
+        self.broker.push(self.queue, steps([0, 1]), "a")
+        self.consume(1, batch={"size": 5, "waitMs": HOUR})
+        eventually(lambda: self.counts()["running"] == 2)
+        self.broker.push(self.queue, steps([2, 3, 4]), "b")
+        self.assertEqual(self.calls(), [[0, 1, 2, 3, 4]])
+
+    def test_a_batch_keeps_its_leases_until_its_wait_ends(self):
+        self.create_queue(leaseTime=2)
+        self.broker.push(self.queue, steps(range(2), failures=1))  # so the attempt shows
+        self.consume(batch={"size": 5, "waitMs": 2500}, retries=0)
+        self.assertEqual(self.calls(3), [[0, 1], [0], [1]])
+
+    def test_a_batch_starts_when_no_more_can_arrive(self):
+        for name, options in {"one partition": MODES["cumulative"], "limit": {"maxRunning": 2},
+                              "limit of a key": {"maxInFlight": 2}}.items():
+            self.broker.configure(self.queue + name, **{"ordering": "none", **options})
+            self.broker.push(self.queue + name, steps([name] * 2))
+        self.worker(consumers=[{"queue": self.queue + name, "batch": {"size": 9, "waitMs": HOUR}}
+                               for name in ("one partition", "limit", "limit of a key")])
+        self.assertEqual(list(map(len, self.calls(3))), [2] * 3)
+
+    def test_a_stop_releases_the_collected_jobs_and_a_drain_runs_them(self):
+        self.create_queue()
+        self.broker.push(self.queue, steps(range(3)))
+        worker = self.consume(batch={"size": 5, "waitMs": HOUR})
+        eventually(lambda: self.counts()["running"] == 3)
+        worker.stop()
+        self.assertEqual(self.counts()["ready"], 3)
+        worker = self.consume(work={"drain": True}, batch={"size": 5, "waitMs": HOUR})
+        self.assertEqual((worker.exit_status(), self.calls()), (0, [[0, 1, 2]]))
+
+    def test_bytes_bound_a_batch_and_the_pops_after_the_first(self):
+        proxy = self.proxy()
+        self.broker.push(self.queue, steps(range(24), text="x" * 30_000))
+        self.consume(via=proxy, batch={"size": 9, "maxBytes": 100_000})
+        self.assertEqual(self.calls(8), [[n, n + 1, n + 2] for n in range(0, 24, 3)])
+        _, *pops = [path for path in proxy.paths if "/pop/" in path]
+        self.assertEqual([path for path in pops if "batch=3&" not in path], [])
+
+
+class Tasks(BatchScenario):
+    def test_an_ordered_partition_keeps_its_order_across_tasks(self):
+        self.create_queue(**MODES["individual"])
+        self.enqueue(*[("step" if n in (3, 6) else "many", {"n": n, "result": -n})
+                       for n in range(9)])
+        self.worker(tasks=[self.queue], declare={"many": self.task(2, track=True)})
+        self.wait_until_finished()
+        self.assertEqual([each["n"] for each in self.events.wait("end", 9)], list(range(9)))
+        self.assertEqual(self.calls(), [[0, 1], [2], [4, 5], [7, 8]])
+        self.assertEqual([self.broker.job(self.queue, n)["result"] for n in "78"], [-7, -8])
+
+    def test_a_call_passes_the_middleware_once_and_its_jobs_share_its_time(self):
+        proxy = self.proxy()
+        self.create_queue()
+        self.enqueue(*[("many", {"n": n, "gate": "go"}) for n in range(3)])
+        worker = self.worker(via=proxy, aroundBatch=True, declare={"many": self.task(3)})
+        self.calls()
+        worker.open("go")
+        self.wait_until_finished()
+        durations = [ack["durationMs"] for ack in self.acks(proxy, "completed")]
+        self.assertEqual((len(durations), max(durations) - min(durations) <= 1), (3, True))
+        self.assertEqual([each["size"] for each in self.events.find("around")], [3])
+
+    def test_a_job_that_is_cancelled_while_it_waits_is_left_out(self):
+        proxy = self.proxy()
+        self.create_queue()
+        self.enqueue(("many", {"n": 0}), ("many", {"n": 1}))
+        self.worker(via=proxy, declare={"many": self.task(3, batch={"size": 3, "waitMs": HOUR})})
+        eventually(lambda: self.broker.depth(self.queue) == (0, 2))
+        self.broker.call(f"jobs/{self.escaped_queue}/0", method="DELETE")
+        checks = len(proxy.bodies("lease"))
+        eventually(lambda: len(proxy.bodies("lease")) > checks + 1)
+        self.enqueue(("many", {"n": 2}))
+        self.assertEqual(self.calls(), [[1, 2]])
+
+    def test_steps_and_at_most_once_are_rejected(self):
+        for options, text in [({"track": True, "atMostOnce": True}, "cannot have a batch"),
+                              ({"kind": "workflow"}, "cannot have steps")]:
+            driver = self.driver(declare={"many": self.task(2, **options)}, stderr=subprocess.PIPE)
+            self.assertIn(text, driver.process.stderr.read())
+        driver = self.driver(capture=True, declare={"many": self.task(2, track=True)})
+        driver.send([{"task": "many", "jobId": "a", "args": {"n": 0, "inStep": True}}])
+        self.assertIn("a batch handler cannot have steps", driver.job("result", "a")["text"])
+
+
+class Failures(BatchScenario):
+    def check_one_bad_job(self, error_type, work=None, timeout_ms=HOUR, **fault):
+        self.broker.push(self.queue, [self.emitting(n, **fault if n == 1 else {}) for n in range(4)])
+        self.consume(work=work, batch={"size": 4}, retries=0, timeoutMs=timeout_ms)
+        self.wait_for_group()
+        self.assertEqual([(n, each["errorType"]) for n, each in self.dead().items()],
+                         [(1, error_type)])
+        self.assertEqual(self.emitted(), {"Default": [0, 2, 3]})
+
+    def test_a_batch_that_raises_runs_again_in_halves(self):
+        self.check_one_bad_job("PermanentError", permanent=True)
+        self.assertEqual(self.calls(5), [[0, 1, 2, 3], [0, 1], [0], [1], [2, 3]])
+
+    def test_a_batch_that_times_out_runs_again_in_halves(self):
+        self.check_one_bad_job("Timeout", timeout_ms=700, gate="never")
+
+    def test_a_batch_that_never_returns_runs_again_job_by_job(self):
+        self.check_one_bad_job("Timeout", {"graceMs": 0}, 700, gate="never", deaf=True)
+        self.assertEqual(self.calls(4), [[0, 1, 2, 3], [0], [1], [2, 3]])
+
+    def test_a_batch_that_ends_its_process_runs_again_in_halves(self):
+        self.check_one_bad_job("Crash", {"processes": 1}, crash=True)
+
+    def test_a_last_delivery_runs_alone(self):
+        for mode in ("cumulative", "unordered"):
+            self.broker.configure(queue := self.queue + mode, maxDeliveries=2,
+                                  **{"ordering": "none", **MODES[mode]})
+            for partition in "ab":
+                self.broker.push(queue, steps(range(2)), partition)
+            self.broker.call(f"pop/queue/{self.escaped_queue}{mode}?partitions=2&leaseSeconds=1")
+        self.worker(consumers=[{"queue": self.queue + mode, "batch": {"size": 4, "waitMs": HOUR}}
+                               for mode in ("cumulative", "unordered")])
+        self.assertEqual(list(map(len, self.calls(8))), [1] * 8)
+
+    def test_an_outage_does_not_cause_a_call_for_each_job(self):
+        self.create_queue()
+        self.broker.push(self.queue, steps(range(256), failUntil="up"))
+        worker = self.consume(batch={"size": 128}, backoffMs=[2000, 2000])
+        # The first retry comes long after a worker without a pause has made its 510 calls.
+        self.events.until(lambda: len(self.calls()) > 500 or any(
+            1 in each["failures"] for each in self.events.find("batch")))
+        self.assertLess(len(self.calls()), 150)
+        worker.open("up")
+        self.wait_for_group()
+        self.assertEqual(self.dead(), {})
+
+
+class PartialFailures(BatchScenario):
+    """Each job fails a number of times, alone or with its whole call, and has two retries."""
+
+    seed, count = 1, 90
+
+    def draw(self, mode):
+        rng = random.Random(f"{self.seed} {mode}")
+        self.options = {"batch": {"size": rng.choice([7, 16, 40])}, "retries": 2, **AT_ONCE}
+        return [{"queue": self.queue, "partition": rng.choice("abcde"), "payload": self.emitting(
+            n, failsTimes=rng.choices(range(4), [24, 1, 2, 1])[0], marks=rng.random() < 0.5)}
+            for n in range(self.count)]
+
+    def check(self, mode, items, emitted, dead):
+        fails = [item["payload"]["failsTimes"] for item in items]
+        expected = {}
+        for n, item in enumerate(items):
+            expected.setdefault(item["partition"], []).extend([n] * (fails[n] < 3))
+        arrange = sorted if mode == "unordered" else list
+        self.assertEqual({name: arrange(each) for name, each in emitted.items()}, expected)
+        self.assertCountEqual(dead, [n for n, times in enumerate(fails) if times == 3])
+        for call in self.events.find("batch"):
+            self.assertFalse(call["changed"])
+            self.assertLessEqual(len(call["ns"]), self.options["batch"]["size"])
+            self.assertTrue(all(used <= fails[n] for n, used in zip(call["ns"], call["failures"])))
+
+    def check_mode(self, mode):
+        self.create_queue(**MODES[mode])
+        self.broker.call("push", {"items": (items := self.draw(mode))})
+        self.consume(3, **self.options)
+        self.wait_for_group()
+        self.check(mode, items, self.emitted(), self.dead())
+
+    def test_cumulative(self):
+        self.check_mode("cumulative")
+
+    def test_individual(self):
+        self.check_mode("individual")
+
+    def test_unordered(self):
+        self.check_mode("unordered")
+
+    @only("python")
+    def test_async(self):
+        self.settings = {**self.settings, "async": True}
+        self.check_mode("cumulative")
+
+    def test_test_mode(self):
+        items = self.draw("test mode")[:90]
+        driver = self.driver(capture=True, consumers=[{"queue": self.queue, **self.options}])
+        driver.send(items)
+        driver.capture("run")
+        jobs, emitted = driver.capture("enqueued")["value"], {}
+        for job in jobs[len(items):]:
+            emitted.setdefault(items[job["args"]]["partition"], []).append(job["args"])
+        self.check("cumulative", items, emitted,
+                   [n for n, job in enumerate(jobs) if job["state"] == "dead"])
+        self.assertEqual(len(self.calls()[0]), self.options["batch"]["size"])
+
+
+@slow
+class ManyPartialFailures(PartialFailures):
+    seed, count = 2, 2000

@@ -1,0 +1,157 @@
+"""Consumers: their retries, their start, their groups and the messages that they emit."""
+import itertools
+from datetime import datetime, timezone
+
+from support.broker import eventually
+from support.proxy import LOSE
+from support.scenario import steps
+from support.streams import AT_ONCE, MODES, StreamScenario
+
+
+class Retries(StreamScenario):
+    def test_the_default_back_off_holds_back_only_its_partition_and_group(self):
+        proxy = self.proxy()
+        self.broker.push(self.queue, [{"n": 0, "failUntil": "up"}, {"n": 1}], "a")
+        self.broker.push(self.queue, [{"n": 2}], "b")
+        self.consume(via=proxy, own={"by": "g"})
+        self.consume(group="h", own={"by": "h"}, **AT_ONCE, retries=1000).open("up")
+        self.events.wait("end", 3, by="h")
+        self.events.wait("end", by="g")
+        nack = eventually(lambda: self.acks(proxy, "failed"))[0]
+        self.assertIn(nack["delayMs"], range(4000, 5001))
+        self.assertEqual(self.events.numbers("end", by="g"), [2])
+
+    def test_the_delay_of_the_queue_counts_even_if_it_is_zero(self):
+        proxy = self.proxy()
+        self.broker.configure(self.queue, retryDelay=0)
+        self.broker.push(self.queue, steps([0], failsTimes=2))
+        self.consume(via=proxy)
+        self.events.wait("end")
+        self.assertEqual([each.get("delayMs") for each in self.acks(proxy, "failed")], [None] * 2)
+
+    def test_each_message_of_a_cumulative_queue_has_all_its_retries(self):
+        self.broker.push(self.queue, [*steps(range(2), failsTimes=5), {"n": 2, "failsTimes": 6}])
+        self.consume(retries=5, **AT_ONCE)
+        self.wait_for_group()
+        self.assertEqual([(each["n"], each["failures"]) for each in self.events.wait("start", 18)],
+                         list(itertools.product(range(3), range(6))))
+        self.assertEqual(list(self.dead()), [2])
+        self.assertEqual(self.broker.options(self.queue)["retryLimit"], 3)
+
+
+class Groups(StreamScenario):
+    def test_a_new_group_begins_at_its_start(self):
+        self.broker.push(self.queue, [{"n": 0}])
+        starts = {"all": "all", "new": "new", "time": datetime.now(timezone.utc).isoformat()}
+        self.broker.push(self.queue, [{"n": 1}])
+        self.worker(consumers=[{"queue": self.queue, "group": name, "start": at, "own": {"by": name}}
+                               for name, at in starts.items()])
+        path = f"resources/queues/{self.escaped_queue}/options"
+        eventually(lambda: self.broker.call(path)["consumerGroups"] == list(starts))
+        self.broker.push(self.queue, [{"n": 2}])
+        self.events.wait("end", 3, n=2)
+        self.assertEqual([self.events.numbers("end", by=name) for name in starts],
+                         [[0, 1, 2], [2], [1, 2]])
+
+    def check_groups(self, driver, run):
+        def call(method, group="mail", **options):
+            return driver.call(queueObject=self.queue, group=group, method=method, **options)["value"]
+
+        def send(*numbers):
+            driver.send([{"queue": self.queue, "payload": {"n": n}} for n in numbers])
+            run()
+
+        send(0, 1)
+        self.assertEqual(call("counts"), {"waiting": 0, "running": 0, "ready": 0, "dead": 2,
+                                          "lag": 0, "lagSeconds": 0})
+        self.assertEqual(call("counts", "unread")["lag"], 2)
+        [letter] = call("deadLetters", limit=1)
+        self.assertEqual((letter["payload"], letter["partition"]), ({"n": 1}, "Default"))
+        self.assertIn("the service is down", letter["error"])
+        self.assertEqual((call("clearFailed", "billing"), call("clearFailed")), (0, 2))
+        send(2)
+        self.assertEqual(call("retryFailed"), 1)
+        run()
+        driver.open("up")
+        self.assertGreaterEqual(call("retryFailed", group=""), 1)
+        send(3)
+        self.assertEqual(self.events.wait("end", 2, by="mail")[0]["n"], 2)
+        self.events.wait("end", by="billing", n=3)
+        self.assertEqual(self.events.numbers("end", by="billing"), [0, 1, 2, 3])
+        call("seek", "billing", to="all")
+        call("seek", "unread", to="new")
+        run()
+        self.events.wait("end", 2, by="billing", n=3)
+        self.assertEqual(self.events.numbers("end", by="billing"), [0, 1, 2, 3] * 2)
+        self.assertEqual(self.events.numbers("end", by="mail"), [2, 3])
+        self.assertEqual(call("counts", "unread")["lag"], 0)
+
+    def consumers(self):
+        return [{"queue": self.queue, "group": "mail", "retries": 0,
+                 "own": {"by": "mail", "failUntil": "up"}},
+                {"queue": self.queue, "group": "billing", "own": {"by": "billing"}}]
+
+    def test_each_group_has_its_own_dead_letters_and_position(self):
+        worker = self.worker(consumers=self.consumers())
+        self.check_groups(worker, lambda: [*map(self.wait_for_group, ("mail", "billing"))])
+        worker.call(queueObject=self.queue, method="counts")
+        self.events.wait_for_log("has the consumer groups billing, mail")
+
+    def test_the_test_mode_has_groups(self):
+        driver = self.driver(capture=True, consumers=self.consumers())
+        self.check_groups(driver, lambda: driver.capture("run"))
+
+
+class Emitting(StreamScenario):
+    mode = "cumulative"
+
+    def setUp(self):
+        super().setUp()
+        self.create_queue(**MODES[self.mode])
+
+    def test_messages_appear_once_despite_failures_and_lost_responses(self):
+        proxy = self.proxy()
+        proxy.inject("transaction", [LOSE, None, (503, {}, {"error": "down", "code": "x"}), LOSE])
+        self.broker.push(self.queue, [
+            {"n": n} if n % 3 == 2 else self.emitting(n, failsTimes=n % 2) for n in range(12)], "a")
+        self.consume(via=proxy, **AT_ONCE)
+        self.wait_for_group()
+        self.assertEqual(self.emitted(), {"a": [0, 1, 3, 4, 6, 7, 9, 10]})
+
+    def test_an_invalid_message_fails_only_its_own_job(self):
+        bad = self.emitting(2)
+        bad["emits"].append({"queue": "x" * 5000, "payload": 0})
+        self.broker.push(self.queue, [bad if n == 2 else self.emitting(n) for n in range(6)])
+        self.consume()
+        self.wait_for_group()
+        self.assertEqual(self.emitted(), {"Default": [0, 1, 3, 4, 5]})
+        self.assertEqual([(n, each["errorType"]) for n, each in self.dead().items()],
+                         [(2, "InvalidEmit")])
+
+    def test_later_acks_do_not_pass_a_transaction_that_fails(self):
+        proxy = self.proxy()
+        failure = (200, {}, {"success": False, "reason": "db_error", "error": "locked"})
+        proxy.inject("transaction", itertools.repeat(
+            lambda body: failure if b'"payload":0' in body else None))
+        self.broker.push(self.queue, [self.emitting(0), {"n": 1}, self.emitting(2)])
+        self.consume(via=proxy)
+        eventually(lambda: len(self.acks(proxy, "postponed")) >= 3)
+        self.assertEqual(sum(map(self.counts().get, ("waiting", "running"))), 3)
+
+
+class EmittingWithIndividualAcks(Emitting):
+    mode = "individual"
+
+
+class EmittingTasks(StreamScenario):
+    def test_a_task_emits_unless_it_has_steps(self):
+        declared = {"queue": self.queue, "handler": "step"}
+        worker = self.worker(declare={"task": {**declared, "track": True},
+                                      "flow": {**declared, "kind": "workflow"}})
+        worker.send([{"task": "task", "jobId": "plain", "args": self.emitting(0, result=7)},
+                     {"task": "task", "jobId": "step", "args": self.emitting(1, inStep=True)},
+                     {"task": "flow", "jobId": "flow", "args": self.emitting(2)}])
+        self.assertEqual(worker.job("result", "plain")["value"], 7)
+        for job_id in ("step", "flow"):
+            self.assertIn("a job with steps cannot emit", worker.job("result", job_id)["text"])
+        self.assertEqual(self.emitted(), {"Default": [0]})
