@@ -15,6 +15,7 @@ import measure
 import servers
 import soak
 import steps
+import streams
 import what_if
 from report import alternate, print_table, verdict
 from systems import ROOT, Celery, Graphile, Queen, System
@@ -50,6 +51,9 @@ def parse_arguments() -> argparse.Namespace:
                         help="only compare a backlog of tracked jobs with one of untracked jobs")
     parser.add_argument("--what-if", action="store_true",
                         help="only check the predictions of the queen-bench beside the broker")
+    parser.add_argument("--streams", type=int, nargs="?", const=300_000, metavar="N",
+                        help="only measure batch consumers, with a backlog of N messages (default: "
+                             "%(const)s); with --memory, also their memory with large messages")
     light = parser.add_argument_group("jobs that arrive one at a time")
     light.add_argument("--light-load", action="store_true", help="measure only these")
     light.add_argument("--systems", nargs="+", choices=light_load.SYSTEMS,
@@ -89,6 +93,8 @@ def parse_arguments() -> argparse.Namespace:
         parser.error("--soak must be a positive, even number")
     if arguments.keys is not None and arguments.keys < 30 or arguments.held < 1:
         parser.error("--keys must be at least 30, and --held must be positive")
+    if arguments.streams is not None and (arguments.streams < 1000 or arguments.streams % 1000):
+        parser.error("--streams must be a positive multiple of 1000")
     if arguments.rate < 1:
         parser.error("--rate must be positive")
     if arguments.plot and not (arguments.plot.suffix == ".svg" and arguments.plot.parent.is_dir()):
@@ -189,6 +195,12 @@ def main() -> None:
             keys.report(queend, folder, size=arguments.keys, held=arguments.held,
                         systems=arguments.key_systems, workloads=arguments.workloads,
                         seconds=arguments.duration, rounds=arguments.rounds)
+        elif arguments.streams:
+            streams.report(arguments.queend.with_name("queen-bench"), broker, database,
+                           arguments.streams, arguments.rounds)
+            if arguments.memory:
+                report_memory(streams.with_large_messages(broker, database), "backlog",
+                              streams.LARGE_JOBS)
         elif arguments.tracked:
             both: list[System] = [Queen("Tracked", "node", broker, database, track=True),
                                   Queen("Untracked", "node", broker, database)]

@@ -1,4 +1,5 @@
 """The body of every job, and the events that measure.py reads. tally.mjs is the same for Node."""
+import itertools
 import json
 import os
 from time import monotonic
@@ -14,12 +15,13 @@ class Tally:
     def __init__(self, jobs: int) -> None:
         self._runs = bytearray(jobs)
         self._tenth = jobs // 10
+        self._totals = itertools.count(1)
 
     def count(self, n: int) -> None:
         self._runs[n] += 1
-        if n == 0:
+        if (total := next(self._totals)) == 1:
             emit("first")
-        if (n + 1) % self._tenth == 0:
+        if total % self._tenth == 0:
             emit("tenth")
 
     def report(self) -> None:
