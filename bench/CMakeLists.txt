@@ -105,6 +105,7 @@ add_executable(queen-bench
   what_if/command.cpp
   what_if/prediction.cpp
   what_if/report.cpp
+  what_if/self_check.cpp
   what_if/setup.cpp
   what_if/study.cpp
   what_if/target.cpp)

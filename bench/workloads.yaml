@@ -306,11 +306,11 @@ partitions:
   active_partitions: 100
   recent_percent: 10
   producers: 16
-  rate: 1000
-  consumers: 8
+  rate: 100
+  consumers: 4
   pop_batch: 100
   pop_partitions: 10
-  poll_interval: 20ms
+  poll_interval: 50ms
 
 zipf:
   description: 10,000 partitions with Zipf-distributed traffic

@@ -60,6 +60,12 @@ std::vector<Metric> metrics_of(const Case& test) {
         {"scans", "scans per message", "", [](R r) { return r.scans / r.messages; }},
         {"handovers", "changes of consumer", "% of batches", [](R r) { return r.handovers; }},
     };
+    if (test.probed) {
+        metrics.push_back(
+            {"empty-poll", "CPU per empty poll", "ms", [](R r) { return r.empty_poll_ms; }});
+        metrics.push_back(
+            {"highest-rate", "highest rate", "msg/s", [](R r) { return r.highest_rate; }, true});
+    }
     if (has_customers(test)) {
         metrics.push_back(
             {"prefix-p99", "p99 latency of the median prefix", "ms", median_prefix_p99});
@@ -118,6 +124,20 @@ Row deciding_row(const Case& test) {
 
 std::string count(std::int64_t value) {
     return format_number(static_cast<double>(value));
+}
+
+/// The part of a side's note that says that it did not keep up with a fixed rate; or empty.
+std::string missed_rate(const Case& test, std::size_t side) {
+    constexpr double kSustained = 0.95;
+    if (test.idle() || test.replay) {
+        return "";
+    }
+    const auto rate = row_of(test, "throughput").sides[side];
+    return rate && rate->value < kSustained * static_cast<double>(test.workload.rate)
+               ? "; missed the offered rate of " + count(test.workload.rate) +
+                     " msg/s, so its CPU and latency are those of an overload (lower it with --set "
+                     "rate=N)"
+               : "";
 }
 
 std::string format_options(const std::map<std::string, std::string>& options) {
@@ -220,6 +240,7 @@ std::vector<std::string> notes_on(const Experiment& experiment, const Case& test
         if (outcome.completed() && !outcome.warm) {
             note += "; still reseeding after the warm-up (raise --grace)";
         }
+        note += missed_rate(test, side);
         if (outcome.verified > 0) {
             note += "; deliveries verified: " + count(outcome.verified);
         }

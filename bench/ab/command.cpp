@@ -167,7 +167,7 @@ Series traffic_series(const Arguments& arguments, Workload workload) {
          sweep ? sizes_of(arguments, kPartitionSweep) : std::set{workload.partitions}) {
         workload.partitions = size;
         valid(validate(workload));
-        series.cases.push_back({workload});
+        series.cases.push_back({.workload = workload, .probed = sweep && !workload.sqs});
     }
     return series;
 }

@@ -50,6 +50,10 @@ struct Round {
     std::map<std::pair<std::string, std::string>, Part> parts{}; ///< by group and prefix
     double handovers = 0;       ///< the batches that went to another consumer, in percent
     double typical_wait_ms = 0; ///< see kTypicalWait
+
+    // See Case::probed.
+    double empty_poll_ms = 0; ///< CPU
+    double highest_rate = 0;  ///< messages per second
 };
 
 enum class Status { completed, too_slow, failed };
@@ -95,6 +99,8 @@ struct Case {
     std::array<Outcome, 2> outcomes;
     std::optional<MachineLoad> load; ///< missing unless a side completed
     std::string deciding{};          ///< the key of the metric that the user chose; may be empty
+    /// Further rounds measure an empty poll and the highest rate, which a fixed rate hides.
+    bool probed = false;
 
     /// Whether the producers push as fast as the consumers allow.
     bool closed_loop() const noexcept { return workload.rate == 0 && !replay; }

@@ -63,7 +63,8 @@ void record(const Clients& traffic, bool finished, Nanoseconds elapsed, Nanoseco
 class MessageLoad final : public Load {
 public:
     MessageLoad(const Deployment& deployment, const Workload& workload, std::uint64_t seed)
-        : seed_(seed), traffic_(workload, {deployment.endpoint()}, seed, {}) {
+        : deployment_(deployment), seed_(seed),
+          traffic_(workload, {deployment.endpoint()}, seed, {}) {
         traffic_.configure_queues();
         create_groups(deployment.conninfo(), traffic_.groups());
         create_partitions(deployment.conninfo(), workload);
@@ -76,7 +77,32 @@ public:
         record(traffic_, finished, now() - start, grace, round, outcome);
     }
 
+    void probe(Nanoseconds duration, Nanoseconds grace, Round& round, Outcome& outcome) override {
+        constexpr std::int64_t kBacklogPerProducer = 50;
+        round.empty_poll_ms = empty_poll_ms(duration / 2);
+        traffic_.lift_rate(kBacklogPerProducer);
+        Round saturated;
+        run(duration / 2, grace, saturated, outcome);
+        round.highest_rate = saturated.messages / saturated.traffic_seconds;
+    }
+
 private:
+    /// The previous run has left the queue empty.
+    double empty_poll_ms(Nanoseconds duration) const {
+        const Group& group = traffic_.groups().front();
+        const std::string pop = "/api/v1/pop/queue/" + group.queue + "?consumerGroup=" + group.name;
+        BlockingClient client(deployment_.endpoint());
+        client.call("GET", pop); // the consumers' last pops end meanwhile
+        const CpuTimes before = deployment_.cpu();
+        double polls = 0;
+        for (const SteadyTime end = now() + duration; polls == 0 || now() < end; ++polls) {
+            client.call("GET", pop);
+        }
+        const CpuTimes used = deployment_.cpu() - before;
+        return 1000 * std::max(0.0, used.broker.value() + used.postgres.value()) / polls;
+    }
+
+    const Deployment& deployment_;
     const std::uint64_t seed_;
     Traffic traffic_;
 };

@@ -17,6 +17,9 @@ public:
     /// @throws TooSlow if messages remain after `grace`; std::runtime_error if one fails
     /// verification
     virtual void run(Nanoseconds duration, Nanoseconds grace, Round& round, Outcome& outcome) = 0;
+    /// Measures the figures of Case::probed, each for half of `duration`. Later runs have no rate.
+    virtual void probe(Nanoseconds /*duration*/, Nanoseconds /*grace*/, Round& /*round*/,
+                       Outcome& /*outcome*/) {}
     /// Like run(), before the first round.
     virtual void warm_up(Nanoseconds duration, Nanoseconds grace, Outcome& outcome) {
         Round ignored;

@@ -109,6 +109,11 @@ public:
             nonzero(total.by("queen_store_statement_seconds_total", "statement"));
     }
 
+    void probe() {
+        load_->probe(experiment_.slice(test_), experiment_.grace, outcome_.rounds.at(probes_++),
+                     outcome_);
+    }
+
 private:
     Scrape scrape() const { return Scrape::of(deployment_->broker().port()); }
 
@@ -134,6 +139,7 @@ private:
 
     Scrape first_counters_; ///< at the end of the warm-up
     Round round_;
+    std::size_t probes_ = 0;
     // The readings at the start of the round.
     Scrape counters_;
     CpuTimes cpu_;
@@ -162,6 +168,10 @@ double measured_cpu(const Case& test) {
         }
     }
     return seconds;
+}
+
+Nanoseconds length_of(const Case& test) {
+    return test.workload.duration * (test.probed ? 2 : 1);
 }
 
 void run_case(Experiment& experiment, Case& test, std::ostream& progress) {
@@ -194,6 +204,13 @@ void run_case(Experiment& experiment, Case& test, std::ostream& progress) {
                  << "\n";
     }
     test.load = meter.read(measured_cpu(test));
+    if (test.probed) {
+        progress << "  measuring empty polls and the highest rate\n";
+        for (std::int64_t round = 0; round < experiment.rounds; ++round) {
+            sides[round % 2].attempt(&Contender::probe);
+            sides[1 - round % 2].attempt(&Contender::probe);
+        }
+    }
 }
 
 } // namespace
@@ -203,7 +220,7 @@ void run_experiment(Experiment& experiment, std::ostream& progress) {
     Nanoseconds remaining{};
     for (const Series& series : experiment.series) {
         cases += series.cases.size();
-        remaining += series.cases.front().workload.duration * std::ssize(series.cases);
+        remaining += length_of(series.cases.front()) * std::ssize(series.cases);
     }
     std::size_t number = 0;
     for (Series& series : experiment.series) {
@@ -213,7 +230,7 @@ void run_experiment(Experiment& experiment, std::ostream& progress) {
                      << format_number(to_seconds(remaining)) << " s of measurement left)\n";
             run_case(experiment, test, progress);
             progress << "  " << verdict_of(experiment, test).text << "\n";
-            remaining -= test.workload.duration;
+            remaining -= length_of(test);
         }
     }
 }

@@ -32,6 +32,11 @@ public:
     /// A repeatable alternative to start() and stop(). Resets the statistics, runs the producers
     /// for `duration` and lets the consumers catch up. @return false if they need more than `grace`
     bool burst(Nanoseconds duration, Nanoseconds grace, std::uint64_t seed);
+    /// In later bursts, the producers push as fast as the consumers allow.
+    void lift_rate(std::int64_t max_backlog) {
+        workload_.rate = 0;
+        workload_.max_backlog = max_backlog;
+    }
     /// Closes every connection. The clients reconnect and repeat their requests.
     void disconnect_clients();
     /// Starts no further batches.
@@ -68,7 +73,7 @@ private:
     std::int64_t progress() const;
     const Endpoint& next_broker() const { return brokers_[clients_.size() % brokers_.size()]; }
 
-    const Workload workload_;
+    Workload workload_;
     const std::vector<Endpoint> brokers_;
     const Nanoseconds stall_timeout_;
     std::mt19937_64 random_;

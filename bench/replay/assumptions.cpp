@@ -1,6 +1,7 @@
 #include "replay/assumptions.hpp"
 
 #include "base/estimate.hpp"
+#include "queenctl/text_table.hpp"
 #include "replay/fields.hpp"
 #include "replay/queue_description.hpp"
 
@@ -70,6 +71,13 @@ std::vector<std::string> assumptions_of(const Recording& recording,
 }
 
 std::string missing_evidence(const Recording& recording, std::optional<Nanoseconds> work_time) {
+    std::string lacking;
+    for (const std::string& name : recording.unmodelled) {
+        lacking += (lacking.empty() ? "" : " and ") + ctl::printable(name);
+    }
+    if (!lacking.empty()) {
+        return "the queue has " + lacking + ", which a recording cannot reproduce";
+    }
     const Coverage coverage = recording.coverage();
     return work_time || coverage.sufficient()
                ? ""

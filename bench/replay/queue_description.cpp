@@ -1,6 +1,7 @@
 #include "replay/queue_description.hpp"
 
 #include "replay/fields.hpp"
+#include "settings/values.hpp"
 
 namespace queen::bench::replay {
 namespace {
@@ -116,6 +117,14 @@ RecordedSource read_source(json::Value source) {
     return result;
 }
 
+void note_affinity(Recording& recording) {
+    const auto& options = recording.source.options;
+    if (const auto option = options.find("affinity");
+        option != options.end() && settings::parse_duration(option->second).value_or(0s) > 0s) {
+        recording.unmodelled.insert("affinity");
+    }
+}
+
 void read_description(json::Value header, Recording& recording) {
     check_fields(header["options"], "options",
                  {"keyed", kQueueLimit.running, kQueueLimit.rate, kQueueLimit.burst,
@@ -139,6 +148,11 @@ void read_description(json::Value header, Recording& recording) {
     recording.workers_estimated = read_flag(workers["estimated"], "estimated");
     recording.opens = is_given(header["opens"]) ? read_time(header["opens"], "opens") : 0us;
     recording.closes = is_given(header["closes"]) ? read_time(header["closes"], "closes") : 0us;
+    const json::Value unmodelled = read_array(header, "unmodelled");
+    for (std::size_t i = 0; i < unmodelled.size(); ++i) {
+        recording.unmodelled.insert(read_name(unmodelled.at(i), "unmodelled"));
+    }
+    note_affinity(recording);
 }
 
 void write_options(json::Writer& out, const QueueRules& rules) {
@@ -199,6 +213,13 @@ void write_description(json::Writer& out, const Recording& recording) {
     out.key("estimated").boolean(recording.workers_estimated).end_object();
     out.key("opens").integer(recording.opens.count());
     out.key("closes").integer(recording.closes.count());
+    if (!recording.unmodelled.empty()) {
+        out.key("unmodelled").begin_array();
+        for (const std::string& name : recording.unmodelled) {
+            out.string(name);
+        }
+        out.end_array();
+    }
 }
 
 } // namespace queen::bench::replay

@@ -13,6 +13,9 @@ void read_key_rules(json::Value keys, conformance::QueueRules& rules);
 RecordedSource read_source(json::Value source);
 void read_description(json::Value header, Recording& recording);
 
+/// An affinity makes durations depend on the worker, which a recording does not show.
+void note_affinity(Recording& recording);
+
 // These write members of an open object.
 void write_options(json::Writer& out, const conformance::QueueRules& rules);
 void write_override(json::Writer& out, const conformance::QueueRules::Override& values);

@@ -238,6 +238,7 @@ Recording Recorder::finish() {
     seen_.closed = SystemClock::wall();
     try_to_read("options", &Recorder::read_options);
     try_to_read("limits", &Recorder::read_limits);
+    try_to_read("jobs", &Recorder::read_workflows);
     try_to_read("workers", &Recorder::read_workers);
     Recording recording = std::move(recording_);
     recording.queue = queue_;

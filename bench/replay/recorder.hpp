@@ -63,6 +63,7 @@ private:
     void read_logs();
     void read_options();
     void read_limits();
+    void read_workflows();
     void read_workers();
     /// Turns a failure into a warning, because the messages are worth keeping without the rest.
     void try_to_read(const std::string& what, void (Recorder::*read)());

@@ -120,6 +120,7 @@ void Recorder::read_limits() {
     const json::Value limits = response.root();
     read_key_rules(limits, recording_.rules);
     recording_.source = read_source(limits["source"]);
+    note_affinity(recording_);
     if (!recording_.source.library.empty() && limits["source"]["options"].is(json::Kind::missing)) {
         warn("only an admin may read the source's options; give them to what-if as --set "
              "source.OPTION=VALUE");
@@ -127,6 +128,21 @@ void Recorder::read_limits() {
     for (std::size_t i = 0; i < limits["holds"].size(); ++i) {
         seen_.partitions[std::string(limits["holds"].at(i)["key"].string())].held = true;
         warn("the waiting jobs of keys that an operator holds are left out");
+    }
+}
+
+/// The newest jobs of a backlog have no steps yet, so it reads those that have begun.
+void Recorder::read_workflows() {
+    for (const char* state : {"suspended", "running", "completed"}) {
+        const auto response =
+            call("GET", "/api/v1/jobs" + ctl::segment(queue_), {{"state", state}});
+        const json::Value jobs = response.root()["jobs"];
+        for (std::size_t i = 0; i < jobs.size(); ++i) {
+            if (jobs.at(i)["hasSteps"].boolean() == true) {
+                recording_.unmodelled.insert("workflows");
+                return;
+            }
+        }
     }
 }
 

@@ -5,11 +5,14 @@
 #include "conformance/simulation.hpp"
 #include "load/workload.hpp"
 
+#include <set>
 #include <span>
 
 namespace queen::bench::replay {
 
 inline constexpr std::size_t kMaxFileBytes = std::size_t{256} << 20U;
+/// Parsing a line takes many times its size in memory.
+inline constexpr std::size_t kMaxLineBytes = std::size_t{32} << 20U;
 inline constexpr std::int64_t kMaxMessages = 5'000'000;
 inline constexpr std::int64_t kMaxRuns = 2 * kMaxMessages;
 inline constexpr std::int64_t kMaxPartitions = 1'000'000; ///< with and without messages
@@ -65,6 +68,8 @@ struct Recording {
     /// Messages from before `opens` are the opening backlog.
     std::chrono::microseconds opens{}, closes{};
     std::vector<Run> runs;
+    /// What the queue has and the file cannot describe, such as "workflows".
+    std::set<std::string> unmodelled;
 
     /// From the opening to the last message.
     Nanoseconds length() const;

@@ -22,6 +22,10 @@ constexpr std::array<std::string_view, 3> kDeliveries{"cumulative", "individual"
 class Parser {
 public:
     void read_line(std::string_view line) {
+        if (line.size() > kMaxLineBytes) {
+            throw Invalid("a line may have at most " + std::to_string(kMaxLineBytes >> 20U) +
+                          " MiB");
+        }
         const auto document = json::Document::parse(line);
         const bool header = recording_.queue.empty();
         if (!document && (!header || line.find(kFormat) != std::string_view::npos)) {
@@ -64,7 +68,7 @@ private:
         check_fields(header, "the header",
                      {"format", "version", "queue", "delivery", "groups", "idlePartitions",
                       "messages", "options", "overrides", "weights", "source", "workers", "opens",
-                      "closes"});
+                      "closes", "unmodelled"});
         recording_.describes_queue = version == 3;
         read_description(header, recording_);
         recording_.queue = read_name(header["queue"], "queue");

@@ -2,7 +2,6 @@
 
 #include "load/event_loop.hpp"
 #include "queenctl/text_table.hpp"
-#include "replay/assumptions.hpp"
 
 #include <algorithm>
 #include <cmath>
@@ -20,21 +19,6 @@ double highest_quantile(const CustomerWaits& customers, double quantile) {
         highest = std::max(highest, waits.milliseconds(quantile));
     }
     return highest;
-}
-
-/// How far a predicted p95 wait is from the recorded one.
-struct Deviation {
-    double tolerances = -1;
-    std::string text;
-};
-
-Deviation deviation_of(std::string_view whose, double real_ms, double predicted_ms,
-                       double tolerance) {
-    constexpr double kToleranceMs = 100;
-    return {std::abs(real_ms - predicted_ms) /
-                std::max(kToleranceMs, tolerance * std::max(real_ms, predicted_ms)),
-            "the p95 wait of " + std::string(whose) + " was " + replay::format_time(real_ms) +
-                ", and the model gives " + replay::format_time(predicted_ms) + "."};
 }
 
 } // namespace
@@ -152,57 +136,33 @@ void Predictor::add_curves(Prediction& prediction, const Times& times) const {
     }
 }
 
-/// Both sides stop at the end of the recording, so jobs that still waited then count alike.
+double Predictor::offered_load(Nanoseconds burst) const {
+    const Nanoseconds period = recording_.closes - recording_.opens;
+    double work = 0;
+    for (const auto& job : traffic_.jobs) {
+        bool more = job.stored > traffic_.opens;
+        for (std::size_t run = job.first_run; more; ++run) {
+            work += to_seconds(traffic_.runs[run].duration);
+            more = traffic_.runs[run].retry_after.has_value();
+        }
+    }
+    return period > burst ? work / to_seconds(period) : 0;
+}
+
 SelfCheck Predictor::check(const Times& times) const {
-    constexpr std::int64_t kEnoughJobs = 200; // the p95 of fewer is mostly chance
-    constexpr double kTolerance = 0.25, kMedianTolerance = 0.5;
     if (std::ranges::none_of(recording_.arrivals,
                              [](const auto& arrival) { return arrival.wait.has_value(); })) {
         return {.text = "The recording has no waits, so the model cannot be checked against them."};
     }
-    struct Pair {
-        Waits real, predicted;
-    };
-    std::map<std::string_view, Pair> pairs;
-    CustomerWaits all_real, all_predicted;
+    SelfChecker checker;
     for (std::size_t job = 0; job < times.size(); ++job) {
-        const replay::Arrival& arrival = recording_.arrivals[job];
-        if (arrival.wait || arrival.open) {
-            const Customer& customer = customers_[customer_of_[job]];
-            Pair& pair =
-                pairs[customer.jobs >= kEnoughJobs ? std::string_view(customer.listed_as) : "*"];
-            const auto until_the_end = recording_.closes - arrival.time;
-            const auto real = std::min(arrival.wait.value_or(until_the_end), until_the_end);
-            const auto predicted = std::min<Nanoseconds>(wait_of(job, times), until_the_end);
-            pair.real.add(real);
-            pair.predicted.add(predicted);
-            all_real[customer.name].add(real);
-            all_predicted[customer.name].add(predicted);
+        if (const replay::Arrival& arrival = recording_.arrivals[job];
+            arrival.wait || arrival.open) {
+            checker.add(customers_[customer_of_[job]], arrival.wait, wait_of(job, times),
+                        recording_.closes - arrival.time);
         }
     }
-    Deviation worst;
-    std::size_t misses = 0;
-    for (const auto& [name, pair] : pairs) {
-        const std::string_view pooled = pairs.size() == 1 ? "all jobs" : "the smaller customers";
-        Deviation next = deviation_of(pairs.size() == 1 || name == "*" ? pooled : name,
-                                      pair.real.milliseconds(0.95),
-                                      pair.predicted.milliseconds(0.95), kTolerance);
-        misses += next.tolerances > 1 ? 1 : 0;
-        if (next.tolerances > worst.tolerances) {
-            worst = std::move(next);
-        }
-    }
-    // Verdicts rest on the median customer, whose error a small flood would hide in the pool.
-    const Deviation median = deviation_of("the median customer", typical_wait(all_real),
-                                          typical_wait(all_predicted), kMedianTolerance);
-    const bool most_agree = 10 * misses <= pairs.size();
-    if (most_agree && median.tolerances <= 1) {
-        return {SelfCheck::Outcome::agrees,
-                "The model agrees with the recorded waits. At worst, " + worst.text};
-    }
-    return {SelfCheck::Outcome::disagrees,
-            "The model does not match the recording: " + (most_agree ? median : worst).text +
-                " Check the assumptions below, and correct them with --set."};
+    return checker.result();
 }
 
 } // namespace queen::bench::what_if

@@ -1,6 +1,7 @@
 // Plays a recording under one set-up, and sums up what each customer gets.
 #pragma once
 #include "model/customers.hpp"
+#include "what_if/self_check.hpp"
 #include "what_if/setup.hpp"
 
 namespace queen::bench::what_if {
@@ -26,12 +27,6 @@ struct Prediction {
     Curve typical_waits, longest_waits; ///< in ms, by the time of arrival; the p95 of one customer
 };
 
-/// How the predicted waits of the present set-up compare with the recorded ones.
-struct SelfCheck {
-    enum class Outcome { agrees, disagrees, no_waits } outcome = Outcome::no_waits;
-    std::string text;
-};
-
 class Predictor {
 public:
     using Times = std::vector<conformance::JobTimes>;
@@ -45,12 +40,11 @@ public:
     SelfCheck check(const Times& times) const;
     /// The highest of the customers' quantiles, in milliseconds.
     double worst_wait(const Times& times, double quantile) const;
+    /// The slots that the arriving work would keep busy if it continued. 0 if the recording is no
+    /// longer than `burst`, because it then shows no rate.
+    double offered_load(Nanoseconds burst) const;
 
 private:
-    struct Customer {
-        std::string name, listed_as;
-        std::int64_t jobs = 0;
-    };
     Nanoseconds wait_of(std::size_t job, const Times& times) const;
     CustomerWaits waits_of(const Times& times, std::size_t first, std::size_t end) const;
     void add_curves(Prediction& prediction, const Times& times) const;

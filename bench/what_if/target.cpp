@@ -5,6 +5,7 @@
 #include "replay/fields.hpp"
 #include "settings/values.hpp"
 
+#include <cmath>
 #include <functional>
 
 namespace queen::bench::what_if {
@@ -102,8 +103,15 @@ TargetResult find_slots(const Predictor& predictor, Setup setup, const WaitTarge
         setup.workers.slots = next;
         (meets(setup) ? enough : too_few) = next;
     }
-    return {enough, "Every customer meets " + target.text + " with " +
-                        replay::counted(enough, "slot") + "."};
+    constexpr double kRounding = 1e-6;
+    const double load =
+        predictor.offered_load(std::chrono::milliseconds(std::llround(target.milliseconds)));
+    const auto slots = std::max<std::int64_t>(enough, std::llround(std::ceil(load - kRounding)));
+    return {slots,
+            "Every customer meets " + target.text + " with " + replay::counted(slots, "slot") +
+                "." +
+                (slots > enough ? " Fewer would last for this recording, but fall behind its load."
+                                : "")};
 }
 
 } // namespace queen::bench::what_if

@@ -76,6 +76,16 @@ TEST(AbVerdict, ASideThatFallsBehindCannotWinOnCpu) {
     EXPECT_EQ(verdict({test}), "old is better: new was too slow");
 }
 
+TEST(AbReport, NamesASideThatMissedTheOfferedRate) {
+    Case test = with_cpu({1, 1}, {1, 1});
+    for (Round& round : test.outcomes[1].rounds) {
+        round.messages = 800;
+    }
+    const auto notes = notes_on(experiment_of({test}), test);
+    EXPECT_THAT(notes.at(0), Not(HasSubstr("missed")));
+    EXPECT_THAT(notes.at(1), HasSubstr("missed the offered rate of 100 msg/s"));
+}
+
 TEST(AbVerdict, NamesWhatTheWinnerLoses) {
     Case test = with_cpu({10, 10}, {12, 12});
     test.workload.noisy_partitions = 1;
@@ -168,6 +178,8 @@ TEST_F(AbProgram, ComparesAShippedSourceWithALibrary) {
                   300); // 100 noisy ones in each of three bursts
     }
     EXPECT_GT(mean(result["metrics"]["scans"]["b"]), 0);
+    EXPECT_GT(mean(result["metrics"]["empty-poll"]["b"]), 0);
+    EXPECT_GT(mean(result["metrics"]["highest-rate"]["a"]), 0);
     EXPECT_TRUE(result["load"]["othersPercent"].is(json::Kind::number));
     const json::Value b = report->root()["b"];
     EXPECT_EQ(b["id"].string(), "queen.sqlscan");

@@ -4,6 +4,7 @@ import os
 import subprocess
 import unittest
 
+from queen_broker import App, current_job
 from support.broker import Broker
 
 LIMITS = """
@@ -57,6 +58,18 @@ class Recording(unittest.TestCase):
                                     {"open": True}, {"open": True}])
         for private in ("payload", running["leaseId"], running["transactionId"], running["partitionId"]):
             self.assertNotIn(private, self.file.read_text())
+
+    def test_workflows_are_noted(self):
+        app = App(self.broker.url)
+        self.addCleanup(app.close)
+
+        @app.workflow(queue="flows")
+        def flow() -> None:
+            current_job().step("first", list)
+
+        flow.enqueue()
+        app.work(drain=True)
+        self.assertEqual(self.record("flows")[1]["unmodelled"], ["workflows"])
 
     def test_a_cumulative_ack_ends_its_batch_and_the_rest_is_the_opening_backlog(self):
         self.broker.push("batches", [1] * 8)

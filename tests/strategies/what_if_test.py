@@ -106,6 +106,28 @@ class WhatIf(unittest.TestCase):
             self.write(flood + jobs("a", 5, at=20, wait=wait) + jobs("b", 5, at=30, wait=wait), closes=100 * SECOND)
             self.assertIn(expected, self.bench())
 
+    def test_during_a_flood_the_starts_expose_a_wrong_model(self):
+        started = [job for n in range(90) for job in jobs("abc"[n % 3], 1, 2, wait=n // 10 * 2 * SECOND)]
+        self.write(started + [[0, key, 10, {"open": True}] for key in "abc" * 270], closes=17 * SECOND)
+        for change, expected in {"slots=10": "The model agrees", "slots=1": "too few slots",
+                                 "slots=50": "too many slots", "limit.rate=1/h": "too strict a limit",
+                                 "weight.a=1000": "a started 30 jobs"}.items():
+            self.assertIn(expected, self.bench("--set", change))
+
+    def test_waits_that_are_only_the_latency_of_a_delivery_agree(self):
+        self.write(jobs("a", 300, every=1, wait=400_000))
+        self.assertIn("The model agrees", self.bench())
+
+    def test_a_target_has_the_slots_for_the_offered_load(self):
+        self.write(jobs("a", 3000, 5, every=0.1))
+        self.assertEqual(self.setups("--target", "p95=30s")[0]["target"]["slots"], 50)
+
+    def test_what_the_model_lacks_gets_no_winner(self):
+        affinity = {"library": "fairshare.so", "options": {"affinity": "200ms"}}
+        for name, header in {"workflows": {"unmodelled": ["workflows"]}, "affinity": {"source": affinity}}.items():
+            self.write(FLOOD, **header)
+            self.assertIn(f"no winner: the queue has {name}", self.bench("--try", "slots=400"))
+
     def test_unseen_deliveries_need_a_description_and_unfinished_jobs_do_not(self):
         self.write(jobs("a", 80) + [[0, "a", 10]] * 20)
         self.assertIn("80 of 100 deliveries", self.setups("--try", "slots=40")[1]["verdict"])
@@ -121,6 +143,8 @@ class WhatIf(unittest.TestCase):
             self.assertIn("--set slots=N", self.bench(status=2))
             setup, = self.setups("--set", "slots=1,work_time=1s")
             self.assertEqual(sum(each["jobs"] for each in setup["customers"].values()), 4)
+        self.file = FIXTURES / "recording-3.jsonl"
+        self.assertEqual(sum(each["jobs"] for each in self.setups()[0]["customers"].values()), 4)
 
     def test_names_stay_text(self):
         self.write(jobs("<script>", 30), queue="<script>")
@@ -148,6 +172,8 @@ class WhatIf(unittest.TestCase):
                 (jobs("a", 1, -1), {}, ":2: a duration must be")]:
             self.write(lines, **header)
             self.assertIn(error, self.bench(status=2))
+        self.write([[0, "a" * (32 << 20), 10]])
+        self.assertIn(":2: a line may have at most 32 MiB", self.bench(status=2))
         os.truncate(self.file, 1 << 30)
         self.assertIn("256", self.bench(status=2))
 
