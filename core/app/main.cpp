@@ -6,6 +6,7 @@
 #include "app/stop_signal.hpp"
 #include "app/version.hpp"
 #include "base/resource_limits.hpp"
+#include "pluginhost/crash_report.hpp"
 #include "settings/settings.hpp"
 
 #include <Poco/Exception.h>
@@ -145,6 +146,7 @@ int run(const CommandLine& line) {
 
     std::signal(SIGPIPE, SIG_IGN);
     std::signal(SIGXFSZ, SIG_IGN); // a write beyond the file size limit fails instead
+    pluginhost::report_plugin_crashes();
     ReloadRequests reloads;
     StopSignal stop([&reloads] { reloads.add([](const auto&) {}); }); // the outcome is logged
 

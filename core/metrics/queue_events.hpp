@@ -19,12 +19,13 @@ struct QueueEvent {
         corrupt,
         dropped,
         unknown_task,
-        weights_ignored
+        weights_ignored,
+        source_paused
     };
 
     std::string tenant, queue;
     Kind kind;
-    std::string group{}; ///< or the unknown task; empty: it concerns the whole queue
+    std::string group{}; ///< or the unknown task or paused source; empty: the whole queue
 
     friend auto operator<=>(const QueueEvent&, const QueueEvent&) = default;
 };

@@ -92,6 +92,28 @@ private:
     std::array<std::uint64_t, 2 * kMostNames> seen_{};
 };
 
+queen_pop pop_of(const plugin::Take& take) noexcept {
+    queen_pop pop{sizeof(queen_pop),
+                  0,
+                  to_c(take.consumer),
+                  to_c(take.labels.text),
+                  CheckedSink::counts_for(take),
+                  take.slots,
+                  take.weights_version,
+                  take.keys,
+                  nullptr,
+                  nullptr};
+    if (take.keys != nullptr) {
+        pop.weight_of = [](void* keys, queen_str key) noexcept {
+            return static_cast<plugin::Keys*>(keys)->weight_of(from_c(key));
+        };
+        pop.recount = [](void* keys, const queen_uuid* partition_id) noexcept {
+            static_cast<plugin::Keys*>(keys)->recount(from_c(*partition_id));
+        };
+    }
+    return pop;
+}
+
 /// Sorting was measured at up to 7 microseconds for each partition in a set of 300,000.
 constexpr std::size_t kSortingCost = 30;
 
@@ -227,7 +249,9 @@ plugin::Readiness CandidateAdapter::peek(const plugin::Scope& scope) {
 
 plugin::Selection CandidateAdapter::take(const plugin::Take& take, plugin::Names& out) {
     if (left_alone(take.scope)) {
-        return scan();
+        plugin::Selection selection = scan();
+        selection.paused = true;
+        return selection;
     }
     Guard& guard = instance_->guard();
     // Allocated before the call, because nothing may fail once the plugin has returned a cookie.
@@ -240,10 +264,13 @@ plugin::Selection CandidateAdapter::take(const plugin::Take& take, plugin::Names
     std::uint64_t max_messages = 0;
     const auto call = [&] {
         const queen_candidates& table = instance_->table();
+        const queen_pop pop = pop_of(take);
+        if (table.take_v4 != nullptr) {
+            return table.take_v4(instance_->self(), &c_take, &pop, &c_sink, &made, &max_messages);
+        }
         if (table.take_v3 != nullptr) {
-            const queen_counts counts = CheckedSink::counts_for(take);
-            return table.take_v3(instance_->self(), &c_take, to_c(take.consumer), &c_sink, &counts,
-                                 &made, &max_messages);
+            return table.take_v3(instance_->self(), &c_take, to_c(take.consumer), &c_sink,
+                                 &pop.counts, &made, &max_messages);
         }
         return table.take_v2 != nullptr
                    ? table.take_v2(instance_->self(), &c_take, to_c(take.consumer), &c_sink, &made,
@@ -526,12 +553,12 @@ CandidateInstance::create(Parts parts) {
     auto instance = make<CandidateInstance>(std::move(parts));
     if (instance && (*instance)->table_.wants_backlog != nullptr) {
         CandidateInstance& made = **instance;
-        made.unmeasured("wants_backlog: an exception of unknown type",
+        made.unmeasured("wants_backlog",
                         [&] { made.wants_backlog_ = made.table_.wants_backlog(made.self()) != 0; });
     }
     if (instance && (*instance)->table_.withholds != nullptr) {
         CandidateInstance& made = **instance;
-        made.unmeasured("withholds: an exception of unknown type",
+        made.unmeasured("withholds",
                         [&] { made.withholds_ = made.table_.withholds(made.self()) != 0; });
     }
     // The first tick is due immediately, because only the plugin knows when it needs the next one.

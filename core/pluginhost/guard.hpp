@@ -18,6 +18,7 @@
 // time. This catches calls that block, for example on the network.
 #pragma once
 #include "base/counter.hpp"
+#include "pluginhost/crash_report.hpp"
 #include "pluginhost/host_services.hpp"
 
 #include <array>
@@ -178,6 +179,7 @@ std::int32_t Guard::run(Call call, Body&& body, std::int32_t fine, std::size_t t
     std::int32_t answer = kThrew;
     // No exception may propagate beyond the plugin boundary.
     try {
+        const PluginCall running(plugin_, to_string(call));
         answer = body();
     } catch (const std::exception& e) {
         failed(call, e.what());

@@ -37,7 +37,7 @@ std::string Instance::problem_of(const queen_error& error, std::string_view sile
 }
 
 std::optional<std::string> Instance::begin(Create create) {
-    return refusal_of("create() failed without an error message", [&](queen_error* error) {
+    return refusal_of("create", [&](queen_error* error) {
         self_ = create(&host_, error);
         return self_ != nullptr;
     });
@@ -45,7 +45,7 @@ std::optional<std::string> Instance::begin(Create create) {
 
 void Instance::end(Destroy destroy) noexcept {
     if (self_ != nullptr) {
-        unmeasured("destroy: an exception of unknown type", [&] { destroy(self_); });
+        unmeasured("destroy", [&] { destroy(self_); });
     }
 }
 
@@ -59,7 +59,7 @@ void Instance::pull_forward(std::atomic<std::int64_t>& earliest, SteadyTime when
 void Instance::ask_for_tick(SteadyTime when) noexcept {
     pull_tick(when);
     if (services().tick_at) {
-        unmeasured("tick_at: an exception of unknown type", [&] { services().tick_at(when); });
+        unmeasured("tick_at", [&] { services().tick_at(when); });
     }
 }
 

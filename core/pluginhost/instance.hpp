@@ -84,14 +84,13 @@ protected:
     /// Runs a call that can fail with its own error message. `body` receives the queen_error to
     /// fill in and returns whether it succeeded. The call is not measured, because create() and
     /// start() may be slow.
-    /// @param silent the message to use if the plugin gives none
     /// @return a printable error with the location of the invalid option, or nullopt on success
     template <class Body>
-    std::optional<std::string> refusal_of(std::string_view silent, Body&& body) const;
+    std::optional<std::string> refusal_of(std::string_view function, Body&& body) const;
     void collect(void (*stats)(void*, void*, queen_stat_fn), plugin::Stats& out);
     /// Runs a call that has no time budget. Counts an exception and returns false if it throws.
     template <class Body>
-    bool unmeasured(std::string_view what, Body&& body) noexcept;
+    bool unmeasured(std::string_view function, Body&& body) noexcept;
 
     /// Returns the host table with this id, or nullptr if it is not available to this plugin kind.
     virtual const void* extension(std::string_view id) const noexcept = 0;
@@ -145,10 +144,11 @@ tl::expected<std::shared_ptr<Kind>, std::string> Instance::make(Parts parts, Mor
 }
 
 template <class Body>
-std::optional<std::string> Instance::refusal_of(std::string_view silent, Body&& body) const {
+std::optional<std::string> Instance::refusal_of(std::string_view function, Body&& body) const {
     queen_error error{};
     error.size = sizeof error;
     try {
+        const PluginCall running(name(), function);
         if (body(&error)) {
             return std::nullopt;
         }
@@ -157,7 +157,7 @@ std::optional<std::string> Instance::refusal_of(std::string_view silent, Body&& 
     } catch (...) {
         return problem_of("", "cannot start: an exception of unknown type");
     }
-    return problem_of(error, silent);
+    return problem_of(error, std::string(function) + "() failed without an error message");
 }
 
 template <class Kind, class Body>
@@ -170,15 +170,16 @@ void Instance::serve(const queen_host* host, Body&& body) noexcept {
 }
 
 template <class Body>
-bool Instance::unmeasured(std::string_view what, Body&& body) noexcept {
+bool Instance::unmeasured(std::string_view function, Body&& body) noexcept {
     // No exception may propagate beyond the plugin boundary.
     try {
+        const PluginCall running(name(), function);
         body();
         return true;
     } catch (const std::exception& e) {
         guard_.count(Fault::exception, e.what());
     } catch (...) {
-        guard_.count(Fault::exception, what);
+        guard_.count(Fault::exception, std::string(function) + ": an exception of unknown type");
     }
     return false;
 }

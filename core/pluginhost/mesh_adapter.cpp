@@ -42,8 +42,7 @@ void MeshInstance::start() {
     QUEEN_ASSERT(!running_, "a mesh starts once");
     open_ = true; // a peer's hint may arrive before start() returns
     const auto refused =
-        refusal_of("start() failed without an error message",
-                   [&](queen_error* error) { return table_.start(self(), error) == 0; });
+        refusal_of("start", [&](queen_error* error) { return table_.start(self(), error) == 0; });
     if (refused) {
         open_ = false;
         throw std::runtime_error(*refused);
@@ -55,7 +54,7 @@ void MeshInstance::stop() noexcept {
     if (!running_.exchange(false)) {
         return;
     }
-    unmeasured("stop: an exception of unknown type", [&] { table_.stop(self()); });
+    unmeasured("stop", [&] { table_.stop(self()); });
     open_ = false;
 }
 

@@ -61,8 +61,7 @@ TimersInstance::~TimersInstance() {
     const auto store = store_->get();
     for (const auto& [batch, segments] : batches_) {
         if (store != nullptr) { // releasing a batch requeues its rows
-            unmeasured("release: an exception of unknown type",
-                       [&, named = batch] { store->release(named); });
+            unmeasured("release", [&, named = batch] { store->release(named); });
         }
     }
 }
@@ -71,7 +70,7 @@ void TimersInstance::stop() noexcept {
     if (self() == nullptr || stopping_.exchange(true)) {
         return;
     }
-    unmeasured("stop: an exception of unknown type", [&] { table_.stop(self()); });
+    unmeasured("stop", [&] { table_.stop(self()); });
     stopped_ = true;
 }
 
@@ -110,7 +109,7 @@ void TimersInstance::answered(plugin::TimerCall call, const plugin::TimerAnswer&
                 return table_.answered(self(), call, &converted.view());
             },
             0, answer.segments.size() + answer.results.size()) != 0) {
-        unmeasured("release: an exception of unknown type", [&] { release(answer.batch); });
+        unmeasured("release", [&] { release(answer.batch); });
         ask_for_tick(clock().now() + kAfterFault);
     }
 }

@@ -6,4 +6,11 @@ plugin::Share FairShare::share(const plugin::Scope&, std::string_view partition)
     return {std::string(partition)};
 }
 
+void FairShare::stats(plugin::Stats& out) {
+    RankedSource::stats(out);
+    if (affinity_.count() > 0) {
+        workers_.stats(out);
+    }
+}
+
 } // namespace queen::fairshare

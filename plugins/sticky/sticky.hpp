@@ -1,10 +1,8 @@
 #pragma once
+#include <queen/plugin/last_consumers.hpp>
 #include <queen/plugin/ranked_source.hpp>
 
-#include <list>
-#include <mutex>
 #include <string>
-#include <unordered_map>
 
 namespace queen::sticky {
 
@@ -16,7 +14,6 @@ struct Options {
 };
 
 /// Reserves each partition for the consumer that last received messages from it.
-/// Locks: `mutex_` is a leaf.
 class Sticky final : public plugin::WithholdingSource {
 public:
     Sticky(const Options& options, plugin::CandidateHost& host, const Clock& clock)
@@ -29,20 +26,8 @@ public:
     void stats(plugin::Stats& out) override;
 
 private:
-    /// A hash of the scope and the partition. A collision only moves a partition.
-    using Key = std::size_t;
-    struct Assignment {
-        Key key;
-        std::string consumer;
-    };
-    static Key key_of(const plugin::Scope& scope, std::string_view partition);
-
     const Options options_;
-    mutable std::mutex mutex_;
-    std::list<Assignment> by_use_; ///< the latest delivery first
-    std::unordered_map<Key, std::list<Assignment>::iterator> by_key_;
-    std::uint64_t kept_ = 0;
-    std::uint64_t moved_ = 0;
+    plugin::LastConsumers consumers_{options_.max_assignments};
 };
 
 } // namespace queen::sticky

@@ -11,9 +11,12 @@ endforeach()
 conformance(ranked_backlog ranked --options "order: backlog")
 conformance(ranked_fair ranked --options "order: fair, weights: [customer1=9], max_wait: 100ms")
 conformance(limits limits --options "rate: ['*=20', customer1=2], in_flight: ['*=2', customer2=1]")
+conformance(fairshare_affinity fairshare --options "affinity: 200ms")
+add_fixture(regions "${PROJECT_SOURCE_DIR}/examples/plugins/regions.cpp")
+conformance(regions fixture_regions)
 conformance(mesh_secret mesh --options "secret: a secret that is long enough")
 foreach(fixture plain_c plain_c_mesh plain_c_timers released_recent released_murmur released_beat
-        released_ranking_2 released_ranking_3 released_ranking_4 released_ranking_5)
+        released_ranking_2 released_ranking_3 released_ranking_4 released_ranking_5 released_ranking_6)
   conformance(${fixture} fixture_${fixture})
 endforeach()
 

@@ -60,7 +60,56 @@ class Counts(Case):
         self.assertEqual(granted(queue, 10, dict.fromkeys("ab")), [1, 1])
 
 
+def locking(queue, key):
+    return broker.session(f"""
+        begin; select 1 from queen.log_consumers c where c.partition_id = queen._partition_id(
+            (queen._queue('{TENANT}', '{queue.name}')).id, '{key}') for update;""")
+
+
+def popped_keys(queue, batch):
+    messages = broker.get(f"/pop/queue/{queue.name}", batch=batch, partitions=batch, wait="true")["messages"]
+    return column(messages, "partition")
+
+
+class LockedCursor(Case):
+    def test_it_keeps_a_negative_count(self):
+        queue = filled({"a": 50, "b": 50, "c": 50})
+        self.assertEqual(granted(queue, 4, {"a": -3, "b": -1, "c": 0}), [3, 1, 0])
+        with locking(queue, "a"):
+            self.assertEqual(granted(queue, 4, {"a": -3, "b": -1, "c": 0}), [0, 1, 0])
+            self.assertEqual(granted(queue, 4, {"a": -4, "b": 0, "c": 0}), [0, 0, 0])
+            self.assertEqual(sum(granted(queue, 4, {"a": 3, "b": 1, "c": 0})), 4)
+
+    def test_a_key_at_its_limit_keeps_nothing(self):
+        queue = filled({"a": 50, "b": 50}, maxInFlight=2)
+        self.assertEqual(granted(queue, 2, {"a": -2, "b": 0}), [2, 0])
+        self.assertEqual(granted(queue, 2, {"a": -2, "b": 0}), [0, 2])
+
+    def test_one_that_stays_locked_blocks_nobody(self):
+        queue = filled({"a": 50, "b": 50})
+        self.assertEqual(granted(queue, 2, {"a": 1, "b": 1}), [1, 1])
+        with locking(queue, "a"):
+            self.assertEqual([popped_keys(queue, 1) for _ in range(5)], [["b"]] * 5)
+            self.assertEqual(popped_keys(queue, 5), ["b"] * 5)
+        self.assertEqual(popped_keys(queue, 1), ["a"])
+
+
 class KeyedSource(Case):
+    def test_a_weight_counts_from_the_first_job(self):
+        queue = filled({f"free-{n}": 2 for n in range(60)}, weights={"gold-*": 60, "gold-not*": 1})
+        popped_keys(queue, 1)
+        for key in "gold-not", "gold-1":
+            broker.push(queue.name, 20, partition=key)
+        keys = popped_keys(queue, 20)
+        self.assertIn(keys.count("gold-1"), range(8, 13))
+        self.assertLessEqual(keys.count("gold-not"), 1)
+
+    def test_labels_are_bounded(self):
+        many = ",".join(f"l{n}=1" for n in range(9))
+        for labels in "a", "a=", "=b", "a=b=c,d", "a=1,a=2", "a=1,", many:
+            self.assertEqual(broker.status("GET", f"/pop/queue/{unique()}?consumerLabels={labels}"), 400, labels)
+        self.assertEqual(broker.status("GET", f"/pop/queue/{unique()}?consumerLabels=a={'b' * 254}"), 413)
+
     def test_the_setting_follows_the_default_source(self):
         self.assert_has(broker.get("/system/candidates"), default="hotlist", keyed="fairshare")
         for settings, expected in ("default: sqlscan", "sqlscan"), ("keyed: hotlist", "hotlist"):

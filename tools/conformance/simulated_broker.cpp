@@ -21,7 +21,7 @@ constexpr std::size_t kReseedPage = 10'000;
 } // namespace
 
 SimulatedBroker::SimulatedBroker(const Target& source, const QueueRules& rules, bool unordered,
-                                 bool guarded)
+                                 bool guarded, std::int64_t slots)
     : queue_(clock_, rules, unordered),
       audit_at_(guarded ? now() + kAuditInterval : SteadyTime::max()),
       host_(load_plugin(
@@ -30,7 +30,8 @@ SimulatedBroker::SimulatedBroker(const Target& source, const QueueRules& rules, 
                                     Nanoseconds window) { reseeds_.emplace_back(ticket, window); },
                    .tick_at = [this](SteadyTime when) { tick_at_ = std::min(tick_at_, when); }})),
       source_(host_->sources().at(0).source), withholds_(source_->withholds_partitions()),
-      wants_backlog_(source_->wants_backlog()) {}
+      wants_backlog_(source_->wants_backlog()),
+      slots_(rules.limit.running > 0 ? std::min(slots, rules.limit.running) : slots) {}
 
 SteadyTime SimulatedBroker::next_event() const {
     if (queue_.waiting() == 0) {
@@ -192,6 +193,11 @@ std::vector<SimulatedBroker::Job> SimulatedBroker::pop_offered(std::string_view 
                       .unordered = queue_.unordered(),
                       .keyed = rules.keyed,
                       .rated = rules.limit.rate.count > 0};
+    if (rules.keyed && wants_backlog_) {
+        take.keys = this;
+        take.slots = static_cast<std::uint64_t>(slots_);
+        take.weights_version = rules.weights.size() + rules.operator_weights.size();
+    }
     for (; take.round < kRounds; ++take.round) {
         take.limit = take.round > 0
                          ? 256U

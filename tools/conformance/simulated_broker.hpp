@@ -10,13 +10,15 @@ namespace queen::conformance {
 
 /// Plays one broker between a loaded source and a SimulatedQueue, in virtual time. It follows
 /// core/broker/pop/source_poll.cpp, except that a pop takes no time.
-class SimulatedBroker {
+class SimulatedBroker final : plugin::Keys {
 public:
     using Job = SimulatedQueue::Job;
 
     /// @param guarded whether the starvation guard runs, with its default limits
+    /// @param slots that the workers report
     /// @throws std::runtime_error if the plugin cannot be loaded
-    SimulatedBroker(const Target& source, const QueueRules& rules, bool unordered, bool guarded);
+    SimulatedBroker(const Target& source, const QueueRules& rules, bool unordered, bool guarded,
+                    std::int64_t slots);
 
     SimulatedQueue& queue() { return queue_; }
     SteadyTime now() const { return clock_.now(); }
@@ -36,6 +38,12 @@ public:
 
 private:
     using Timed = std::pair<SteadyTime, std::uint32_t>;
+
+    std::uint32_t weight_of(std::string_view key) const override {
+        return static_cast<std::uint32_t>(queue_.rules().weight_of(key));
+    }
+    /// Every ack reaches this broker, so the source's counts are already exact.
+    void recount(const Uuid& /*partition_id*/) override {}
 
     void run_reseeds();
     void offer(std::uint32_t key);
@@ -60,6 +68,7 @@ private:
     const Host host_;
     const std::shared_ptr<plugin::CandidateSource> source_;
     const bool withholds_, wants_backlog_;
+    const std::int64_t slots_;
 };
 
 } // namespace queen::conformance

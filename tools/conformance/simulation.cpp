@@ -22,7 +22,8 @@ using MinHeap = std::priority_queue<T, std::vector<T>, std::greater<>>;
 
 /// One process. A sequence is the jobs that one slot runs in a row.
 struct SimulatedWorker {
-    std::string id;
+    std::int64_t number;
+    std::string id = "worker-" + std::to_string(number);
     MinHeap<SteadyTime> free_at{}; ///< for each slot
     std::int64_t sequences = 0;    ///< that it holds
     std::optional<Nanoseconds> usual_duration{};
@@ -41,7 +42,8 @@ class Simulation {
 public:
     Simulation(const Scenario& scenario, const JobTraffic& traffic, std::span<JobTimes> times)
         : pool_(scenario.workers), traffic_(traffic), times_(times),
-          broker_(scenario.source, scenario.rules, scenario.unordered, scenario.guarded),
+          broker_(scenario.source, scenario.rules, scenario.unordered, scenario.guarded,
+                  pool_.batch > 0 ? 0 : pool_.slots),
           retries_(times.size()) {
         for (const std::string& key : traffic.keys) {
             broker_.queue().key_of(key);
@@ -50,8 +52,7 @@ public:
             pool_.batch > 0 ? pool_.slots : std::min(pool_.processes, pool_.slots);
         for (std::int64_t slot = 0; slot < pool_.slots; ++slot) {
             if (slot < processes) {
-                popping_.push_back(
-                    &workers_.emplace_back(SimulatedWorker{"worker-" + std::to_string(slot)}));
+                popping_.push_back(&workers_.emplace_back(SimulatedWorker{slot}));
             }
             workers_[static_cast<std::size_t>(slot % processes)].free_at.push(origin_);
         }
@@ -169,6 +170,7 @@ private:
             const auto& run = traffic_.runs[traffic_.jobs[job.id].first_run + retries_[job.id]++];
             JobTimes& times = times_[job.id];
             times.started = std::min(times.started, (pool_.batch > 0 ? start : end) - origin_);
+            times.worker = worker.number;
             times.worked += run.duration;
             end = std::min(end + run.duration, origin_ + traffic_.horizon + 1s);
             planned_.push_back({end + one_way, job, run, &worker});
@@ -184,7 +186,7 @@ private:
     }
 
     void apply(const Ack& ack) {
-        broker_.ack(ack.job, ack.released ? std::nullopt : std::optional(ack.run.duration),
+        broker_.ack(ack.job, ack.released ? 0ns : std::max(ack.run.duration, 1ns),
                     ack.run.retry_after);
         if (!ack.run.retry_after) {
             times_[ack.job.id].finished = ack.at - origin_;

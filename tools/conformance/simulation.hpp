@@ -50,6 +50,7 @@ struct JobTimes {
     Nanoseconds started = kNever; ///< for the first time
     Nanoseconds finished = kNever;
     Nanoseconds worked{};
+    std::int64_t worker = 0; ///< the process of its last run
 };
 
 /// Runs in a child process. @return the times of each job

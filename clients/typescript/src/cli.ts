@@ -17,6 +17,7 @@ Runs the App that the file MODULE exports, until SIGTERM or SIGINT.
 
   --concurrency N      how many jobs of each queue run at a time (10, or the number of processes)
   --queue NAME         restricts the worker to this queue; repeatable
+  --label NAME=VALUE   a label by which the broker's source may choose this worker; repeatable
   --grace SECONDS      how long running jobs may continue after the signal (20)
   --drain              exits when the queues have been empty for a second
   --processes N        runs the handlers in N child processes, one job in each
@@ -30,6 +31,12 @@ The exit status is 0 after a signal or a drain, 1 after a failure, and 2 for inv
 
 class UsageError extends Error {}
 
+function parseLabel(text: string): [string, string] {
+  const [name, value, ...rest] = text.split('=');
+  if (!name || !value || rest.length > 0) throw new UsageError(`--label must be NAME=VALUE, not ${text}`);
+  return [name, value];
+}
+
 /** Returns the worker to run, or the text to print instead. */
 function parse(): { target: string; options: WorkOptions } | string {
   const text = { type: 'string' } as const;
@@ -38,6 +45,7 @@ function parse(): { target: string; options: WorkOptions } | string {
     options: {
       concurrency: text,
       queue: { type: 'string', multiple: true },
+      label: { type: 'string', multiple: true },
       grace: text,
       drain: { type: 'boolean' },
       processes: text,
@@ -64,6 +72,7 @@ function parse(): { target: string; options: WorkOptions } | string {
   const options = {
     concurrency: number('concurrency'),
     queues: values.queue,
+    labels: values.label && Object.fromEntries(values.label.map(parseLabel)),
     graceMs: parseDuration(values.grace) ?? number('grace', /^\d+(\.\d+)?$/, 1000),
     drain: values.drain,
     processes: number('processes'),

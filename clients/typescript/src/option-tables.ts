@@ -98,6 +98,7 @@ export const WORK: Table<WorkOptions> = {
   healthPort: 'number',
   healthHost: 'string',
   logJobs: 'boolean',
+  labels: 'object',
 };
 
 export const RESULT: Table<ResultOptions> = { timeoutMs: 'ms', signal: 'object' };

@@ -32,6 +32,7 @@ const LABELS: Record<string, string> = {
   declaration_waiting: 'Options pending',
   declaration_differs: 'Options differ',
   weights_ignored: 'Weights ignored',
+  source_paused: 'Source paused',
   crashing: 'Task crashing',
   stalled: 'Stalled',
   falling_behind: 'Falling behind',

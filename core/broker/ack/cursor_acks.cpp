@@ -55,13 +55,18 @@ std::optional<LocatedCompletion> CursorAcks::locate(AckRegistry* registry) const
 std::optional<Nanoseconds> CursorAcks::duration() const {
     constexpr std::chrono::milliseconds kLongest = std::chrono::days(7); // keeps the sum in range
     std::chrono::milliseconds sum{0};
+    Nanoseconds least{0}; // zero tells the sources that no job has started
     for (const AckItem* item : items) {
+        if (!item->started) {
+            continue;
+        }
+        least = Nanoseconds{1};
         if (!item->duration) {
             return std::nullopt;
         }
         sum = std::min(sum + std::min(*item->duration, kLongest), kLongest);
     }
-    return sum;
+    return std::max<Nanoseconds>(sum, least);
 }
 
 void AckGrouper::add(const LeasedCursor& cursor, std::size_t position, const AckItem& item) {

@@ -32,6 +32,7 @@ public:
     bool overrides_priorities() const noexcept {
         return selection_.overrides_priorities && !counts_.empty();
     }
+    bool paused() const noexcept { return selection_.paused; }
     bool uses_weights() const noexcept { return selection_.uses_weights; }
     /// The windowBuffer that every name has waited for in memory; nullopt: the store has to.
     std::optional<Nanoseconds> window_held() const noexcept {

@@ -286,14 +286,27 @@ Task<Result<ClaimResult>> ConsumerBatches::claim(ListClaim claim, SteadyTime dea
     const auto queue = [&] { // a separate claim stays apart from the acks there too
         return shared_queue_id(claim.terms.tenant.text, claim.queue) + (is_separate(claim) ? 1 : 0);
     };
-    auto waiting = claim.shared ? waiting_.find(queue()) : decltype(waiting_)::Loan();
+    const bool counted = !claim.counts.empty();
+    auto waiting = claim.shared && !(counted && stuck_.contains(claim, claim.partitions.front()))
+                       ? waiting_.find(queue())
+                       : decltype(waiting_)::Loan();
     std::vector<std::string> reordered;
-    std::vector<std::int32_t> counts;
+    std::vector<std::int32_t> counts(claim.counts.begin(), claim.counts.end());
+    claim.counts = counts;
     for (int waits = 0;; ++waits) {
+        // SQL gives a negative count to no other key if its cursor is locked.
+        for (std::size_t i = 0; i < counts.size(); ++i) {
+            const bool keeps =
+                waits < kMaxLockWaits && !stuck_.contains(claim, claim.partitions[i]);
+            counts[i] = keeps ? -std::abs(counts[i]) : std::abs(counts[i]);
+        }
         auto statement =
             waiting ? waiting->submit(claim, deadline) : batcher_of(kind).submit(claim, deadline);
         QUEEN_TRY(auto outcome, std::move(statement));
         auto& result = std::get<ClaimResult>(outcome);
+        if (counted) {
+            stuck_.note(claim, result, static_cast<bool>(waiting));
+        }
         const CandidateState* locked = lost_lock(result);
         if (locked == nullptr || waits == kMaxLockWaits) {
             co_return std::move(result);
@@ -301,8 +314,6 @@ Task<Result<ClaimResult>> ConsumerBatches::claim(ListClaim claim, SteadyTime dea
         if (reordered.empty()) {
             reordered.assign(claim.partitions.begin(), claim.partitions.end());
             claim.partitions = reordered;
-            counts.assign(claim.counts.begin(), claim.counts.end());
-            claim.counts = counts;
         }
         // The statement waits for the first candidate.
         const auto first = std::ranges::find(reordered, locked->partition) - reordered.begin();

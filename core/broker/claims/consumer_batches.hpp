@@ -1,6 +1,7 @@
 #pragma once
 #include "broker/claims/claims.hpp"
 #include "broker/claims/completion.hpp"
+#include "broker/claims/stuck_cursors.hpp"
 #include "store/batcher.hpp"
 #include "store/waiting_batchers.hpp"
 
@@ -65,6 +66,7 @@ private:
     const OnCompleted on_completed_;
     std::array<Batcher, 3> batchers_;         ///< by Kind
     store::WaitingBatchers<Batcher> waiting_; ///< by queue
+    StuckCursors stuck_;
 };
 
 } // namespace queen::broker

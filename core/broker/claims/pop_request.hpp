@@ -27,6 +27,7 @@ struct PopRequest {
     std::optional<Autopilot> autopilot; ///< the sizes that the broker chooses
     bool creates_queue = true;          ///< false: a wildcard pop finds a missing queue empty
     std::string consumer_id{};          ///< chosen by the client; may be empty
+    std::string consumer_labels{};      ///< see plugin::Labels
 };
 
 } // namespace queen::broker

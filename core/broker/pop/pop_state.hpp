@@ -4,6 +4,7 @@
 #include "broker/claims/consumer_batches.hpp"
 #include "broker/pop/consumers.hpp"
 #include "broker/pop/fill_wait.hpp"
+#include "broker/pop/keyed_queues.hpp"
 #include "broker/pop/long_poll.hpp"
 #include "broker/pop/pending_probe.hpp"
 #include "broker/pop/pop.hpp"
@@ -39,6 +40,7 @@ struct PopContext : Pop::Services {
     SharedPartitions shared{database, announcer, workers, ticker, clock};
     Consumers consumers{clock};
     QueueConfigs configs{};
+    KeyedQueues keyed_queues{database, clock};
     Uuid7 ids{};
     std::atomic<SteadyTime> next_warning{};
 };

@@ -86,6 +86,11 @@ public:
                 co_return *hold;
             }
         }
+        if (traits_.keyed && source_->wants_backlog()) {
+            const bool contended = ready.partitions > 1;
+            QUEEN_AWAIT(auto queue, context.keyed_queues.get(request, contended, deadline()));
+            keys_.emplace(std::move(queue));
+        }
         QUEEN_RETURN(claim_candidates());
     }
 
@@ -111,7 +116,10 @@ private:
     /// Asks the source for candidates and claims among them, until a claim takes something.
     Polled claim_candidates() {
         for (; round_ < kMaxRounds; ++round_) {
-            selection_.emplace(serving_->source, take());
+            select();
+            if (keys_ && keys_->has_recounts()) {
+                QUEEN_RUN(keys_->report_recounts(context.database, *source_, scope(), deadline()));
+            }
             if (selection_->pick() == Pick::scan) {
                 QUEEN_RETURN(scan(Scan::full));
             }
@@ -153,6 +161,19 @@ private:
             co_return nothing_taken();
         }
         QUEEN_RETURN(without_candidates(source_->peek(scope())));
+    }
+
+    void select() {
+        plugin::Take wanted = take();
+        if (keys_) {
+            keys_->add_to(wanted);
+        }
+        selection_.emplace(serving_->source, wanted);
+        if (selection_->paused()) {
+            context.activity->events.add({request.tenant, request.queue,
+                                          metrics::QueueEvent::Kind::source_paused,
+                                          serving_->name});
+        }
     }
 
     Polled wait_for_source() {
@@ -300,7 +321,8 @@ private:
                 .batch = static_cast<std::uint64_t>(size.batch),
                 .unordered = traits_.unordered && !conflates_,
                 .keyed = traits_.keyed,
-                .rated = traits_.rated};
+                .rated = traits_.rated,
+                .labels = {request.consumer_labels}};
     }
 
     PollOutcome nothing_taken() const {
@@ -320,7 +342,8 @@ private:
             pop.watch->note_claim(result, std::move(overdue));
         }
         if (selection_ && result.traits && result.traits->weighted &&
-            result.traits->keyed == traits_.keyed && !selection_->uses_weights()) {
+            result.traits->keyed == traits_.keyed && !selection_->uses_weights() &&
+            !selection_->paused()) {
             context.activity->events.add(
                 {request.tenant, request.queue, metrics::QueueEvent::Kind::weights_ignored});
         }
@@ -387,6 +410,7 @@ private:
     plugin::CandidateSource* source_ = nullptr;
     bool withholds_ = false;
     std::optional<HeldSelection> selection_; ///< requeues its candidates if the claim fails
+    std::optional<PollKeys> keys_;
     std::uint32_t round_ = 0;
     bool conflates_ = false;
     bool probed_ = false;

@@ -18,7 +18,7 @@ struct EventText {
     std::string_view kind, warning{};
 };
 /// By QueueEvent::Kind.
-constexpr std::array<EventText, 8> kEventTexts{{
+constexpr std::array<EventText, 9> kEventTexts{{
     {"polled"},
     {"throttled"},
     {"rejected", "pushes were rejected because the queue has reached maxPending"},
@@ -27,6 +27,7 @@ constexpr std::array<EventText, 8> kEventTexts{{
     {"dropped", "messages were given up without a dead letter"},
     {"unknown_task"},
     {"weights_ignored"},
+    {"source_paused"},
 }};
 
 struct EventArgument {

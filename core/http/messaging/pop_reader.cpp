@@ -5,8 +5,11 @@
 #include "http/parsing/request_names.hpp"
 #include "model/names.hpp"
 
+#include <queen/plugin/candidates.hpp>
+
 #include <algorithm>
 #include <limits>
+#include <set>
 #include <string>
 
 namespace queen::http {
@@ -128,6 +131,28 @@ Result<void> read_name(const Query& query, std::string_view parameter, std::stri
     return {};
 }
 
+Result<void> check_consumer_labels(std::string_view text) {
+    constexpr std::size_t kMaxLabels = 8;
+    std::set<std::string_view> names;
+    bool valid = !text.ends_with(',');
+    plugin::Labels{text}.visit([&](std::string_view name, std::string_view value) {
+        valid = valid && !name.empty() && !value.empty() &&
+                value.find('=') == std::string_view::npos && names.insert(name).second;
+    });
+    if (!valid || names.size() > kMaxLabels || std::ranges::count(text, '=') != std::ssize(names)) {
+        return fail(
+            Errc::invalid_argument,
+            "consumerLabels must be up to 8 labels with distinct names, such as gpu=yes,region=eu");
+    }
+    return {};
+}
+
+Result<void> read_consumer(const Query& query, broker::PopRequest& request) {
+    return read_name(query, "consumerId", request.consumer_id)
+        .and_then([&] { return read_name(query, "consumerLabels", request.consumer_labels); })
+        .and_then([&] { return check_consumer_labels(request.consumer_labels); });
+}
+
 Result<void> read_labels(const Query& query, broker::PopRequest& request) {
     return read_name(query, "namespace", request.ns).and_then([&] {
         return read_name(query, "task", request.task);
@@ -152,7 +177,7 @@ Result<broker::PopRequest> read_pop(const PopTarget& target, const Query& query,
     if (auto ok = read_group_and_subscription(query, settings, request); !ok) {
         return fail(ok.error());
     }
-    if (auto ok = read_name(query, "consumerId", request.consumer_id); !ok) {
+    if (auto ok = read_consumer(query, request); !ok) {
         return fail(ok.error());
     }
     if (request.shape == broker::PopRequest::Shape::discovery) {
@@ -187,6 +212,7 @@ Result<broker::PopRequest> read_next_pop(BodyValue next, std::string_view tenant
                                   "timeout",
                                   "leaseSeconds",
                                   "consumerId",
+                                  "consumerLabels",
                                   "conflation",
                                   "autopilot",
                                   "subscriptionMode",

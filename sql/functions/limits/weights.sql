@@ -67,3 +67,13 @@ BEGIN
     ON CONFLICT (queue_id, prefix, key, declared) DO UPDATE SET weight = excluded.weight;
     RETURN NULL;
 END $$;
+
+-- The p_most heaviest weights of a queue.
+CREATE OR REPLACE FUNCTION queen.key_weights_v1(p_tenant uuid, p_queue text, p_most integer)
+RETURNS TABLE (declared boolean, prefix boolean, key text, weight integer)
+LANGUAGE sql STABLE AS $$
+    SELECT w.declared, w.prefix, w.key, w.weight::integer
+    FROM queen.key_weights w
+    WHERE w.queue_id = (SELECT q.id FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_queue)
+    ORDER BY w.weight DESC, w.key LIMIT p_most
+$$;

@@ -169,20 +169,22 @@ LANGUAGE sql IMMUTABLE AS $$
      'Read their errors, and replay or delete them.'),
     (20, 'weights_ignored', true, '2 minutes', 'The queue has weights, and its candidate source ignores them.',
      'Give its tasks a key and let fairshare serve it, or remove the weights.'),
-    (21, 'declaration_failed', true, NULL, 'The queue does not have the options that a worker declares.',
+    (21, 'source_paused', true, '2 minutes', 'The candidate source was paused for slow calls, so its order and the '
+                                             'weights did not apply.', 'Read the broker''s log, and fix the plugin.'),
+    (22, 'declaration_failed', true, NULL, 'The queue does not have the options that a worker declares.',
      'Correct the code or the worker''s role, or set the values with queenctl configure.'),
-    (22, 'declaration_conflict', true, NULL, 'Two applications declare different values, so the stored one stays.',
+    (23, 'declaration_conflict', true, NULL, 'Two applications declare different values, so the stored one stays.',
      'Declare the option in only one of them.'),
-    (23, 'declaration_waiting', false, NULL, 'A worker declares options or a schedule that newer code has replaced.',
+    (24, 'declaration_waiting', false, NULL, 'A worker declares options or a schedule that newer code has replaced.',
      NULL),
-    (24, 'declaration_differs', false, NULL, 'The queue has other values than a worker''s code.', NULL),
-    (25, 'leased', false, NULL, 'Consumers are working on messages. With ordering, the rest of their partitions '
+    (25, 'declaration_differs', false, NULL, 'The queue has other values than a worker''s code.', NULL),
+    (26, 'leased', false, NULL, 'Consumers are working on messages. With ordering, the rest of their partitions '
                                 'waits for them.', NULL),
-    (26, 'backing_off', false, NULL, 'Messages are waiting for a retry.', NULL),
-    (27, 'in_flight_limit', false, NULL, 'Partitions have reached maxInFlight.', NULL),
-    (28, 'limited', false, NULL, 'Messages are waiting for a limit of the queue or of their keys.', NULL),
-    (29, 'throttled', false, '1 minute', 'The candidate source is holding messages back, for example to keep a '
+    (27, 'backing_off', false, NULL, 'Messages are waiting for a retry.', NULL),
+    (28, 'in_flight_limit', false, NULL, 'Partitions have reached maxInFlight.', NULL),
+    (29, 'limited', false, NULL, 'Messages are waiting for a limit of the queue or of their keys.', NULL),
+    (30, 'throttled', false, '1 minute', 'The candidate source is holding messages back, for example to keep a '
                                          'rate limit.', NULL),
-    (30, 'delayed', false, NULL, 'delayedProcessing or windowBuffer is holding recent messages back.', NULL),
-    (31, 'scheduled', false, NULL, 'Timers or delayed messages have not fired yet.', NULL)
+    (31, 'delayed', false, NULL, 'delayedProcessing or windowBuffer is holding recent messages back.', NULL),
+    (32, 'scheduled', false, NULL, 'Timers or delayed messages have not fired yet.', NULL)
 $$;

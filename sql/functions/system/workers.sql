@@ -95,3 +95,19 @@ BEGIN
                    WHERE w.tenant_id = q.tenant_id AND queen._worker_state(w, p_now) = 'live' AND w.report -> 'queues'
                          @> jsonb_build_array(jsonb_build_object('name', q.name, 'tasks', ARRAY[p_task])));
 END $$;
+
+-- How many jobs of a queue its live workers can run at once, within its limit; 0 if that is not known.
+CREATE OR REPLACE FUNCTION queen.worker_slots_v1(
+    p_tenant uuid, p_queue text, OUT o_slots bigint, OUT o_has_weights boolean)
+LANGUAGE plpgsql AS $$
+DECLARE
+    q     queen.queues := queen._queue(p_tenant, p_queue);
+    v_now timestamptz := queen._clock();
+BEGIN
+    SELECT sum(least((e.queue ->> 'slots')::numeric, 1000000)) INTO o_slots
+    FROM queen.workers w, jsonb_array_elements(w.report -> 'queues') AS e (queue)
+    WHERE w.tenant_id = p_tenant AND p_queue = ANY (w.queues) AND queen._worker_state(w, v_now) = 'live'
+      AND e.queue ->> 'name' = p_queue AND e.queue ->> 'slots' IS NOT NULL;
+    o_slots := coalesce(least(o_slots, nullif(q.max_running, 0)), 0);
+    o_has_weights := q.has_weights IS TRUE;
+END $$;

@@ -6,3 +6,12 @@ queen_test(ranked_test
 queen_unit(ranked_test withholding withholding_test.cpp)
 target_include_directories(ranked_test PRIVATE "${PROJECT_SOURCE_DIR}/plugins")
 add_dependencies(ranked_test queend ranked limits sticky)
+
+queen_test(fairshare_test
+  WHOLE
+  LABELS plugin
+  SOURCES fairshare_test.cpp
+  DEPENDS queen_conformance)
+target_include_directories(fairshare_test PRIVATE "${PROJECT_SOURCE_DIR}/tools")
+target_compile_definitions(fairshare_test PRIVATE "QUEEN_FAIRSHARE=\"$<TARGET_FILE:fairshare>\"")
+add_dependencies(fairshare_test fairshare)

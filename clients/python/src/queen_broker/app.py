@@ -422,6 +422,7 @@ class App(_Parts):
         grace: Duration = DEFAULT_GRACE, drain: bool = False,
         health_file: str | PathLike[str] | None = None, health_port: int | None = None,
         health_host: str | None = None, log_jobs: bool | None = None,
+        labels: Mapping[str, str] | None = None,
     ) -> None:
         """Runs the declared tasks and consumers until SIGTERM or SIGINT. Raises if it fails.
 
@@ -433,26 +434,29 @@ class App(_Parts):
         health_port: Responds to HTTP requests with 200 while the worker is healthy.
         health_host: The address of that port. The default is every address.
         log_jobs: Logs the start and end of each job. The default is to do so on a terminal.
+        labels: Such as {"region": "eu"}. The broker's source may choose workers by them.
         """
         self._worker(WorkerOptions(
             concurrency, queues, grace, drain, health_file, health_port, health_host,
-            log_jobs=log_jobs)).run()
+            log_jobs=log_jobs, labels=labels)).run()
 
     async def work_async(
         self, *, concurrency: int = DEFAULT_CONCURRENCY, queues: Collection[str] | None = None,
         grace: Duration = DEFAULT_GRACE, drain: bool = False, stop: asyncio.Event | None = None,
-        log_jobs: bool | None = None,
+        log_jobs: bool | None = None, labels: Mapping[str, str] | None = None,
     ) -> None:
         """Like `work`, in the caller's event loop. If `stop` is given, it replaces the signals."""
-        options = WorkerOptions(concurrency, queues, grace, drain, log_jobs=log_jobs)
+        options = WorkerOptions(concurrency, queues, grace, drain, log_jobs=log_jobs, labels=labels)
         await self._worker(options).run_async(stop)
 
     def running(
         self, *, concurrency: int = DEFAULT_CONCURRENCY, queues: Collection[str] | None = None,
         grace: Duration = DEFAULT_GRACE, log_jobs: bool | None = None,
+        labels: Mapping[str, str] | None = None,
     ) -> AbstractAsyncContextManager[Worker]:
         """Runs a worker for the duration of an `async with`, and leaves signals to its host."""
-        return self._worker(WorkerOptions(concurrency, queues, grace, log_jobs=log_jobs))
+        return self._worker(
+            WorkerOptions(concurrency, queues, grace, log_jobs=log_jobs, labels=labels))
 
     def close(self) -> None:
         """Waits for the pushes in progress and closes the connections. It also runs at exit."""

@@ -44,6 +44,8 @@ def add_worker_arguments(parser: argparse.ArgumentParser) -> None:
         f"(default: the number of processes, or else {DEFAULT_CONCURRENCY})")
     add("--queue", action="append", dest="queues", metavar="NAME",
         help="consume only this queue; may be repeated")
+    add("--label", action="append", dest="labels", default=[], metavar="NAME=VALUE",
+        help="a label by which the broker's source may choose this worker; may be repeated")
     add("--grace", type=duration, default=DEFAULT_GRACE, metavar="SECONDS",
         help="time for running jobs after SIGTERM (default: %(default)s)")
     add("--drain", action="store_true", help="exit when all queues have been empty for a second")
@@ -101,7 +103,8 @@ def _to_options(target: str, arguments: argparse.Namespace) -> WorkerOptions:
     return WorkerOptions(
         default if arguments.concurrency is None else arguments.concurrency, arguments.queues,
         arguments.grace, arguments.drain, arguments.health_file, arguments.health_port,
-        arguments.health_host, processes, arguments.log_jobs)
+        arguments.health_host, processes, arguments.log_jobs,
+        labels=dict(label.partition("=")[::2] for label in arguments.labels))
 
 
 def configure_logging(level: str) -> None:

@@ -17,6 +17,7 @@ import { Isolation } from './isolation.js';
 import { JobLog } from './job-log.js';
 import { KeeperClient } from './keeper/client.js';
 import type { HealthOptions, HostApi } from './keeper/protocol.js';
+import { formatLabels } from './labels.js';
 import { Pool, type Shared } from './pool.js';
 import { onStopRequest } from './signals.js';
 import { WorkerState } from './state.js';
@@ -48,6 +49,8 @@ export interface WorkOptions extends HealthOptions {
   maxMemoryMb?: number;
   /** Logs the start and end of each job. The default is to do so on a terminal. */
   logJobs?: boolean;
+  /** Such as `{ region: 'eu' }`. The broker's source may choose workers by them. */
+  labels?: Readonly<Record<string, string>>;
 }
 
 export class Worker {
@@ -68,6 +71,7 @@ export class Worker {
     if (healthPort !== undefined) checkInteger('healthPort', healthPort, 1, 65_535);
     if (maxMemoryMb !== undefined) checkInteger('maxMemoryMb', maxMemoryMb, 1);
     if (maxMemoryMb !== undefined && !processes) throw new TypeError('maxMemoryMb needs processes');
+    const consumerLabels = formatLabels(options.labels);
     const { registry, producer, log } = app;
     const subscriptions = select(registry.subscriptions, options.queues);
 
@@ -81,7 +85,7 @@ export class Worker {
     const transport = producer.transport.settings;
     const consumerId = `${hostname()}:${process.pid}${++created > 1 ? `:${created}` : ''}`;
     const health = { healthFile, healthPort, healthHost };
-    const keeper = new KeeperClient({ transport, holdMs, consumerId, ...health }, this.#host(), state);
+    const keeper = new KeeperClient({ transport, holdMs, consumerId, consumerLabels, ...health }, this.#host(), state);
     const jobLog = (options.logJobs ?? process.stderr.isTTY) ? new JobLog(log) : undefined;
     this.#shared = { state, keeper, runner, graceMs, jobLog };
     this.#pools = subscriptions.map((each) => {

@@ -42,6 +42,39 @@ struct Readiness {
     SteadyTime next_due = SteadyTime::max(); ///< when a partition may become ready
 };
 
+/// Services for the keys of a keyed queue. They return immediately, and plugin locks may be held.
+class Keys {
+public:
+    virtual ~Keys() = default;
+    /// The weight that the queue stores for a key. It can be a few seconds old.
+    virtual std::uint32_t weight_of(std::string_view key) const = 0;
+    /// Asks for a later report_running() with the partition's count. The requests of one take()
+    /// share a query, and the first kMaxRecounts of them are served.
+    virtual void recount(const Uuid& partition_id) = 0;
+
+    static constexpr std::size_t kMaxRecounts = 1024;
+};
+
+/// A worker's labels. Names and values contain neither `=` nor `,`.
+struct Labels {
+    std::string_view text; ///< such as "gpu=yes,region=eu"
+
+    /// Calls `visitor` with each name and value.
+    void visit(const auto& visitor) const {
+        for (std::string_view rest = text; !rest.empty();) {
+            const std::string_view label = rest.substr(0, rest.find(','));
+            visitor(label.substr(0, label.find('=')), label.substr(label.find('=') + 1));
+            rest.remove_prefix(label.size() + (label.size() < rest.size() ? 1 : 0));
+        }
+    }
+    /// The value of a label, or empty.
+    std::string_view operator[](std::string_view wanted) const {
+        std::string_view found;
+        visit([&](auto name, auto value) { found = name == wanted ? value : found; });
+        return found;
+    }
+};
+
 struct Take {
     Scope scope;
     std::uint32_t round = 0;      ///< starts at 0; a pop has at most 4 rounds
@@ -55,6 +88,13 @@ struct Take {
     bool unordered = false;  ///< counts apply, and pops may share a partition
     bool keyed = false;
     bool rated = false; ///< a rate limits the starts of the whole queue
+
+    // The rest needs ABI 1.7.
+    Labels labels{};
+    /// Valid during take(). Null unless the queue is keyed and the source wants backlogs.
+    Keys* keys = nullptr;
+    std::uint64_t slots = 0;           ///< with `keys`: of the workers that report; 0 if not known
+    std::uint64_t weights_version = 0; ///< with `keys`: changes with the weights; 0 for none
 };
 
 /// Receives the partition names that take() offers.
@@ -95,6 +135,8 @@ struct Selection {
     bool overrides_priorities = false;
     /// The source follows Running::weight. Otherwise a queue with weights gets a condition.
     bool uses_weights = false;
+    /// Set by the host, with Pick::scan: the source is paused for slow calls and was not asked.
+    bool paused = false;
 };
 
 inline constexpr std::chrono::seconds kMaxLoadingWait{2};
@@ -163,6 +205,9 @@ struct Running {
     std::optional<Nanoseconds> leased_for{}; ///< since this broker delivered the finished jobs
     std::uint32_t weight = 0;                ///< of the key, after a claim; otherwise 0
     std::uint32_t limit = 0;                 ///< with a weight: of its running jobs; 0 for none
+
+    /// Whether the finished jobs were released without starting. Needs ABI 1.7.
+    bool unstarted() const { return duration == Nanoseconds{0}; }
 };
 
 using Ticket = std::uint64_t;

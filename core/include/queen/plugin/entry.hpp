@@ -34,6 +34,9 @@ inline queen_candidates exported(const queen_candidates& table) {
     if (table.take_v3 == source::take_v3 && result.take_v2 != source::take_v2) {
         result.take_v3 = nullptr;
     }
+    if (table.take_v4 == source::take_v4 && result.take_v3 != source::take_v3) {
+        result.take_v4 = nullptr;
+    }
     if (table.running_v2 == source::running_v2 && table.running != source::running) {
         result.running_v2 = nullptr;
     }

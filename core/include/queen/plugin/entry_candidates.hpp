@@ -78,6 +78,21 @@ private:
     const queen_counts* counts_;
 };
 
+class PopKeys final : public Keys {
+public:
+    explicit PopKeys(const queen_pop* pop) noexcept : pop_(pop) {}
+    std::uint32_t weight_of(std::string_view key) const override {
+        return pop_->weight_of(pop_->keys, to_c(key));
+    }
+    void recount(const Uuid& partition_id) override {
+        const queen_uuid id = to_c(partition_id);
+        pop_->recount(pop_->keys, &id);
+    }
+
+private:
+    const queen_pop* pop_;
+};
+
 inline void stats(void* self, void* sink, queen_stat_fn add) noexcept {
     SourceInstance::stats(self, sink, add);
     if (SourceInstance::of(self).has_ignored_priorities()) {
@@ -93,16 +108,19 @@ inline std::int32_t peek(void* self, const queen_scope* scope, queen_readiness* 
     });
 }
 
-inline std::int32_t take_v3(void* self, const queen_take* take, queen_str consumer,
-                            const queen_name_sink* sink, const queen_counts* counts,
-                            queen_selection* out, std::uint64_t* max_messages) noexcept {
+inline std::int32_t take_v4(void* self, const queen_take* take, const queen_pop* pop,
+                            const queen_name_sink* sink, queen_selection* out,
+                            std::uint64_t* max_messages) noexcept {
     return SourceInstance::guarded(self, [&] {
+        const queen_counts* counts = &pop->counts;
         SinkNames names(sink, counts);
+        PopKeys keys(pop);
         const auto is = [counts](std::uint32_t flag) { return (counts->queue_flags & flag) != 0; };
         Selection made = SourceInstance::of(self).take(
             {from_c(take->scope), take->round, take->partitions, take->messages, take->limit,
-             from_c(consumer), counts->batch, is(QUEEN_QUEUE_UNORDERED), is(QUEEN_QUEUE_KEYED),
-             is(QUEEN_QUEUE_RATED)},
+             from_c(pop->consumer), counts->batch, is(QUEEN_QUEUE_UNORDERED), is(QUEEN_QUEUE_KEYED),
+             is(QUEEN_QUEUE_RATED), Labels{from_c(pop->labels)},
+             pop->keys != nullptr ? &keys : nullptr, pop->slots, pop->weights_version},
             names);
         // Nothing may throw after this point, so that the cookie always has exactly one owner.
         *out = {static_cast<std::int32_t>(made.pick),
@@ -113,6 +131,15 @@ inline std::int32_t take_v3(void* self, const queen_take* take, queen_str consum
                 made.window.count(), made.cookie.release()};
         *max_messages = made.max_messages;
     });
+}
+
+inline std::int32_t take_v3(void* self, const queen_take* take, queen_str consumer,
+                            const queen_name_sink* sink, const queen_counts* counts,
+                            queen_selection* out, std::uint64_t* max_messages) noexcept {
+    queen_pop pop{};
+    pop.consumer = consumer;
+    pop.counts = *counts;
+    return take_v4(self, take, &pop, sink, out, max_messages);
 }
 
 inline std::int32_t take_v2(void* self, const queen_take* take, queen_str consumer,
@@ -319,6 +346,7 @@ inline constexpr queen_candidates candidates{
     detail::source::running,
     detail::source::take_v3,
     detail::source::running_v2,
+    detail::source::take_v4,
 };
 
 } // namespace queen::plugin

@@ -204,7 +204,9 @@ public:
                 return host_.cluster_share(tracked.scope(), share, demand);
             };
             const std::lock_guard scope_lock(tracked.mutex);
-            if (tracked.reseeds.abandoned(now)) {
+            // Workers do not poll while all their slots are busy.
+            const std::chrono::hours grace(tracked.partitions.is_timing_jobs() ? 1 : 0);
+            if (tracked.reseeds.abandoned(now - grace)) {
                 dropped.insert(scopes_.extract(at));
             } else if (divides && tracked.partitions.divide_rates(part_of, clock_.now())) {
                 changed.push_back(at->second);
@@ -234,12 +236,13 @@ public:
         }
     }
 
-private:
-    friend class WithholdingSource;
+protected:
+    /// @param withholding null, or an object that already exists and outlives this one
     RankedSource(CandidateHost& host, const Clock& clock, RankedOptions options,
                  Withholding* withholding)
         : host_(host), clock_(clock), options_(options), withholding_(withholding) {}
 
+private:
     /// A thread that unlocks this mutex cannot lock it again ahead of the next waiter.
     class TurnstileMutex {
     public:
@@ -300,7 +303,7 @@ private:
         }
         lock.unlock();
         for (const auto& [tracked, consumer] : wakes) {
-            host_.wake_consumer(tracked->scope(), consumer);
+            wake(*tracked, consumer);
         }
     }
 
@@ -308,7 +311,16 @@ private:
         const auto consumers = tracked.partitions.take_wakes();
         lock.unlock();
         for (const std::string& consumer : consumers) {
-            host_.wake_consumer(tracked.scope(), consumer);
+            wake(tracked, consumer);
+        }
+    }
+
+    /// @param target a result of Withholding::reserved_for()
+    void wake(const Tracked& tracked, std::string_view target) {
+        if (target.starts_with(detail::kLabelMark)) {
+            host_.wake(tracked.scope().queue, tracked.group, UINT32_MAX);
+        } else {
+            host_.wake_consumer(tracked.scope(), target);
         }
     }
 

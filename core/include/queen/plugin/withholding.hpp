@@ -14,6 +14,17 @@ struct ShareLimits {
     std::uint32_t partitions_in_flight = 0;
 };
 
+namespace detail {
+/// No consumer id contains a control character.
+inline constexpr char kLabelMark = '\x1f';
+} // namespace detail
+
+/// A result of Withholding::reserved_for() that names every worker with this label. It needs a
+/// reservation_wait() and ABI 1.7.
+inline std::string workers_with_label(std::string_view name, std::string_view value) {
+    return std::string(1, detail::kLabelMark).append(name).append("=").append(value);
+}
+
 /// If a function throws, the error is counted in `rank_errors_total` and nothing is withheld.
 /// @thread any. Calls run under a lock, so they must be quick and must not call the source.
 class Withholding {
@@ -37,8 +48,12 @@ public:
     /// A consumer that does not poll for this long while a partition waits for it loses its
     /// reservations until it polls again.
     virtual Nanoseconds consumer_timeout() const noexcept { return std::chrono::seconds(5); }
-    /// Reports that a pop has received messages. `consumer` is empty if the pop had no id, or if
-    /// the queue is unordered, so that consumers share the partition.
+    /// Above zero, a reservation is a preference: the partition keeps its place among the shares,
+    /// and any consumer may take it once its oldest message has waited this long. This replaces
+    /// the rules for consumers that are behind or absent. The result must not change.
+    virtual Nanoseconds reservation_wait() const noexcept { return Nanoseconds{0}; }
+    /// Reports that a pop has received messages. `consumer` is empty if the pop had no id. Without
+    /// a reservation_wait(), it is also empty in an unordered queue.
     virtual void delivered(const Scope&, std::string_view /*partition*/,
                            std::string_view /*consumer*/) {}
 };

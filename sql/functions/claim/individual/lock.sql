@@ -34,6 +34,9 @@ $$;
 
 -- Returns the keys that the round reaches, in order. A single pop, which takes p_wanted messages, reaches only as many
 -- as it needs.
+--
+-- A negative count stands for its absolute value, and the key keeps it while another transaction has the cursor: the
+-- key is returned without a tid and with the count as its room, and the pop gets that much less.
 CREATE OR REPLACE FUNCTION queen._lock_keys(q queen.queues, r queen.claim_round_v2, p_pop queen.pop, p_wanted integer)
 RETURNS queen.reached_key[]
 LANGUAGE plpgsql AS $$
@@ -66,7 +69,14 @@ BEGIN
         END IF;
         v_cursor := v_at.cursor;
         IF v_at.tid IS NULL OR queen._is_held(v_cursor, v_at.last_offset, r.at) THEN
-            v_keys[i] := queen._unlocked_key(v_at.id, v_at.last_offset, v_at.jobs_to, v_at.pending);
+            v_key := queen._unlocked_key(v_at.id, v_at.last_offset, v_at.jobs_to, v_at.pending);
+            IF r.counts[i] < 0 AND v_at.pending AND v_at.tid IS NULL THEN
+                SELECT least(-r.counts[i], v_missing) INTO v_key.room FROM queen._cursor(v_at.id, r.consumer_group) c
+                WHERE NOT queen._is_held(c.whole, v_at.last_offset, r.at);
+                v_missing := v_missing - coalesce(v_key.room, 0);
+            END IF;
+            v_keys[i] := v_key;
+            EXIT WHEN v_missing <= 0;
             CONTINUE;
         ELSIF v_at.has_priorities OR queen._may_redeliver(v_cursor, r.at) THEN
             v_cursor := queen._open_cursor(v_cursor, q, CASE WHEN v_at.has_priorities THEN v_at.jobs_to END, r.at);
@@ -99,6 +109,19 @@ BEGIN
     END LOOP;
     CLOSE c_keys;
     RETURN v_keys;
+END $$;
+
+-- The messages that keys keep because their cursors were locked.
+CREATE OR REPLACE FUNCTION queen._kept_counts(p_keys queen.reached_key[], OUT o_kept integer)
+LANGUAGE plpgsql IMMUTABLE AS $$
+DECLARE
+    v_key queen.reached_key;
+BEGIN
+    o_kept := 0;
+    FOREACH v_key IN ARRAY p_keys LOOP
+        CONTINUE WHEN v_key.tid IS NOT NULL OR v_key.room IS NULL;
+        o_kept := o_kept + v_key.room;
+    END LOOP;
 END $$;
 
 CREATE OR REPLACE FUNCTION queen._unlocked_key(p_pid uuid, p_last bigint, p_jobs_to bigint, p_pending boolean)
@@ -138,7 +161,7 @@ CREATE OR REPLACE FUNCTION queen._expected_from(r queen.claim_round_v2, k queen.
 RETURNS integer
 LANGUAGE sql IMMUTABLE AS $$
     SELECT CASE WHEN NOT r.spreads THEN k.available
-                ELSE least(k.available, greatest(r.counts[p_n], 1), CASE WHEN r.by_priority THEN k.urgent END) END
+                ELSE least(k.available, greatest(abs(r.counts[p_n]), 1), CASE WHEN r.by_priority THEN k.urgent END) END
 $$;
 
 -- A key whose stored runs may be visible.

@@ -23,7 +23,7 @@ BEGIN
             v_most[i] := CASE WHEN v_level = 0 THEN v_key.available
                               WHEN v_level = v_key.priority THEN v_key.urgent ELSE 0 END;
             CONTINUE WHEN r.counts IS NULL OR v_quotas[i] > 0;
-            v_quotas[i] := least(r.counts[i], v_most[i], p_wanted);
+            v_quotas[i] := least(abs(r.counts[i]), v_most[i], p_wanted);
             p_wanted := p_wanted - v_quotas[i];
         END LOOP;
         v_open := cardinality(p_keys);

@@ -219,7 +219,7 @@ BEGIN
         v_keys[i] := i;
         v_names[i] := (p_candidates[p_places[i]]).partition;
         v_counts[i] := p_offers.counts[p_places[i]];
-        v_total := v_total + v_counts[i];
+        v_total := v_total + abs(v_counts[i]);
     END LOOP;
     IF v_total > r.allowed THEN
         v_counts := queen._scaled_counts(v_counts, v_total, r.allowed);
@@ -236,16 +236,18 @@ LANGUAGE plpgsql IMMUTABLE AS $$
 DECLARE
     v_excess  bigint := -p_allowed;
     v_largest integer;
+    v_count   integer;
 BEGIN
     FOR i IN 1..cardinality(p_counts) LOOP
-        p_counts[i] := (p_counts[i] * p_allowed + p_total - 1) / p_total;
-        v_excess := v_excess + p_counts[i];
-        v_largest := greatest(v_largest, p_counts[i]);
+        v_count := (abs(p_counts[i]) * p_allowed + p_total - 1) / p_total;
+        p_counts[i] := sign(p_counts[i]) * v_count;
+        v_excess := v_excess + v_count;
+        v_largest := greatest(v_largest, v_count);
     END LOOP;
     FOR i IN REVERSE cardinality(p_counts)..1 LOOP
         EXIT WHEN v_excess = 0 OR v_largest = 1;
-        CONTINUE WHEN p_counts[i] < v_largest;
-        p_counts[i] := v_largest - 1;
+        CONTINUE WHEN abs(p_counts[i]) < v_largest;
+        p_counts[i] := sign(p_counts[i]) * (v_largest - 1);
         v_excess := v_excess - 1;
     END LOOP;
 END $$;

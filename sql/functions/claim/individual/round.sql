@@ -20,6 +20,7 @@ DECLARE
     v_pop    queen.pop := p_pops[r.visitors[1]];
     v_wanted integer := least(greatest(v_pop.messages, 1), r.allowed, 1000000);
     v_keys   queen.reached_key[];
+    v_kept   integer;
     v_claims queen.granted[];
     v_plan   record;
     v_read   record;
@@ -28,7 +29,8 @@ DECLARE
 BEGIN
     LOOP  -- again after removing messages that cannot be delivered
         v_keys := queen._lock_keys(q, r, v_pop, v_wanted);
-        v_plan := queen._plan_runs(q, r, v_keys, v_wanted);
+        v_kept := CASE WHEN r.spreads AND 0 > ANY (r.counts) THEN queen._kept_counts(v_keys) ELSE 0 END;
+        v_plan := queen._plan_runs(q, r, v_keys, v_wanted - v_kept);
         v_read := queen._read_parts(q, r, v_plan.o_runs);
         IF v_read.o_missing THEN
             PERFORM queen._skip_missing(r, v_keys, v_plan.o_runs);
@@ -54,6 +56,11 @@ BEGIN
 
     r := v_filled.r;
     p_pops := v_filled.p_pops;
+    IF v_kept > 0 THEN  -- a further round would give the kept messages to other keys
+        v_pop := p_pops[r.visitors[1]];
+        v_pop.messages := 0;
+        p_pops[r.visitors[1]] := v_pop;
+    END IF;
     v_found := queen._report(q, r, v_keys, v_plan.o_quotas, v_filled.o_taken, p_pops);
     p_result.verdicts := p_result.verdicts || v_found.o_verdicts;
     p_result.claims := p_result.claims || v_claims;

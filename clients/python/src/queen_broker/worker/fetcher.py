@@ -118,11 +118,12 @@ class Fetcher:
         """Yields the parameters of a pop, and keeps its slots from being requested again."""
         pool, batch = self._pool, min(self._pool.demand, self._max_batch)
         spread = self._settings.keyed or pool.limited or pool.subscription.has_batches
+        labels = self._state.options.label_text
         pool.requested += batch
         try:
             yield {"batch": batch, "partitions": min(batch, MAX_POP if spread else _MAX_PARTITIONS),
                    "leaseSeconds": min(self._settings.lease_seconds, _MAX_LEASE),
-                   "consumerId": self._state.id}
+                   "consumerId": self._state.id, **({"consumerLabels": labels} if labels else {})}
         finally:
             pool.requested -= batch
 

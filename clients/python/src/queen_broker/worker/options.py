@@ -1,13 +1,16 @@
 """The options of a worker."""
 import os
+import re
 import sys
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
 from ..durations import Duration, limit, seconds
 
 DEFAULT_CONCURRENCY = 10
 DEFAULT_GRACE = 20
+
+_LABEL_PART = re.compile(r"[^=,\x00-\x1f\x7f]+")
 
 
 @dataclass(frozen=True)
@@ -47,11 +50,21 @@ class WorkerOptions:
     health_host: str | None = None
     processes: Processes | None = None
     log_jobs: bool | None = None
+    labels: Mapping[str, str] | None = None
 
     def __post_init__(self) -> None:
         if self.concurrency < 1:
             raise ValueError(f"concurrency must be positive, not {self.concurrency}")
         limit("grace", self.grace)
+        for label in (self.labels or {}).items():
+            if not all(isinstance(part, str) and _LABEL_PART.fullmatch(part) for part in label):
+                raise ValueError(f"a label needs a name and a value without = or , not {label}")
+        if len(self.labels or ()) > 8 or len(self.label_text.encode()) > 255:
+            raise ValueError("a worker may have 8 labels, of 255 bytes together")
+
+    @property
+    def label_text(self) -> str:
+        return ",".join(f"{name}={value}" for name, value in (self.labels or {}).items())
 
     @property
     def grace_seconds(self) -> float:

@@ -197,7 +197,8 @@ export class Acks {
 
   /** This pop does not wait, because later acks would wait with it. */
   #pop({ queue, leaseSeconds }: PopRequest, batch: number): object {
-    return { queue, batch, partitions: batch, leaseSeconds, consumerId: this.#context.consumerId };
+    const { consumerId, consumerLabels } = this.#context;
+    return { queue, batch, partitions: batch, leaseSeconds, consumerId, consumerLabels };
   }
 
   #describe({ lease, index }: Ack): string {

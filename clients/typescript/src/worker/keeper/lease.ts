@@ -47,6 +47,7 @@ export interface Context {
   readonly policies: ReadonlyMap<number, Policy>;
   readonly holdMs: number;
   readonly consumerId: string;
+  readonly consumerLabels?: string;
   /** Whether a pop might take a job from this worker, whose save the broker then rejects. */
   hasStepsToSave(queue: string): boolean;
   abandoned(lease: Lease, index: number): void;

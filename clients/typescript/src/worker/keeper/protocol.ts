@@ -38,6 +38,7 @@ export interface KeeperOptions extends HealthOptions {
   readonly holdMs: number;
   /** Names the worker in its pops and its reports. */
   readonly consumerId: string;
+  readonly consumerLabels?: string;
 }
 
 /** The part of a worker's report that only the host knows. */

@@ -55,6 +55,7 @@ class Keeper implements KeeperApi, Context {
   readonly policies = new Map<number, Policy>();
   readonly holdMs: number;
   readonly consumerId: string;
+  readonly consumerLabels?: string;
   readonly #options: KeeperOptions;
   /** The leases of the handlers that are left behind, by `leaseId/index`. Their steps may still finish. */
   readonly #leftBehind = new Map<string, Lease>();
@@ -82,6 +83,7 @@ class Keeper implements KeeperApi, Context {
     this.transport = new Transport(options.transport, tokens, log, Infinity);
     this.holdMs = options.holdMs;
     this.consumerId = options.consumerId;
+    this.consumerLabels = options.consumerLabels;
     this.#options = options;
   }
 
@@ -101,6 +103,7 @@ class Keeper implements KeeperApi, Context {
       wait: 'true',
       timeout: `${waitMs}`,
       consumerId: this.consumerId,
+      ...(this.consumerLabels && { consumerLabels: this.consumerLabels }),
       ...request.start,
       ...(group && { consumerGroup: group }),
     });

@@ -132,7 +132,8 @@ typedef struct queen_running {
     uint64_t finished; /* unless 0, the number has fallen by this much, and `jobs` is not set */
 } queen_running;
 
-/* ABI 1.6. What else the broker knows with a queen_running. A time is -1 if it is not known. */
+/* ABI 1.6. What else the broker knows with a queen_running. A time is -1 if it is not known. Since
+ * ABI 1.7, `duration` is 0 only for jobs that were released without starting. */
 typedef struct queen_usage {
     int64_t duration;   /* with `finished`: the sum of the durations that their acks state, in ns */
     int64_t leased_for; /* with `finished`: the time since this broker delivered them, in ns */
@@ -155,6 +156,24 @@ typedef struct queen_counts {
      * allow, and deals the remainder in the offered order. */
     int32_t (*add)(void* self, queen_str partition, uint64_t token, uint32_t count);
 } queen_counts;
+
+/* ABI 1.7. The worker and the queue of a pop. Valid only during take_v4(). A later ABI may add
+ * members, which `size` shows. */
+typedef struct queen_pop {
+    uint32_t size;
+    uint32_t reserved;
+    queen_str consumer; /* the pop's consumerId, or empty */
+    queen_str labels;   /* the pop's consumerLabels, such as "gpu=yes,region=eu", or empty */
+    queen_counts counts;
+
+    /* The rest is zero unless the queue is keyed and the source wants backlogs. */
+    uint64_t slots;           /* of the workers that report; 0 if not known */
+    uint64_t weights_version; /* changes with the queue's weights; 0 while none are known */
+    void* keys;
+    uint32_t (*weight_of)(void* keys, queen_str key);
+    /* Asks for a later call of running() with the partition's count. */
+    void (*recount)(void* keys, const queen_uuid* partition_id);
+} queen_pop;
 
 #define QUEEN_RESEED_ENOUGH 2 /* returned by reseed_page() to stop the scan */
 #define QUEEN_MISSED_FORGET 2 /* returned by missed() to request a state reset */
@@ -289,6 +308,10 @@ typedef struct queen_candidates {
     /* [worker] Called in place of running(). usages[i] belongs to partitions[i]. */
     int32_t (*running_v2)(void* self, const queen_scope* scope, const queen_running* partitions,
                           const queen_usage* usages, size_t count);
+
+    /* ABI 1.7. [worker] Called in place of take_v3(). */
+    int32_t (*take_v4)(void* self, const queen_take* take, const queen_pop* pop,
+                       const queen_name_sink* sink, queen_selection* out, uint64_t* max_messages);
 } queen_candidates;
 
 #endif

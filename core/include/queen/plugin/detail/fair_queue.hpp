@@ -5,12 +5,14 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <deque>
 #include <limits>
 #include <set>
 #include <tuple>
 #include <unordered_map>
 #include <utility>
+#include <vector>
 
 namespace queen::plugin::detail {
 
@@ -22,6 +24,11 @@ struct ByKey {
 /// Start-time fair queuing: the share with the least weighted service goes first, and within it the
 /// item with the lowest key(). A share earns no credit while it is idle. In a keyed queue, one
 /// that has a backlog makes up for a few turns that it has missed.
+///
+/// That order alone would serve a heavy share in bursts, with a whole round of the light ones in
+/// between. In a keyed queue, shares are therefore classed by weight, in powers of two. The virtual
+/// time is the service that each would have if jobs could be divided, and the heaviest class whose
+/// first share is not ahead of that time goes next, as in worst-case fair queuing (WF2Q).
 ///
 /// A share whose first item has a higher `level` goes before all others. Service is counted for
 /// each level, so that what a share gets at one level costs it nothing at another.
@@ -38,6 +45,7 @@ public:
     struct Account {
         std::string_view name{};
         double weight = 1;
+        std::size_t weight_class = 0;
         ByLevel service{};   ///< messages or seconds, divided by weight
         double reserved = 0; ///< the part of `service` that claims in progress may yet refund
         int level = 0;       ///< of its first item
@@ -100,37 +108,90 @@ public:
         }
     }
 
+    void set_weight(Account& account, std::uint32_t weight) {
+        const std::size_t weight_class = keyed_ ? std::bit_width(weight) - 1 : 0;
+        if (account.weight == weight && account.weight_class == weight_class) {
+            return;
+        }
+        const bool was_active = deactivate(account);
+        account.weight = weight;
+        account.weight_class = weight_class;
+        if (weight_class >= active_.size()) {
+            active_.resize(weight_class + 1);
+        }
+        if (was_active) {
+            activate(account);
+        }
+    }
+    /// In a keyed queue, shares with equal service go in the order of their arrival, and not of
+    /// their names.
+    void set_keyed(bool keyed) {
+        if (std::exchange(keyed_, keyed) != keyed) {
+            for (auto& [name, account] : accounts_) {
+                set_weight(account, static_cast<std::uint32_t>(account.weight));
+            }
+        }
+    }
+
     /// Whether no share can be served.
-    bool empty() const { return active_.empty(); }
-    /// Requires !empty(), as does advance().
-    Item& front() const { return **(*active_.begin())->queued.begin(); }
+    bool empty() const { return least() == nullptr; }
+    /// The share with the least service at the highest level, or null.
+    const Account* least() const {
+        const Account* found = nullptr;
+        for (const Accounts& accounts : active_) {
+            if (!accounts.empty() && (found == nullptr || ByKey()(*accounts.begin(), found))) {
+                found = *accounts.begin();
+            }
+        }
+        return found;
+    }
+    bool has_classes() const { return active_.size() > 1; }
+    /// The part of the service that is due to a share with queued items.
+    double part_of(const Account& account) const {
+        return account.weight / weight_with(account, account.level);
+    }
+
+    /// The next item among those that `accepts` returns true for. Null if it has rejected all, or
+    /// the first few dozen.
+    Item* front(const auto& accepts) const {
+        Item* best = nullptr;
+        for (const Accounts& accounts : active_) {
+            Item* item = first_of(accounts, accepts);
+            if (item != nullptr && (best == nullptr || goes_before_lighter(*item, *best))) {
+                best = item;
+            }
+        }
+        return best;
+    }
     /// Advances the virtual time at the start of a pop. A share that becomes active later starts
-    /// with at least as much service as the share that is now in front.
+    /// with at least as much service as the share that is now in front. Requires !empty().
     void advance() {
-        const Account& first = **active_.begin();
+        const Account& first = *least();
         virtual_time_[first.level] =
             std::max(virtual_time_[first.level], first.service[first.level]);
         ++turns_;
     }
-    /// The same for each job of a keyed queue, where a job costs about `unit`. The time passes that
-    /// cost within one round of the shares, so that a stream of new keys cannot keep the others
-    /// waiting. It also goes back after a refund.
+    /// The same for each job of a keyed queue. There serve() moves the time, so that a stream of
+    /// new keys cannot keep the others waiting, and this keeps it within one turn of least().
+    /// @param unit the cost of a turn
     void advance_by_job(double unit) {
-        const Account& first = **active_.begin();
-        const double least = first.service[first.level];
+        const Account& first = *least();
+        const double service = first.service[first.level];
         double& time = virtual_time_[first.level];
-        time = std::clamp(time + unit / static_cast<double>(active_.size()), least, least + unit);
+        time = std::clamp(time, service, service + unit / first.weight);
         unit_ = unit;
         ++turns_;
     }
-    /// Whether shares with equal service go in the order of their arrival, and not of their names.
-    void order_by_arrival(bool wanted) { by_arrival_ = wanted; }
 
-    /// @param service negative for a refund
-    void serve(Account& account, int level, double service) {
-        account.service[level] += service;
+    /// @param cost in messages or seconds; negative for a refund
+    void serve(Account& account, int level, double cost) {
+        account.service[level] += cost / account.weight;
+        if (keyed_) {
+            virtual_time_[level] += cost / weight_with(account, level);
+        }
         if (account.place) {
-            account.place = active_.insert(active_.extract(*account.place)).position;
+            Accounts& accounts = active_[account.weight_class];
+            account.place = accounts.insert(accounts.extract(*account.place)).position;
         }
     }
 
@@ -176,19 +237,63 @@ public:
 private:
     static constexpr std::size_t kMaxRetired = 256; ///< a guess
     static constexpr double kMaxOwedJobs = 8;       ///< a guess
+    static constexpr int kMaxRejected = 64;         ///< in each class; a guess
 
+    using Accounts = std::set<Account*, ByKey>;
     struct ByResumeTime {
         bool operator()(const Account* a, const Account* b) const {
             return std::tie(a->resumes_at, a->name) < std::tie(b->resumes_at, b->name);
         }
     };
 
+    static Item* first_of(const Accounts& accounts, const auto& accepts) {
+        int rejected = 0;
+        for (const Account* account : accounts) {
+            for (Item* item : account->queued) {
+                if (accepts(*item)) {
+                    return item;
+                }
+                if (++rejected == kMaxRejected) {
+                    return nullptr;
+                }
+            }
+        }
+        return nullptr;
+    }
+    bool goes_before_lighter(const Item& item, const Item& lighter) const {
+        const int level = item.level;
+        if (level != lighter.level) {
+            return level > lighter.level;
+        }
+        return item.account->service[level] <=
+               std::max(virtual_time_[level], lighter.account->service[level]);
+    }
+    /// The weight of a level's active shares, with this one among them.
+    double weight_with(const Account& account, int level) const {
+        return active_weight_[level] +
+               (account.place && account.level == level ? 0 : account.weight);
+    }
+
+    void activate(Account& account) {
+        Accounts& accounts = active_[account.weight_class];
+        account.place = accounts.insert(accounts.begin(), &account);
+        active_weight_[account.level] += account.weight;
+    }
+    /// @return whether it was active
+    bool deactivate(Account& account) {
+        const auto place = std::exchange(account.place, std::nullopt);
+        if (place) {
+            active_[account.weight_class].erase(*place);
+            active_weight_[account.level] -= account.weight;
+        }
+        return place.has_value();
+    }
+
     /// Moves an account to the place for its first item and `resumes_at`.
     void relist(Account& account, std::optional<SteadyTime> resumes_at) {
         if (account.resumes_at) {
             suspended_.erase(&account);
-        } else if (const auto place = std::exchange(account.place, std::nullopt)) {
-            active_.erase(*place);
+        } else if (deactivate(account)) {
             account.left_at = turns_;
         }
         account.resumes_at = resumes_at;
@@ -203,21 +308,23 @@ private:
         }
         if (!same_level || account.left_at != turns_) {
             // With a backlog, it was not idle: a lease or a claim kept it away.
-            const double owed = same_level && account.has_backlog ? kMaxOwedJobs * unit_ : 0;
+            const double owed =
+                same_level && account.has_backlog ? kMaxOwedJobs * unit_ / account.weight : 0;
             account.service[level] = std::max(account.service[level], start_for(account) - owed);
-            account.arrival = by_arrival_ ? ++arrivals_ : 0;
+            account.arrival = keyed_ ? ++arrivals_ : 0;
         }
-        account.place = active_.insert(active_.begin(), &account);
+        activate(account);
     }
-    /// Only a new share may start behind the one that is in front, and by no more than a job.
+    /// Only a new or heavier share may start behind least(), and by no more than a job.
     double start_for(const Account& account) const {
         const double time = virtual_time_[account.level];
-        const Account* first = empty() ? nullptr : *active_.begin();
+        const Account* first = least();
         if (first == nullptr || first->level != account.level) {
             return time;
         }
         const double received = first->service[account.level] - first->reserved;
-        return std::min(time, account.left_at ? received : received + unit_);
+        const bool in_front = account.left_at && account.weight_class <= first->weight_class;
+        return std::min(time, in_front ? received : received + unit_ / first->weight);
     }
     /// @param until nullopt resumes the account
     void suspend(Account& account, std::optional<SteadyTime> until) {
@@ -227,13 +334,14 @@ private:
     }
 
     std::unordered_map<std::string, Account> accounts_;
-    std::set<Account*, ByKey> active_;
+    std::vector<Accounts> active_{1}; ///< by class, the lightest first
+    ByLevel active_weight_{};
     std::set<Account*, ByResumeTime> suspended_;
     std::deque<Account*> retired_;
     ByLevel virtual_time_{};
     double unit_ = std::numeric_limits<double>::infinity(); ///< of the last advance_by_job()
     std::uint64_t turns_ = 0, arrivals_ = 0;
-    bool by_arrival_ = false;
+    bool keyed_ = false;
 };
 
 } // namespace queen::plugin::detail

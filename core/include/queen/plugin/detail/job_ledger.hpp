@@ -14,14 +14,20 @@ inline double in_seconds(Nanoseconds time) {
 /// A moving average of the seconds that a job takes.
 class UsualDuration {
 public:
-    double value_or(double fallback) const { return seconds_.value_or(fallback); }
+    UsualDuration() = default;
+    explicit UsualDuration(int memory) : memory_(memory) {}
+
+    double value_or(double fallback) const { return known() ? seconds_ : fallback; }
+    bool known() const { return jobs_ > 0; }
     void observe(double seconds) {
-        constexpr double kWeightOfLatest = 0.2; // a guess
-        seconds_ = value_or(seconds) + kWeightOfLatest * (seconds - value_or(seconds));
+        jobs_ = std::min(jobs_ + 1, memory_);
+        seconds_ += (seconds - seconds_) / static_cast<double>(jobs_);
     }
 
 private:
-    std::optional<double> seconds_;
+    double seconds_ = 0;
+    int jobs_ = 0;
+    int memory_ = 5; ///< about how many of the latest jobs count; a guess
 };
 
 /// The unfinished jobs that this broker has delivered from one partition, and the seconds that each
@@ -55,23 +61,36 @@ public:
                                        kShortestJob);
             jobs -= close(batch, jobs, *correction.took, correction);
         }
+        if (ack.unstarted()) {
+            correction.took.reset();
+        }
         return correction;
     }
 
     /// Applies the database's count of the partition's running jobs. Those that it lacks have ended
-    /// through another broker or an expiry, and cost the `usual` duration. The others are charged
-    /// at least their time so far.
+    /// through another broker or an expiry. They cost the `usual` duration, unless they were seen
+    /// to run for longer.
     Correction confirm(std::uint64_t running, double usual, SteadyTime now) {
+        constexpr std::chrono::seconds kLongestPrefetch{1}; // of the libraries
         Correction correction;
         while (open_ > running) {
-            close(batches_.begin(), open_ - running, usual, correction);
+            const double seen = in_seconds(confirmed_at_ - batches_.front().at - kLongestPrefetch);
+            close(batches_.begin(), open_ - running, std::max(usual, seen), correction);
         }
+        confirmed_at_ = now;
+        correction.seconds += charge_until(now);
+        return correction;
+    }
+
+    /// Charges each job at least its time so far. @return the added seconds
+    double charge_until(SteadyTime now) {
+        double seconds = 0;
         for (Batch& batch : batches_) {
             const double more = std::max(in_seconds(now - batch.at) - batch.charged, 0.0);
             batch.charged += more;
-            correction.seconds += more * static_cast<double>(batch.jobs);
+            seconds += more * static_cast<double>(batch.jobs);
         }
-        return correction;
+        return seconds;
     }
 
 private:
@@ -100,6 +119,7 @@ private:
 
     std::list<Batch> batches_; ///< the oldest first
     std::uint64_t open_ = 0;
+    SteadyTime confirmed_at_{};
 };
 
 } // namespace queen::plugin::detail

@@ -1,6 +1,7 @@
 // Part of RankedSource, and not a stable interface.
 #pragma once
 #include <queen/plugin/detail/fair_queue.hpp>
+#include <queen/plugin/detail/placements.hpp>
 #include <queen/plugin/detail/reservations.hpp>
 
 #include <algorithm>
@@ -24,6 +25,7 @@ struct RankedEntry {
     Account* account = nullptr;
     Reservations<RankedEntry>::Consumer* consumer = nullptr; ///< while it is in `reserved_`
     std::optional<ByWait::iterator> unlimited_place;
+    std::optional<Placements<RankedEntry>::Place> placement; ///< while it is in `placed_`
     State state = State::added;
     Backlog backlog; ///< without `batch`
     Backlog batch;   ///< leased through this source
@@ -35,6 +37,9 @@ struct RankedEntry {
     SteadyTime ended_at;             ///< when a job was last seen to end, or the entry was added
     std::uint64_t last_claimed = 0;  ///< the jobs of the latest claim
     SteadyTime running_trusted_until;
+    SteadyTime charged_at; ///< when its running jobs were last charged their time so far
+    /// A count is outdated if a claim or an ack may have overtaken it.
+    enum class Recount { none, asked, outdated } recount = Recount::none;
 
     int claims = 0;             ///< the pops that have it on offer
     bool shareable = false;     ///< with further pops
@@ -68,6 +73,7 @@ struct RankedEntry {
                                : running_limit - std::min<std::uint64_t>(running_limit, running);
         return std::max(std::min(backlog.messages, room), reserved) - reserved;
     }
+    void outdate_recount() { recount = recount == Recount::asked ? Recount::outdated : recount; }
     bool can_be_offered() const { return claims == 0 || (shareable && unreserved() > 0); }
     SteadyTime due() const { return std::max(ready_at, not_before); }
     ByWait::key_type ready_time() const { return {due(), sequence}; }

@@ -8,6 +8,7 @@
 #include <cmath>
 #include <limits>
 #include <memory>
+#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -40,6 +41,8 @@ public:
                 CandidateHost& host, RankedCounters& counters, Nanoseconds max_wait)
         : scope_(scope), ranking_(ranking), withholding_(withholding), host_(host),
           counters_(counters), max_wait_(max_wait),
+          placement_wait_(withholding != nullptr ? withholding->reservation_wait()
+                                                 : Nanoseconds{0}),
           reserved_(withholding != nullptr ? withholding->consumer_timeout() : Nanoseconds{0}) {}
     ~RankedIndex() { counters_.partitions -= entries_.size(); }
 
@@ -47,11 +50,13 @@ public:
     void describe(const Take& take) {
         keyed_ = take.keyed;
         charges_time_ = ranking_.shares_time() && !take.rated;
-        order_.order_by_arrival(keyed_);
+        order_.set_keyed(keyed_);
     }
 
     /// Returns the consumers to wake because partitions are reserved for them, and clears the list.
-    std::vector<std::string> take_wakes() { return reserved_.take_wakes(); }
+    std::vector<std::string> take_wakes() {
+        return places() ? placed_.take_wakes() : reserved_.take_wakes();
+    }
 
     /// See FairQueue::divide_rates().
     bool divide_rates(const auto& part_of, SteadyTime now) {
@@ -68,6 +73,9 @@ public:
         const Throttle& throttle = entry.account->throttle;
         if (throttle.limited() || entry.consumer != nullptr) {
             return std::max({entry.not_before, throttle.refilled_at(), now});
+        }
+        if (entry.placement && !entry.placement->target->first.empty()) {
+            return entry.placement->in_target->first;
         }
         return entry.not_before;
     }
@@ -94,44 +102,6 @@ public:
             entry.waiting_priority = waiting.priority;
             entry.unverified |= entry.claims == 0;
             attach(entry, now);
-        }
-    }
-
-    void count_running(const Running& running, SteadyTime now) {
-        const auto found = by_id_.find(running.partition_id);
-        if (found == by_id_.end()) {
-            return;
-        }
-        Entry& entry = *found->second;
-        const bool acked = running.finished > 0;
-        const auto correction =
-            acked ? entry.ledger.finish(running, now)
-                  : entry.ledger.confirm(running.jobs, job_cost(entry.account), now);
-        serve(entry, entry.ledger_level, correction.seconds);
-        if (correction.took) {
-            duration_.observe(*correction.took);
-            entry.account->duration.observe(*correction.took);
-        }
-        if (running.weight > 0) {
-            entry.running_limit = running.limit;
-            if (ranking_.uses_key_weights()) {
-                entry.account->weight = running.weight;
-            }
-        }
-        const std::uint64_t jobs =
-            acked ? entry.running - std::min(entry.running, running.finished) : running.jobs;
-        if (acked || jobs <= entry.last_claimed) {
-            entry.ended_at = now;
-        }
-        if (acked) {
-            entry.last_duration = last_duration_ =
-                running.leased_for.value_or(running.duration.value_or(Nanoseconds{0}) /
-                                            static_cast<Nanoseconds::rep>(running.finished));
-        }
-        trust_running(entry, jobs, now);
-        if (std::exchange(entry.running, jobs) != jobs || entry.state == State::resting) {
-            detach(entry);
-            attach_or_remove(entry, now); // which ranks it again
         }
     }
 
@@ -230,7 +200,9 @@ protected:
             };
             entry->account = &order_.join(share, limits, now);
             if (!ranking_.uses_key_weights()) {
-                entry->account->weight = std::max(share.weight, 1U);
+                order_.set_weight(*entry->account, std::max(share.weight, 1U));
+            } else if (weights_version_ != 0) {
+                unweighted_.insert(entry.get());
             }
             const std::string_view key = entry->name;
             found = entries_.emplace(key, std::move(entry)).first;
@@ -249,21 +221,6 @@ protected:
         }
     }
 
-    /// What a job of a share, or with null of any share, is expected to cost.
-    double job_cost(const Account* account) const {
-        // In seconds. A high guess would keep a key waiting if its first ack went to another
-        // broker.
-        constexpr double kFirstGuess = 0.005;
-        const double usual = duration_.value_or(kFirstGuess);
-        return !charges_time_ ? 1 : account != nullptr ? account->duration.value_or(usual) : usual;
-    }
-
-    void serve(const Entry& entry, int level, double cost) {
-        if (cost != 0) {
-            order_.serve(*entry.account, level, cost / entry.account->weight);
-        }
-    }
-
     /// A partition makes up for a few turns that it has missed.
     void count_turns(Entry& entry, std::uint64_t messages) {
         constexpr std::uint64_t kMaxOwed = 8; // a guess
@@ -271,6 +228,8 @@ protected:
         entry.next_turn =
             current_turn_ - std::min(current_turn_ - entry.next_turn, kMaxOwed) + messages;
     }
+
+    bool places() const { return placement_wait_.count() > 0; }
 
     void charge(Entry& entry, double messages, bool in_flight, SteadyTime now) {
         const int change = int{in_flight} - int{std::exchange(entry.in_flight, in_flight)};
@@ -280,36 +239,13 @@ protected:
         }
     }
 
-    /// Jobs also end through other brokers, and only a claim would show that. A count that keeps
-    /// its partition from being claimed therefore falls by one after the time of a job, and ever
-    /// more slowly while its jobs are not seen to end.
-    void trust_running(Entry& entry, std::uint64_t jobs, SteadyTime now) {
-        trusted_.erase({entry.running_trusted_until, &entry});
-        const auto duration =
-            entry.last_duration.count() > 0 ? entry.last_duration : last_duration_;
-        if (jobs > 0 && ranking_.evens_running_jobs()) {
-            entry.running_trusted_until =
-                now + std::max<Nanoseconds>(duration, now - entry.ended_at);
-            trusted_.emplace(entry.running_trusted_until, &entry);
-        }
-    }
-
-    void lower_old_counts(SteadyTime now) {
-        for (int i = 0; i < kMaxUnblocked && !trusted_.empty() && trusted_.begin()->first < now;
-             ++i) {
-            Entry& entry = *trusted_.begin()->second;
-            detach(entry);
-            trust_running(entry, --entry.running, now);
-            attach_or_remove(entry, now);
-        }
-    }
-
     void unblock(SteadyTime now) {
-        lower_old_counts(now);
         order_.resume_due(now, kMaxUnblocked);
         for (int i = 0; i < kMaxUnblocked; ++i) {
             const bool due = !blocked_.empty() && (*blocked_.begin())->due() <= now;
-            Entry* entry = due ? *blocked_.begin() : reserved_.expired(now);
+            Entry* entry = due        ? *blocked_.begin()
+                           : places() ? placed_.expired(now)
+                                      : reserved_.expired(now);
             if (entry == nullptr) {
                 break;
             }
@@ -333,6 +269,9 @@ protected:
                 order_.erase(*entry.account, entry);
                 if (const auto place = std::exchange(entry.unlimited_place, std::nullopt)) {
                     unlimited_.erase(*place);
+                }
+                if (const auto place = std::exchange(entry.placement, std::nullopt)) {
+                    placed_.erase(*place);
                 }
             }
             --ready_partitions_;
@@ -379,17 +318,29 @@ protected:
         ready_messages_ += entry.backlog.messages;
     }
 
+    /// The target for which an entry is reserved, or empty. Any consumer may recheck a lease,
+    /// because its holder may be gone.
+    std::string target_of(const Entry& entry, SteadyTime now) {
+        if (entry.leased || (places() && placed_until(entry) <= now)) {
+            return {};
+        }
+        return ask(std::string(),
+                   [&](auto& policy) { return policy.reserved_for(scope_, entry.name); });
+    }
+    SteadyTime placed_until(const Entry& entry) const {
+        return std::max(entry.backlog.oldest + config_.delay, entry.not_before) + placement_wait_;
+    }
+
     void enqueue(Entry& entry, SteadyTime now) {
         const Throttle& throttle = entry.account->throttle;
         if (entry.leased && throttle.limits_partitions()) {
             rechecks_.insert(&entry); // it already counts as in flight
             return;
         }
-        if (!entry.leased) { // any consumer may recheck a lease, because its holder may be gone
-            const auto consumer = ask(std::string(), [&](auto& policy) {
-                return policy.reserved_for(scope_, entry.name);
-            });
-            entry.consumer = consumer.empty() ? nullptr : reserved_.insert(consumer, entry, now);
+        if (const std::string target = target_of(entry, now); places()) {
+            entry.placement = placed_.insert(target, entry, placed_until(entry));
+        } else if (!target.empty()) {
+            entry.consumer = reserved_.insert(target, entry, now);
         }
         if (entry.consumer == nullptr) {
             order_.insert(*entry.account, entry);
@@ -420,7 +371,9 @@ protected:
     }
 
     void remove(Entry& entry, SteadyTime now) {
-        trust_running(entry, 0, now);
+        trusted_.erase({entry.running_trusted_until, &entry});
+        unweighted_.erase(&entry);
+        running_ -= entry.running;
         order_.leave(*entry.account, now);
         by_id_.erase(entry.id);
         entries_.erase(entries_.find(entry.name));
@@ -470,7 +423,7 @@ protected:
     Withholding* const withholding_;
     CandidateHost& host_;
     RankedCounters& counters_;
-    const Nanoseconds max_wait_;
+    const Nanoseconds max_wait_, placement_wait_;
     QueueConfig config_;
     std::int32_t priority_ = 0;
 
@@ -479,6 +432,10 @@ protected:
     FairQueue<Entry> order_;
     Entry::ByWait unlimited_; ///< the entries of `order_` that may become overdue
     Reservations<Entry> reserved_;
+    Placements<Entry> placed_;              ///< the entries of `order_`, if places()
+    std::unordered_set<Entry*> unweighted_; ///< added since the last take()
+    std::uint64_t weights_version_ = 0;
+    std::uint64_t running_ = 0;              ///< of all entries
     std::set<Entry*, ByReadyTime> rechecks_; ///< leased entries that count against a limit
     std::set<Entry*, ByReadyTime> blocked_;
     std::set<Entry*, ByReadyTime> resting_;
@@ -487,8 +444,6 @@ protected:
     std::uint64_t ready_messages_ = 0;
     std::uint64_t added_ = 0;
     std::uint64_t current_turn_ = 0;
-    UsualDuration duration_;
-    Nanoseconds last_duration_ = std::chrono::seconds(1); ///< of any job; a guess before the first
     bool keyed_ = false;
     bool charges_time_ = false;
 };

@@ -1,6 +1,6 @@
 // Part of RankedSource, and not a stable interface.
 #pragma once
-#include <queen/plugin/detail/ranked_index.hpp>
+#include <queen/plugin/detail/ranked_usage.hpp>
 
 namespace queen::plugin::detail {
 
@@ -9,7 +9,7 @@ namespace queen::plugin::detail {
 ///
 /// An unordered partition that is offered with a count stays on offer while it has more. Any other
 /// belongs to one pop until its verdict.
-class RankedPartitions : public RankedIndex {
+class RankedPartitions : public RankedUsage {
 public:
     /// A candidate between take() and settle(). Its token is its index plus 1.
     struct Offer {
@@ -29,15 +29,16 @@ public:
         std::string consumer;
         std::uint64_t max_messages = 0; ///< see Selection
         bool counted = false;
-        bool overdue = false; ///< the first one goes ahead of its rank
+        bool overdue = false;                 ///< the first one goes ahead of its rank
+        Placements<Entry>::Targets targets{}; ///< if places()
     };
 
-    using RankedIndex::RankedIndex;
+    using RankedUsage::RankedUsage;
 
     Readiness peek(SteadyTime now) const {
         const auto due =
             std::min({blocked_.empty() ? SteadyTime::max() : (*blocked_.begin())->due(),
-                      order_.next_resume(), reserved_.next_deadline()});
+                      order_.next_resume(), reserved_.next_deadline(), placed_.next_deadline()});
         const bool idle = order_.empty() && reserved_.empty() && rechecks_.empty() &&
                           joinable_.empty() && due > now;
         if (idle) {
@@ -48,10 +49,14 @@ public:
 
     Offers take(const Take& take, Names& out, SteadyTime now) {
         reserved_.polled(take.consumer, now);
+        prepare(take, now);
         unblock(now);
         Offers offers{.list = {},
                       .consumer = std::string(take.consumer),
                       .counted = take.unordered && (keyed_ || ranking_.evens_running_jobs())};
+        if (places()) {
+            offers.targets = Placements<Entry>::targets_of(take);
+        }
         reserve_batch(take, offers, now);
         add_spares(take, offers, now);
         // Backwards, each spare returns to the front of the order without a search.
@@ -62,7 +67,7 @@ public:
         for (std::size_t i = 0; i < offers.list.size(); ++i) {
             const Offer& offer = offers.list[i];
             Entry& entry = *offer.entry;
-            if (offers.counted && entry.state == State::detached) {
+            if (offers.counted && !places() && entry.state == State::detached) {
                 joinable_.insert(&entry);
             }
             has_room = has_room &&
@@ -74,6 +79,8 @@ public:
             reserved_.remind(now);
         }
         reserved_.polled(take.consumer, now); // the taken partitions no longer wait for it
+        placed_.wake_others(offers.targets);
+        ask_for_recounts(take, now);
         return offers;
     }
 
@@ -91,7 +98,7 @@ public:
                 delivered = true;
                 ask(false, [&](Withholding& policy) {
                     policy.delivered(scope_, offers.list[i].entry->name,
-                                     by_offer[i].shared() ? "" : offers.consumer);
+                                     by_offer[i].shared() && !places() ? "" : offers.consumer);
                     return true;
                 });
             }
@@ -126,6 +133,9 @@ private:
         std::uint64_t messages = keyed_ || offers.counted ? take.batch : take.messages;
         const std::uint64_t step = take.batch / kMaxPicks + 1;
         for (std::uint32_t partitions = take.partitions; messages > 0;) {
+            if (keyed_ && !order_.empty()) {
+                order_.advance_by_job(turn_cost());
+            }
             Entry* entry = next_for(offers, now);
             const auto known = std::ranges::find(offers.list, entry, &Offer::entry);
             const bool is_new = known == offers.list.end();
@@ -136,9 +146,6 @@ private:
             if (offers.list.empty() && entry->metered() != nullptr) {
                 offers.max_messages = messages =
                     std::min(messages, entry->metered()->throttle.allowance(now));
-            }
-            if (keyed_ && !order_.empty()) {
-                order_.advance_by_job(job_cost(nullptr));
             }
             Offer& offer = is_new ? add_offer(offers, *entry, now) : *known;
             detach(*entry);
@@ -214,7 +221,7 @@ private:
         entry.shareable = offers.counted;
         entry.released = false;
         charge(entry, 0, true, now);
-        offers.list.push_back({&entry, entry.level, job_cost(entry.account), entry.marked,
+        offers.list.push_back({&entry, entry.level, job_cost(*entry.account), entry.marked,
                                entry.priority_reports, std::exchange(entry.unverified, false)});
         return offers.list.back();
     }
@@ -246,9 +253,13 @@ private:
     Entry* best_for(Offers& offers, SteadyTime now) {
         const bool first = offers.list.empty();
         Entry* own = reserved_.front(offers.consumer);
-        if (!order_.empty()) {
-            Entry& common = first ? first_candidate(offers, now) : order_.front();
-            return own != nullptr && own->key() < common.key() ? own : &common;
+        if (first && !keyed_ && !order_.empty()) {
+            order_.advance();
+        }
+        if (Entry* next = next_in_order(offers, now)) {
+            Entry* common =
+                first && serves_overdue(offers, now) ? unlimited_.begin()->second : next;
+            return own != nullptr && own->key() < common->key() ? own : common;
         }
         if (own != nullptr || !first) {
             return own;
@@ -257,12 +268,44 @@ private:
             [&](const Entry& entry) { return now - entry.backlog.oldest > max_wait_; });
     }
 
-    Entry& first_candidate(Offers& offers, SteadyTime now) {
-        if (!keyed_) {
-            order_.advance();
+    static bool may_take(const Offers& offers, const Entry& entry) {
+        return !entry.placement || entry.placement->allows(offers.targets);
+    }
+
+    /// The entry whose turn it is among those that the pop may take, or null. One that has its
+    /// share of the slots lets the others of its priority go first.
+    Entry* next_in_order(const Offers& offers, SteadyTime now) {
+        const auto allowed = [&](const Entry& entry) { return may_take(offers, entry); };
+        Entry* next = charged_front(allowed, now);
+        if (next == nullptr) { // many entries for other workers may hide this one's
+            return order_.empty() ? nullptr : placed_.oldest_for(offers.targets);
         }
-        if (unlimited_.empty() || now - unlimited_.begin()->second->due() <= max_wait_) {
-            return order_.front();
+        if (!has_its_slots(*next)) {
+            return next;
+        }
+        Entry* other = charged_front(
+            [&](const Entry& entry) {
+                // An old count is refreshed before it excludes the entry.
+                return allowed(entry) && (!has_its_slots(entry) || is_charge_due(entry, now));
+            },
+            now);
+        return other != nullptr && other->level == next->level ? other : next;
+    }
+
+    Entry* charged_front(const auto& accepts, SteadyTime now) {
+        Entry* next = order_.front(accepts);
+        for (int i = 0; i < kMaxUnblocked && next != nullptr && is_charge_due(*next, now); ++i) {
+            charge_running(*next, now);
+            next = order_.front(accepts);
+        }
+        return next;
+    }
+
+    /// Whether the pop begins with the entry that has waited longest.
+    bool serves_overdue(Offers& offers, SteadyTime now) {
+        if (unlimited_.empty() || now - unlimited_.begin()->second->due() <= max_wait_ ||
+            !may_take(offers, *unlimited_.begin()->second)) {
+            return false;
         }
         Entry& longest = *unlimited_.begin()->second;
         if (ranking_.shares_time() && longest.running > 0) { // it has its share of the workers
@@ -270,13 +313,13 @@ private:
             longest.ready_at = now;
             node.key() = longest.ready_time();
             longest.unlimited_place = unlimited_.insert(unlimited_.end(), std::move(node));
-            return order_.front();
+            return false;
         }
         offers.overdue = offers.counted
                              ? starts_in_order_ + 1 >= kOverduePeriod && longest.claims == 0
                              : ++overdue_pops_ % kOverduePeriod == 0;
         counters_.overdue += offers.overdue ? 1 : 0;
-        return offers.overdue ? longest : order_.front();
+        return offers.overdue;
     }
 
     void apply(const Offer& offer, const Verdict& verdict, SteadyTime now) {
@@ -303,7 +346,7 @@ private:
         if (verdict.frames > 0) {
             count_turns(entry, verdict.frames);
             entry.last_claimed = verdict.frames;
-            entry.running += verdict.shared() ? verdict.frames : 0;
+            set_running(entry, entry.running + (verdict.shared() ? verdict.frames : 0));
             if (charges_time_ && (entry.leased || verdict.shared())) {
                 entry.ledger.open(verdict.frames, offer.job_cost, now);
                 entry.ledger_level = offer.level;

@@ -1,0 +1,52 @@
+"""Vendors' plugins in a real broker: one that chooses workers, and one that is faulty."""
+import json
+import os
+import signal
+
+from support.broker import eventually
+from support.scenario import Scenario, steps
+
+
+class Plugins(Scenario):
+    def load(self, variable, **options):
+        plugins = [{"name": "vendor", "path": os.environ[variable], "options": options}]
+        self.broker = self.second_broker(f"plugins: {json.dumps(plugins)}\ncandidates: {{default: vendor}}")
+        self.create_queue(keyed=True)
+
+    def test_jobs_run_on_the_workers_with_their_label(self):
+        self.load("QUEEN_REGIONS_PLUGIN", wait="5m")
+        self.broker.call("push", {"items": [
+            {"queue": self.queue, "partition": f"absent/{n}", "payload": {}} for n in range(200)]})
+        workers = {region: self.worker(2, {"labels": {"gpu": "yes", "region": region}}, language=language)
+                   for region, language in [("eu", "python"), ("us", "typescript")]}
+        for n, region in enumerate(["eu", "us", "us", "eu", "eu", "us"]):
+            self.broker.enqueue(self.queue, steps([n] * 5), f"{region}/acme")
+            self.assertEqual({each["pid"] for each in self.events.wait("start", 5, n=n)}, {workers[region].pid})
+        self.broker.enqueue(self.queue, steps(["anywhere"]), "acme")
+        self.events.wait("start", n="anywhere")
+
+    def test_after_the_wait_any_worker_runs_the_job(self):
+        self.load("QUEEN_REGIONS_PLUGIN", wait="300ms")
+        self.worker(language="python")
+        for n in range(2):
+            self.broker.enqueue(self.queue, steps([n]), "eu/acme")
+            self.events.wait("start", n=n)
+
+    def test_a_crash_names_the_plugin_and_the_call(self):
+        self.load("QUEEN_UNFAIR_PLUGIN", crash=True)
+        self.broker.enqueue(self.queue, steps([1]))
+        self.assertRaises(OSError, self.broker.take, self.queue)
+        self.assertEqual(self.broker.process.wait(), -signal.SIGABRT)
+        self.assertIn('the plugin "vendor" crashed the broker with SIGABRT in reseed_page(). To start without it',
+                      (self.broker.folder / "log").read_text())
+
+    def test_a_paused_source_is_a_condition(self):
+        self.load("QUEEN_UNFAIR_PLUGIN", slow=True)
+
+        def paused():
+            self.broker.enqueue(self.queue, steps([1]))
+            self.broker.take(self.queue)
+            conditions = self.broker.call(f"resources/queues/{self.escaped_queue}/conditions")["conditions"]
+            return [each["message"] for each in conditions if each["reason"] == "source_paused"]
+
+        self.assertIn("The source is vendor.", eventually(paused)[0])
