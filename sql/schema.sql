@@ -991,6 +991,7 @@ CREATE TABLE job_steps (
     topics text[],
     topic text,
     place integer,
+    expired boolean,
     PRIMARY KEY (run_id, name)
 ) WITH (vacuum_truncate=false);
 
@@ -1030,6 +1031,8 @@ CREATE TABLE jobs (
     former_id text,
     follows text[],
     retried boolean,
+    undone boolean,
+    ended_run uuid,
     CHECK (((("offset" IS NULL) <> (timer_key IS NULL)) AND (outcome = ANY (ARRAY['completed'::text, 'dead'::text, 'cancelled'::text, 'removed'::text])))) NOT VALID,
     UNIQUE (queue_id, job_id)
 ) WITH (fillfactor=42);

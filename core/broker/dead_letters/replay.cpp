@@ -123,7 +123,15 @@ Result<void> check_not_compensated(std::string_view state, std::string_view job_
     const std::string job = "job " + json::quoted(job_id);
     if (state == "compensating") {
         return fail(Errc::conflict, "a failure hook is undoing the steps of " + job +
-                                        "; retry it with restart once the hook has finished");
+                                        "; retry it with restart once the hook has finished. "
+                                        "If the hook is dead, replay or delete its notice first");
+    }
+    if (state == "hook_dead") {
+        return fail(
+            Errc::conflict,
+            "the failure hook of " + job +
+                " has died before it could undo the steps; replay or delete its "
+                "notice among the dead letters of the $failures queue, and then restart the job");
     }
     if (state == "compensated") {
         return fail(Errc::conflict,

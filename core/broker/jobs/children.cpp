@@ -48,14 +48,14 @@ struct ChildRow {
     std::int64_t page_bytes;
     Child child;
 };
-const Query<std::vector<ChildRow>(Tenant, Text queue, Text id, Text step,
-                                  std::optional<std::string> outcome, std::int32_t after,
-                                  std::int32_t limit, std::int64_t max_bytes)>
+const Query<std::vector<ChildRow>(
+    Tenant, Text queue, Text id, Text step, std::optional<std::string> outcome, std::int32_t after,
+    std::int32_t limit, std::int64_t max_bytes, std::optional<Uuid> uid)>
     kReadChildren{"job_children",
                   R"sql(
 select bytes, n, queue, job_id, outcome, state, error, case when bytes <= $8 then result end, encrypted
 from (select *, coalesce(sum(octet_length(result)) over (), 0) as bytes
-      from queen.job_children_v2($1, $2, $3, $4, $5, $6, $7)) c)sql",
+      from queen.job_children_v3($1, $2, $3, $4, $5, $6, $7, $9)) c)sql",
                   {.lane = Lane::pop, .repeat = Repeat::once}};
 
 /// Children on their way into the database: as segments if they start at once, or else as timers.
@@ -190,10 +190,10 @@ Task<Result<CreatedChildren>> create_children(Engine& engine, const ChildrenPart
 
 Task<Result<Sized<std::vector<Child>>>>
 read_children(Engine& engine, JobName job, const ChildrenPage& page, std::int64_t max_bytes) {
-    QUEEN_TRY(auto rows,
-              engine.database.run(kReadChildren(job.tenant, job.queue, job.id, page.step,
-                                                page.outcome, page.after, page.limit, max_bytes)
-                                      .owned_by(job.tenant)));
+    QUEEN_TRY(auto rows, engine.database.run(kReadChildren(job.tenant, job.queue, job.id, page.step,
+                                                           page.outcome, page.after, page.limit,
+                                                           max_bytes, page.uid)
+                                                 .owned_by(job.tenant)));
     if (!rows.empty() && rows.front().child.index < 0) {
         co_return no_such_job();
     }

@@ -38,6 +38,7 @@ struct ChildrenPage {
     std::optional<std::string> outcome; ///< or "unfinished"
     std::int32_t after;                 ///< the position of a child, or -1
     std::int32_t limit;
+    std::optional<Uuid> uid{}; ///< see read_steps()
 };
 
 /// @errors not_found, undecryptable

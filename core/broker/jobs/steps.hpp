@@ -28,7 +28,7 @@ struct StepRequest {
     std::optional<std::string> parent{};
     std::string_view value{}; ///< JSON
     std::optional<std::chrono::milliseconds> duration{}, wait{};
-    std::optional<std::int32_t> attempts{};
+    std::optional<std::int32_t> attempts{}; ///< or the least priority after a suspension
     bool renews = false;
     std::vector<StepWait> waits{};
 

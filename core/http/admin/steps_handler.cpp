@@ -70,15 +70,20 @@ Response post_job_message(Call& call) {
     co_return json_reply(stored ? R"({"stored":true})" : R"({"stored":false})");
 }
 
+Result<std::optional<Uuid>> read_uid(const Query& query) {
+    return query.text("uid").and_then([](const auto& text) -> Result<std::optional<Uuid>> {
+        if (!text) {
+            return std::nullopt;
+        }
+        return read_id("uid", *text).map([](const Uuid& uid) { return std::optional(uid); });
+    });
+}
+
 Response get_steps(Call& call) {
     QUEEN_TRY(const auto job, job_in_path(call));
     QUEEN_TRY(const auto version, read_number(call.query(), "version", 1, 1, 2));
     QUEEN_TRY(const auto sagas, call.query().boolean("sagas"));
-    QUEEN_TRY(const auto named, call.query().text("uid"));
-    std::optional<Uuid> uid;
-    if (named) {
-        QUEEN_TRY(uid, read_id("uid", *named));
-    }
+    QUEEN_TRY(const auto uid, read_uid(call.query()));
     const auto read = std::bind_front(broker::read_steps, std::ref(call.engine()), job, uid);
     const bool knows_sagas = version > 1 && sagas == true;
     bool stops_reader = false;
@@ -109,7 +114,8 @@ Response get_children(Call& call) {
         co_return fail(
             not_allowed("outcome", "completed, dead, cancelled, removed or unfinished", *outcome));
     }
-    const broker::ChildrenPage page{*name, outcome, after, limit + 1};
+    QUEEN_TRY(const auto uid, read_uid(call.query()));
+    const broker::ChildrenPage page{*name, outcome, after, limit + 1, uid};
     const auto read =
         std::bind_front(broker::read_children, std::ref(call.engine()), job, std::cref(page));
     const auto render = [&](std::span<const broker::Child> children) {

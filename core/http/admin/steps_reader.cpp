@@ -117,7 +117,7 @@ void read_save(BodyObject& fields, StepRequest& request) {
 Result<StepRequest> read_step_request(BodyValue item) {
     BodyObject fields(item, {"partitionId", "offset", "leaseId", "op", "name", "value", "timeoutMs",
                              "kind", "parent", "durationMs", "renew", "attempts", "waits",
-                             "suspend", "forget", "compensates"});
+                             "suspend", "forget", "compensates", "priority"});
     const std::string op = fields.string("op");
     StepRequest request = read_fence(fields);
     request.kind = op;
@@ -128,6 +128,7 @@ Result<StepRequest> read_step_request(BodyValue item) {
         request.value = read_step_value(fields, kMaxSignalBytes);
     } else if (op == "await") {
         request.kind = fields.boolean("suspend", false) ? "suspend" : op;
+        request.attempts = std::min(read_step_count(fields, "priority"), kMaxPriority);
         fields.each("waits", kMaxStepItems, [&](BodyValue value) {
             return read_step_wait(value).map(
                 [&](broker::StepWait wait) { request.waits.push_back(std::move(wait)); });
@@ -163,11 +164,12 @@ Result<std::vector<StepRequest>> read_step_requests(std::string_view body) {
 Result<broker::ChildrenPart> read_children_part(std::string_view body,
                                                 const broker::PushRequest& children) {
     BodyObject fields(body, {"partitionId", "offset", "leaseId", "name", "parent", "first", "list",
-                             "last", "timeoutMs"});
+                             "last", "timeoutMs", "cancelOnTimeout"});
     broker::ChildrenPart part{read_fence(fields), {}, read_step_count(fields, "first")};
     part.parent.name = read_step_name(fields);
     part.parent.wait = read_step_time(fields, "timeoutMs");
     if (fields["list"].given()) {
+        part.parent.kind = fields.boolean("cancelOnTimeout", false) ? "cancel_on_timeout" : "";
         part.list = fields.uuid("list");
         part.last = fields.boolean("last", false);
         if (!part.list->known()) {

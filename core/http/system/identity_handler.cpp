@@ -80,7 +80,7 @@ Response get_capabilities(Call& call) {
         R"({"version":)" + json::quoted(call.services().version) +
         R"(,"features":["workflows","limits","notices","workers","workerDetails",)"
         R"("weights","slidingWindows","refunds","sagas","declarations","jobCounts","allJobs",)"
-        R"("liveWorkers","groups"]})");
+        R"("liveWorkers","groups","stoppedChildren"]})");
 }
 
 constexpr Route kIdentityRoutes[] = {

@@ -64,7 +64,8 @@ BEGIN
     WHERE q.id = ANY (ARRAY(SELECT (l.letter).queue_id FROM unnest(v_ids) AS u (id),
                                  LATERAL (SELECT l AS letter FROM queen.log_dlq l WHERE l.id = u.id OFFSET 0) l))
     ORDER BY q.name FOR KEY SHARE;
-    SELECT array_agg(l.id) FILTER (WHERE l.compensated IS NULL), array_agg(l.id) FILTER (WHERE l.compensated)
+    SELECT array_agg(l.id) FILTER (WHERE l.compensated IS NULL),
+           array_agg(l.id) FILTER (WHERE l.compensated IS NOT NULL)
     INTO v_ids, v_undone
     FROM (SELECT l.id, l.compensated FROM queen.log_dlq l WHERE l.id = ANY (v_ids) ORDER BY l.id FOR UPDATE) l;
     FOR v_at IN SELECT f.segment, array_agg(f.id ORDER BY f.frame) AS ids FROM unnest(p_frames) f

@@ -1,7 +1,4 @@
--- Orders the failure hook of a tracked job against a retry of that job.
---
--- The dead letter decides between a retry and a hook that compensates. A retry locks it, and marks the notice as
--- `retried`. The hook locks it too, and marks it as `compensated`. Each then sees the mark of the other.
+-- The state of a tracked job's failure hook. functions/steps/compensation.sql starts the hook.
 
 CREATE OR REPLACE FUNCTION queen._ending_of(j queen.jobs) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$
@@ -40,61 +37,25 @@ BEGIN
                       WHERE queen._is_unfinished(s.state) OR queen._run_is_leased(s.run, queen._clock()));
 END $$;
 
--- `compensating` while a hook undoes the steps of a dead letter's job, and `compensated` afterwards. Otherwise null.
+-- Whether that hook has died, and its dead letter has been neither replayed nor deleted.
+CREATE OR REPLACE FUNCTION queen._is_hook_dead(p_qid uuid, p_ending text) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM queen.queues q, queen._find_job(q.tenant_id, queen._notice_queue(q.name), p_ending) n
+                   WHERE q.id = p_qid AND q.notices_until IS NOT NULL AND queen._dead_letter_of(n) IS NOT NULL);
+END $$;
+
+-- Whether that hook may still need its job.
+CREATE OR REPLACE FUNCTION queen._is_hook_owed(p_qid uuid, p_ending text) RETURNS boolean
+LANGUAGE sql STABLE AS $$ SELECT queen._is_hook_pending(p_qid, p_ending) OR queen._is_hook_dead(p_qid, p_ending) $$;
+
+-- `compensating` until a hook has undone the steps of a dead letter's job, and `compensated` afterwards, or if an
+-- ancestor has stopped the job. Otherwise null.
 CREATE OR REPLACE FUNCTION queen._compensation(p_letter uuid) RETURNS text
 LANGUAGE plpgsql STABLE STRICT AS $$
 BEGIN
-    RETURN (SELECT CASE WHEN queen._is_hook_pending(l.queue_id, queen._ending(l.partition_id, l."offset", NULL, NULL))
+    RETURN (SELECT CASE WHEN l.compensated
+                             AND queen._is_hook_owed(l.queue_id, queen._ending(l.partition_id, l."offset", NULL, NULL))
                         THEN 'compensating' ELSE 'compensated' END
-            FROM queen.log_dlq l WHERE l.id = p_letter AND l.compensated);
-END $$;
-
--- Marks the dead letter of an ending, if it has one. Returns false if that would mean waiting: the caller holds a
--- cursor, which comes later in the lock order.
-CREATE OR REPLACE FUNCTION queen._mark_compensated(q queen.queues, p_notice queen.jobs) RETURNS boolean
-LANGUAGE plpgsql AS $$
-DECLARE
-    v_at     text[] := regexp_match(p_notice.job_id, '^([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}):([0-9]{1,18})$');
-    v_letter uuid := (SELECT queen._dead_letter_of(j) FROM queen._job_at(v_at[1]::uuid, v_at[2]::bigint) j
-                      WHERE j.queue_id = q.id);
-BEGIN
-    PERFORM FROM queen.log_dlq l WHERE l.id = v_letter FOR UPDATE SKIP LOCKED;
-    IF NOT FOUND THEN
-        RETURN v_letter IS NULL;
-    END IF;
-    UPDATE queen.log_dlq l SET compensated = true WHERE l.id = v_letter AND NOT queen._was_retried(p_notice);
-    RETURN true;
-END $$;
-
--- Reads the notice's row again, because a retry does not lock its cursor.
-CREATE OR REPLACE FUNCTION queen._was_retried(p_notice queen.jobs) RETURNS boolean
-LANGUAGE sql STABLE AS $$
-    SELECT EXISTS (SELECT FROM queen.jobs n
-                   WHERE n.queue_id = p_notice.queue_id AND n.job_id = p_notice.job_id AND n.retried)
-$$;
-
--- Starts the hooks of a held notice in the queue p_notices. The failed job had the id p_id. The statuses:
---
---   saved       the hooks may run
---   superseded  the same, but a newer job has the id and does not wait for them
---   retried     the job has been retried, so no hook may compensate
---   again       a retry may be in progress, and the caller must repeat the call
-CREATE OR REPLACE FUNCTION queen._start_hook(
-    p_notices queen.queues, p_notice queen.jobs, p_id text, p_compensates boolean, OUT o_status text, OUT o_error text)
-LANGUAGE plpgsql AS $$
-DECLARE
-    v_queue queen.queues := queen._queue(p_notices.tenant_id, left(p_notices.name, -length(queen._notice_queue(''))));
-BEGIN
-    IF queen._notice_queue(v_queue.name) IS DISTINCT FROM p_notices.name THEN
-        o_status := 'rejected';
-        o_error := 'only a failure notice has hooks';
-    ELSIF (CASE WHEN p_compensates THEN NOT queen._mark_compensated(v_queue, p_notice) END) THEN
-        o_status := 'again';
-    ELSE
-        o_status := CASE
-            WHEN queen._was_retried(p_notice) THEN 'retried'
-            WHEN EXISTS (SELECT FROM queen._find_job(v_queue.tenant_id, v_queue.name, p_id) j
-                         WHERE queen._ending_of(j) <> p_notice.job_id AND NOT queen._waits_for_predecessor(j))
-            THEN 'superseded' ELSE 'saved' END;
-    END IF;
+            FROM queen.log_dlq l WHERE l.id = p_letter AND l.compensated IS NOT NULL);
 END $$;

@@ -22,7 +22,8 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT 'delay:' || md5(p_seed || p_n::text) $$;
 -- again, and a dead job when its dead letter is replayed.
 --
 -- Returns the frames whose id belongs to an unfinished job or to an earlier frame. If there are any, nothing
--- has changed.
+-- has changed. A frame whose transaction id starts with `$once:` does not take the id of a finished job either. That
+-- id reaches this function through every timer, spool and older broker.
 CREATE OR REPLACE FUNCTION queen._register_jobs(
     p_queue queen.queues, p_frames queen.job_frame_v2[], p_pid uuid, p_base bigint, p_timer text)
 RETURNS integer[]
@@ -61,6 +62,8 @@ BEGIN
             v_resumed := CASE WHEN v_job.waits_for IS NULL THEN v_resumed ELSE array_append(v_resumed, v_job) END;
         ELSIF v_replayed.job_id = v_job.job_id THEN
             v_continued := array_append(v_continued, v_old.tid);
+        ELSIF starts_with(v_old.transaction_id, '$once:') AND NOT queen._is_past_retention(v_job, p_queue, v_now) THEN
+            v_duplicates := array_append(v_duplicates, v_old.frame);
         ELSIF queen._outlasts_its_id(v_job) THEN
             v_displaced := array_append(v_displaced, v_old.tid);
         ELSIF v_old.tid IS NOT NULL THEN
@@ -97,7 +100,7 @@ BEGIN
         transaction_id = excluded.transaction_id, priority = excluded.priority, task = coalesce(excluded.task, j.task),
         outcome = CASE WHEN j.retried AND j.started_at IS NULL THEN 'cancelled' END,  -- see _drop_notices
         finished_at = CASE WHEN j.retried AND j.started_at IS NULL THEN v_now END,
-        attempts = 0, waits_for = NULL, awaits = NULL, cancels_children = NULL,
+        attempts = 0, waits_for = NULL, awaits = NULL, cancels_children = NULL, undone = NULL,
         result = NULL, started_at = CASE WHEN j.outcome IS NULL THEN j.started_at END,
         earlier_attempts = CASE WHEN j.outcome IS NULL THEN j.earlier_attempts END,
         earlier_failures = CASE WHEN j.outcome IS NULL THEN j.earlier_failures END
@@ -117,10 +120,10 @@ END $$;
 -- being delivered, and a dead one has to keep its steps and its parent for a replay. A hook needs the steps too.
 CREATE OR REPLACE FUNCTION queen._outlasts_its_id(j queen.jobs) RETURNS boolean
 LANGUAGE sql STABLE AS $$
-    SELECT queen._cancels_children(j)
+    SELECT queen._cancels_children(j) OR j.undone IS TRUE
            OR coalesce(j.run_id, j.parent_run) IS NOT NULL AND queen._dead_letter_of(j) IS NOT NULL
            OR j.job_id IS NOT NULL AND j.outcome IS DISTINCT FROM 'completed'
-              AND queen._is_hook_pending(j.queue_id, queen._ending_of(j))
+              AND queen._is_hook_owed(j.queue_id, queen._ending_of(j))
 $$;
 
 -- Prepares a dead job for its replay under the id j.job_id. Returns its row.

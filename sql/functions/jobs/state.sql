@@ -25,7 +25,7 @@ BEGIN
     v_cursor := (SELECT c.whole FROM queen._cursor(p_job.partition_id, queen._queue_mode()) c);
     run := (SELECT r FROM queen._run_at(v_cursor, p_job."offset") r);
     state := CASE
-        WHEN p_job.outcome = 'cancelled' THEN 'cancelled'
+        WHEN p_job.outcome = 'cancelled' OR p_job.undone THEN coalesce(p_job.outcome, 'removed')
         WHEN queen._run_is_leased(run, v_now) THEN 'running'
         WHEN run.attempts > 0 THEN 'retrying'
         WHEN run.state IS NOT NULL OR queen._is_undelivered(p_job, v_cursor) THEN 'waiting'
@@ -63,6 +63,13 @@ LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN (SELECT l.id FROM queen._dead_letters_at(j.partition_id, j."offset") l WHERE j.outcome = 'dead' LIMIT 1);
 END $$;
+
+-- Whether the API no longer shows a finished job, although its row may stay for longer.
+CREATE OR REPLACE FUNCTION queen._is_past_retention(j queen.jobs, q queen.queues, p_now timestamptz) RETURNS boolean
+LANGUAGE sql STABLE AS $$
+    SELECT (j.finished_at + make_interval(secs => q.job_retention_seconds) < p_now) IS TRUE
+           AND queen._dead_letter_of(j) IS NULL
+$$;
 
 CREATE OR REPLACE FUNCTION queen._has_unfinished_jobs(p_qid uuid) RETURNS boolean
 LANGUAGE sql STABLE AS $$

@@ -40,33 +40,6 @@ BEGIN
     RETURN jsonb_build_object('queue', queen._notice_queue(p_queue));
 END $$;
 
--- Makes the cancellation of a message's job final if it can, without waiting for a lock. Returns the job's outcome,
--- `held` while a worker may still complete it, or null if there is no such job.
-CREATE OR REPLACE FUNCTION queen._confirm_cancellation(p_pid uuid, p_offset bigint) RETURNS text
-LANGUAGE plpgsql AS $$
-DECLARE
-    v_now timestamptz := queen._clock();
-    v_at  record;
-BEGIN
-    FOR v_try IN 1..2 LOOP
-        -- In one statement: with two snapshots, a job that completes between them would look cancelled and released.
-        SELECT j.outcome, s.run INTO v_at FROM queen._job_at(p_pid, p_offset) j, queen._job_status(j) s;
-        IF v_at.outcome IS DISTINCT FROM 'cancelled' OR (v_at.run).state IS NULL THEN
-            RETURN v_at.outcome;
-        END IF;
-        EXIT WHEN v_try = 2 OR queen._run_is_leased(v_at.run, v_now);
-        -- An expired lease can still complete a message that has not left its cursor.
-        EXIT WHEN NOT queen._lock_cursor_now(p_pid, queen._queue_mode());
-        PERFORM FROM queen.jobs j WHERE j.partition_id = p_pid AND j."offset" = p_offset FOR UPDATE SKIP LOCKED;
-        EXIT WHEN NOT FOUND;
-        UPDATE queen.jobs j SET finished_at = greatest(j.finished_at, least((v_at.run).visible_at, v_now))
-        WHERE j.partition_id = p_pid AND j."offset" = p_offset;  -- a successor's wait for the hook starts then
-        PERFORM queen._skip_runs(c, queen._span(p_offset, p_offset), true, v_now)
-        FROM queen._locked_cursor(p_pid, queen._queue_mode()) c;
-    END LOOP;
-    RETURN 'held';
-END $$;
-
 -- Up to p_most queues that have due notices. The order is random, so that no bound starves a queue.
 CREATE OR REPLACE FUNCTION queen._queues_with_notices(p_most integer, p_now timestamptz) RETURNS uuid[]
 LANGUAGE plpgsql AS $$
@@ -143,14 +116,19 @@ DECLARE
     v_sent bigint[] := '{}';
     v_qid  uuid;
     v_seen uuid;
+    v_uid  uuid;
 BEGIN
     FOR i IN 1..cardinality(p_ids) LOOP
-        SELECT n.queue_id INTO v_qid FROM queen.notices n WHERE n.id = p_ids[i] FOR UPDATE SKIP LOCKED;
+        SELECT n.queue_id, n.facts ->> 'uid' INTO v_qid, v_uid
+        FROM queen.notices n WHERE n.id = p_ids[i] FOR UPDATE SKIP LOCKED;
         CONTINUE WHEN NOT FOUND;
         PERFORM queen._prepare_notice_queue(q) FROM queen.queues q WHERE q.id = v_qid AND v_qid IS DISTINCT FROM v_seen;
         v_seen := v_qid;
         IF (queen._apply_timer(p_tenant, p_operations[i])).status = 'scheduled' THEN
             v_sent := array_append(v_sent, p_ids[i]);
+            UPDATE queen.jobs j SET ended_run = v_uid
+            WHERE v_uid IS NOT NULL AND j.queue_id = (queen._queue(p_tenant, (p_operations[i]).queue)).id
+              AND j.job_id = (p_operations[i]).job_id COLLATE "C";
         END IF;
     END LOOP;
     PERFORM queen._delete_notices(v_sent);

@@ -32,8 +32,7 @@ DECLARE
     v_held boolean := queen._run_is_leased(p_run, v_now);
     v_open boolean := queen._is_unfinished(p_state) OR v_held;
 BEGIN
-    IF NOT v_open AND j.finished_at + make_interval(secs => q.job_retention_seconds) < v_now
-       AND queen._dead_letter_of(j) IS NULL THEN
+    IF NOT v_open AND queen._is_past_retention(j, q, v_now) THEN
         RETURN NULL;
     END IF;
     RETURN jsonb_build_object(
@@ -42,7 +41,7 @@ BEGIN
         'partition', queen._job_partition(q, j), 'hasSteps', j.run_id IS NOT NULL, 'timerKey', j.timer_key,
         'hookRan', CASE WHEN v_open OR q.notices_until IS NULL THEN false ELSE queen._hook_ran(q, j) END,
         'hookState', CASE WHEN NOT v_open AND q.notices_until IS NOT NULL THEN queen._hook_state(q, j) END,
-        'compensation', CASE WHEN p_state = 'dead' AND q.notices_until IS NOT NULL
+        'compensation', CASE WHEN p_state = 'dead' AND (q.notices_until IS NOT NULL OR j.undone)
                              THEN queen._compensation(queen._dead_letter_of(j)) END,
         'waitsForPredecessor', j.follows IS NOT NULL AND v_open AND queen._waits_for_predecessor(j),
         'attempts', greatest(p_run.attempts, j.attempts) + coalesce(j.earlier_attempts, 0),

@@ -91,7 +91,8 @@ BEGIN
     LOOP
         v_join := queen._check_join(j.run_id, v_step.name);
         o_again := least(o_again, v_join.o_again);
-        IF v_join.o_finished AND queen._is_awaited(j, v_step.name) THEN
+        IF v_join.o_finished AND queen._is_awaited(j, v_step.name)
+           AND NOT queen._is_stopping(j.run_id, v_step.name) THEN
             PERFORM queen._make_due(j.queue_id, j.timer_key);
             o_woken := true;
         END IF;
@@ -142,9 +143,11 @@ BEGIN
     ELSE
         v_job := (SELECT j FROM queen.jobs j WHERE j.run_id = k.subject);
         v_woken := false;
-        IF (CASE WHEN k.cleanup THEN queen._clean_up(k.subject, v_job) END) THEN
-            k.at := queen._clock();
-        ELSIF v_job.run_id IS NOT NULL AND NOT queen._cancels_children(v_job) THEN
+        IF k.cleanup THEN
+            k.at := CASE WHEN queen._clean_up(k.subject, v_job) THEN queen._clock()
+                         ELSE queen._advance_stops(v_job) END;
+        END IF;
+        IF k.at IS NULL AND v_job.run_id IS NOT NULL AND NOT queen._cancels_children(v_job) THEN
             SELECT w.o_woken IS TRUE, w.o_again, false INTO v_woken, k.at, k.cleanup FROM queen._check_wakes(v_job) w;
             -- One later look is enough, however many children have asked.
             DELETE FROM queen.job_checks l

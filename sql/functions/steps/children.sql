@@ -171,10 +171,11 @@ BEGIN
         PERFORM queen._reject_children('rejected', 'the queue of a child cannot track jobs');
     ELSIF p_list IS NOT NULL AND (p_last OR v_step.name IS NULL) THEN
         INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, started_at, deadline, parent, list,
-                                     started)
+                                     started, expired)
         VALUES (v_job.run_id, v_now, false, w.name, CASE WHEN p_last THEN 'join' ELSE 'list' END, 'null', v_now,
                 v_now + coalesce(w.wait_ms * interval '1 ms', queen._default_wait()), w.parent, p_list,
-                CASE WHEN v_starts THEN created WHEN p_last THEN 0 END)
+                CASE WHEN v_starts THEN created WHEN p_last THEN 0 END,
+                CASE WHEN w.kind = 'cancel_on_timeout' THEN false END)
         ON CONFLICT (run_id, name) DO UPDATE SET kind = excluded.kind, started = excluded.started;
         PERFORM queen._ask_for_check(v_job.queue_id, v_job.run_id, false) WHERE p_last AND NOT v_starts;
     END IF;

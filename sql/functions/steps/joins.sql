@@ -123,13 +123,16 @@ BEGIN
 END $$;
 
 -- Up to p_limit children of a step after the position p_after. p_outcome selects by outcome, or the `unfinished`.
-CREATE OR REPLACE FUNCTION queen.job_children_v2(
-    p_tenant uuid, p_queue text, p_id text, p_step text, p_outcome text, p_after integer, p_limit integer)
+--
+-- A hook names the job by p_uid. It gets the state and result that each child has now, which may be later than the
+-- outcome that the parent has counted.
+CREATE OR REPLACE FUNCTION queen.job_children_v3(
+    p_tenant uuid, p_queue text, p_id text, p_step text, p_outcome text, p_after integer, p_limit integer, p_uid uuid)
 RETURNS TABLE (n integer, queue text, job_id text, outcome text, state text, error text, result bytea,
                encrypted boolean)
 LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
 DECLARE
-    v_job queen.jobs := (SELECT j FROM queen._find_job(p_tenant, p_queue, p_id) j);
+    v_job queen.jobs := (SELECT j FROM queen._named_job(p_tenant, p_queue, p_id, p_uid) j);
 BEGIN
     IF v_job.job_id IS NULL THEN
         RETURN QUERY SELECT -1, queue, '', outcome, state, error, result, false;  -- there is no such job
@@ -138,11 +141,23 @@ BEGIN
     RETURN QUERY
     SELECT c.n, (SELECT q.name::text FROM queen.queues q
                  WHERE q.id = c.queue_id), c.job_id COLLATE "default", c.outcome,
-           coalesce(c.outcome, (SELECT queen._listed_state(j, (queen._job_status(j)).state)
-                                FROM queen._child_job(c) j)),
-           c.error, c.result, c.encrypted IS TRUE
+           coalesce(k.state, c.outcome), CASE WHEN k.state IS DISTINCT FROM 'completed' THEN c.error END,
+           CASE WHEN k.state = 'completed' THEN k.result ELSE c.result END,
+           CASE WHEN k.state = 'completed' THEN k.result_encrypted ELSE c.encrypted END IS TRUE
     FROM queen.job_children c
+    LEFT JOIN LATERAL (SELECT queen._listed_state(j, (queen._job_status(j)).state) AS state, j.result,
+                              j.result_encrypted
+                       FROM queen._child_job(c) j WHERE c.outcome IS NULL OR p_uid IS NOT NULL OFFSET 0) k ON true
     WHERE c.run_id = v_job.run_id AND c.step = p_step COLLATE "C" AND c.n > p_after
       AND (p_outcome IS NULL OR p_outcome = coalesce(c.outcome, 'unfinished'))
     ORDER BY c.n LIMIT p_limit;
 END $$;
+
+-- For brokers of 0.3.0.
+CREATE OR REPLACE FUNCTION queen.job_children_v2(
+    p_tenant uuid, p_queue text, p_id text, p_step text, p_outcome text, p_after integer, p_limit integer)
+RETURNS TABLE (n integer, queue text, job_id text, outcome text, state text, error text, result bytea,
+               encrypted boolean)
+LANGUAGE sql STABLE AS $$
+    SELECT * FROM queen.job_children_v3(p_tenant, p_queue, p_id, p_step, p_outcome, p_after, p_limit, NULL)
+$$;

@@ -6,6 +6,7 @@
 --   sent         a signal
 --   unread       a message. It becomes `read` when a wait takes it.
 --   interrupted  a worker has cut a step off
+--   stops        cancelling and stopping; see functions/steps/stopping.sql
 --   progress     under the name ''
 --
 -- The keys of signals, messages and interruptions differ from every name, so they cannot stand in for a step.
@@ -112,7 +113,7 @@ BEGIN
            CASE WHEN r.has_doubts THEN queen._uncertain_steps(j.run_id) ELSE '{}' END, coalesce(r.expired, '{}')
     FROM queen._named_job(p_tenant, p_queue, p_id, p_uid) j, LATERAL (
         SELECT array_agg(queen._step_record(s, v_now) ORDER BY coalesce(s.seq, 0), s.place, s.at, s.name)
-                   FILTER (WHERE s.kind NOT IN ('list', 'read', 'interrupted')) AS listed,
+                   FILTER (WHERE s.kind NOT IN ('list', 'read', 'interrupted', 'cancelling', 'stopping')) AS listed,
                bool_or(s.kind = 'unstorable' OR s.topics IS NOT NULL) AS is_new,
                bool_or(s.kind IN ('unstorable', 'interrupted')) AS has_doubts,
                array_agg(s.name COLLATE "default") FILTER (WHERE s.kind = 'timeout' AND s.sleeps IS NOT TRUE) AS expired

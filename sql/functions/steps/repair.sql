@@ -62,7 +62,7 @@ CREATE OR REPLACE FUNCTION queen._delete_steps(j queen.jobs, p_names text[]) RET
 LANGUAGE plpgsql AS $$
 BEGIN
     DELETE FROM queen.job_steps s WHERE s.run_id = j.run_id AND s.name = ANY (ARRAY(
-        SELECT unnest(ARRAY[n, queen._interruption_key(n),
+        SELECT unnest(ARRAY[n, queen._interruption_key(n), queen._stop_key(n),
                             queen._signal_key(CASE WHEN k.name IS NULL THEN n ELSE k.signal END)])
         FROM unnest(p_names) n LEFT JOIN LATERAL queen._step(j.run_id, n) k ON true));
     INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, list)
@@ -106,7 +106,8 @@ END $$;
 -- retry. There is no row for an unknown job.
 --
 -- A restart is rejected as `hook_pending` until the hook has finished. It changes the idempotency keys, so nothing
--- could undo the first run's effects afterwards.
+-- could undo the first run's effects afterwards. If a hook has died while compensating, only p_force retries the job,
+-- and the state is otherwise `hook_dead`. p_force also lets the job's dead children be retried.
 CREATE OR REPLACE FUNCTION queen.forget_steps_v1(
     p_tenant uuid, p_queue text, p_id text, p_names text[], p_restart boolean DEFAULT false,
     p_force boolean DEFAULT false)
@@ -126,7 +127,11 @@ BEGIN
     IF dead_letter IS DISTINCT FROM v_locked THEN
         RAISE serialization_failure USING MESSAGE = 'the job has just changed';
     END IF;
-    state := coalesce(nullif(queen._compensation(dead_letter), CASE WHEN p_restart OR p_force THEN 'compensated' END),
+    state := queen._compensation(dead_letter);
+    IF state = 'compensating' AND NOT queen._is_hook_pending(v_job.queue_id, queen._ending_of(v_job)) THEN
+        state := CASE WHEN NOT p_force THEN 'hook_dead' END;
+    END IF;
+    state := coalesce(nullif(state, CASE WHEN p_restart OR p_force THEN 'compensated' END),
                       queen._listed_state(v_job, (queen._job_status(v_job)).state));
     IF state = 'dead' AND p_restart AND queen._is_hook_pending(v_job.queue_id, queen._ending_of(v_job)) THEN
         state := 'hook_pending';
@@ -135,7 +140,10 @@ BEGIN
     IF state = 'dead' AND dead_letter IS NOT NULL AND unknown IS NULL THEN
         PERFORM queen._forget_steps(queen._with_run(v_job), p_names, p_restart) WHERE p_restart OR p_names <> '{}';
         PERFORM queen._drop_notices(ARRAY[dead_letter]);
-        UPDATE queen.log_dlq l SET compensated = NULL WHERE l.id = dead_letter AND l.compensated;
+        UPDATE queen.log_dlq l SET compensated = NULL WHERE l.id = dead_letter AND l.compensated IS NOT NULL;
+        UPDATE queen.log_dlq l SET compensated = NULL
+        WHERE p_force AND NOT l.compensated
+          AND l.id = ANY (ARRAY(SELECT unnest(d.dead_letters) FROM queen.dead_children_v1(p_tenant, p_queue, p_id) d));
     END IF;
     RETURN NEXT;
 END $$;

@@ -68,7 +68,7 @@ DECLARE
 BEGIN
     FOR v_wait IN
         SELECT s.name, g.signal, coalesce(g.value, m.value) AS value, coalesce(g.encrypted, m.encrypted) AS encrypted,
-               c.counts, m.name AS message, m.topic
+               c.counts, s.expired, m.name AS message, m.topic
         FROM (SELECT u.name, min(u.n) AS n FROM unnest(p_names) WITH ORDINALITY AS u (name, n) GROUP BY 1) u
         CROSS JOIN LATERAL (SELECT * FROM queen._step(p_uid, u.name) s WHERE s.kind IN ('wait', 'join') OFFSET 0) s
         LEFT JOIN LATERAL (SELECT n AS signal, g.at, g.value, g.encrypted
@@ -76,25 +76,34 @@ BEGIN
                                 LATERAL (SELECT * FROM queen._step(p_uid, queen._signal_key(n)) OFFSET 0) g
                            ORDER BY g.at LIMIT 1) g ON true
         LEFT JOIN LATERAL queen._next_message(p_uid, s.topics, array_remove(p_names[u.n:], u.name)) m ON true
-        CROSS JOIN LATERAL (SELECT CASE WHEN s.kind = 'join' THEN queen._join_value(p_uid, s.name) END AS counts
+        CROSS JOIN LATERAL (SELECT CASE WHEN s.expired AND queen._is_stopping(p_uid, s.name) THEN NULL
+                                        WHEN s.kind = 'join' THEN queen._join_value(p_uid, s.name) END AS counts
                             OFFSET 0) c
         WHERE num_nonnulls(g.signal, m.name, c.counts) > 0 OR s.deadline <= p_until
         ORDER BY coalesce(g.at, m.at, least(s.deadline, v_now)), m.place, u.n
     LOOP
         IF v_wait.message IS NOT NULL THEN
             EXIT WHEN NOT queen._take_message(p_uid, v_wait.message, p_names);
+        ELSIF NOT v_wait.expired AND v_wait.counts IS NULL THEN
+            PERFORM queen._expire_join(p_uid, v_wait.name);
+            CONTINUE;
+        ELSIF v_wait.expired AND convert_from(v_wait.counts, 'UTF8')::jsonb -> 'cancelled' <> '0' THEN
+            v_wait.counts := NULL;  -- it has timed out, unless all children ended by themselves after all
         END IF;
         v_seq := coalesce(v_seq, (queen._step_totals(p_uid)).seq) + 1;
         UPDATE queen.job_steps s SET
             kind = CASE WHEN v_wait.signal IS NOT NULL THEN 'signal' WHEN v_wait.message IS NOT NULL THEN 'message'
                         WHEN v_wait.counts IS NOT NULL THEN 'children' ELSE 'timeout' END,
             seq = v_seq, at = v_now, signal = v_wait.signal, topic = v_wait.topic, encrypted = v_wait.encrypted IS TRUE,
-            value = coalesce(v_wait.value, v_wait.counts, 'null')
+            value = coalesce(v_wait.value, v_wait.counts, 'null'),
+            expired = CASE WHEN s.expired IS NOT NULL THEN false END,
+            deadline = CASE WHEN s.expired THEN s.deadline - queen._default_wait() ELSE s.deadline END
         WHERE s.run_id = p_uid AND s.name = v_wait.name;
     END LOOP;
 END $$;
 
--- Turns a held job into a timer, and takes its message out of the cursor.
+-- Turns a held job into a timer, and takes its message out of the cursor. w.attempts is the least priority with which
+-- it resumes, because the row type of a request cannot gain a field.
 CREATE OR REPLACE FUNCTION queen._suspend_job(
     p_cursor queen.log_consumers, q queen.queues, p_partition text, j queen.jobs, p_run queen.log_runs,
     w queen.step_request, p_waits queen.step_record[])
@@ -110,7 +119,7 @@ BEGIN
             coalesce(least(v_now + w.wait_ms * interval '1 ms', (SELECT min(s.deadline) FROM unnest(p_waits) s)),
                      v_now + queen._default_wait()),
             j.transaction_id, w.message_id, w.value, w.encrypted, nullif(w.producer, ''), v_now, v_now,
-            nullif(j.priority, 0), j.job_id, j.task, true);
+            nullif(greatest(j.priority, w.attempts), 0), j.job_id, j.task, true);
     UPDATE queen.jobs k SET
         partition_id = NULL, "offset" = NULL, timer_key = v_key, outcome = NULL, finished_at = NULL, attempts = 0,
         waits_for = coalesce((p_waits[1]).name, (SELECT s.name FROM queen.job_steps s

@@ -9,7 +9,7 @@
 --   suspend                   the same, and suspends the job if none has finished
 --   wait                      suspends the job until one wait has finished, or else releases it to run again
 --   fail, forget              name the step at which the attempt fails; `forget` also deletes its saved failure
---   hook, compensate          start the hooks of a notice; see functions/jobs/hooks.sql
+--   hook, compensate          start the hooks of a notice; see functions/steps/compensation.sql
 
 -- The job of a message, if the lease may write its steps. Otherwise o_status is lost, cancelled or rejected.
 CREATE OR REPLACE FUNCTION queen._fenced_job(
