@@ -4,11 +4,17 @@ from services import app, payments, reservations, ship, shipments
 from queen_broker import FailedJob, current_job
 
 
+@app.task(queue="workflows", retries=3)
+def charge(item: str, key: str) -> None:
+    payments.create(item, key)
+
+
 @app.workflow(queue="workflows")
 def order(item: str, address: str) -> None:
     job = current_job()
     job.step("reserve", lambda: reservations.create(item, job.idempotency_key("reserve")))
-    job.step("charge", lambda: payments.create(item, job.idempotency_key("charge")), retries=3)
+    payment = charge.call(item=item, key=job.idempotency_key("charge"))
+    job.invoke("charge", payment, timeout="10m", cancel_on_timeout=True)
     job.wait_for("packed", timeout="7d")
     job.step("ship", lambda: ship(item, address, job.idempotency_key("ship")))
 

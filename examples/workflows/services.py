@@ -1,7 +1,9 @@
 """The App, and stand-ins for other services. They print their effects."""
+import asyncio
+
 from queen_broker import App, PermanentError
 
-app = App(name="workflows", strict=True)
+app = App(name="workflows", strict=True, guess_races=False)
 
 
 class Ledger:
@@ -9,7 +11,7 @@ class Ledger:
 
     def __init__(self, name: str) -> None:
         self._name = name
-        self._entries: dict[str, str] = {}
+        self._entries: dict[str, str | None] = {}
 
     def create(self, entry: str, key: str) -> None:
         if key not in self._entries:
@@ -17,12 +19,29 @@ class Ledger:
             print(f"{self._name}: {entry}", flush=True)
 
     def undo(self, key: str) -> None:
-        """Does nothing if no request had this key, or it has been undone."""
-        if entry := self._entries.pop(key, None):
+        """Also blocks the key, because its request may still be on its way."""
+        if entry := self._entries.get(key):
             print(f"{self._name} undone: {entry}", flush=True)
+        self._entries[key] = None
 
 
 payments, reservations, shipments = Ledger("payment"), Ledger("reservation"), Ledger("shipment")
+
+
+class CardDeclined(Exception):
+    pass
+
+
+async def charge_card(card: str, key: str) -> None:
+    """The card "slow" is charged late, even if its caller has given up."""
+    async def provider() -> None:
+        await asyncio.sleep(2 if card == "slow" else 0)
+        payments.create("card", key)
+        print("the provider has answered", flush=True)
+
+    if card == "expired":
+        raise CardDeclined
+    await asyncio.shield(provider())
 
 
 def ship(item: str, address: str, key: str) -> None:

@@ -1,10 +1,9 @@
 """Charges a customer every year, until the message "cancel" arrives."""
-from contextlib import suppress
 from itertools import count
 
 from services import app, mail, payments
 
-from queen_broker import StepTimeoutError, current_job
+from queen_broker import current_job
 
 
 @app.workflow(queue="workflows")
@@ -13,7 +12,10 @@ def subscription(customer: str) -> None:
     for year in count(1):
         charge = f"charge {year}"
         job.step(charge, lambda: payments.create(f"year {year}", job.idempotency_key(charge)))
-        with suppress(StepTimeoutError):
-            job.receive(f"year {year}", "cancel", timeout="365d")
+        winner = job.race(f"renewal {year}", {
+            "due": lambda: job.sleep(f"year {year}", "365d"),
+            "cancelled": lambda: job.receive(f"cancel {year}", "cancel", timeout="366d"),
+        })
+        if winner.name == "cancelled":
             break
     job.step("confirm", lambda: mail(customer, "Your subscription will not renew"))

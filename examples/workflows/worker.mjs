@@ -1,7 +1,8 @@
-// Runs all five workflows. Importing a module declares its tasks.
+// Runs all the workflows. Importing a module declares its tasks.
 import './agent.mjs';
 import './approval.mjs';
 import './cart.mjs';
+import './checkout.mjs';
 import './saga.mjs';
 import './subscription.mjs';
 import { app } from './services.mjs';

@@ -1,7 +1,8 @@
-"""Runs all five workflows. Importing a module declares its tasks."""
+"""Runs all the workflows. Importing a module declares its tasks."""
 import agent  # noqa: F401
 import approval  # noqa: F401
 import cart  # noqa: F401
+import checkout  # noqa: F401
 import saga  # noqa: F401
 import subscription  # noqa: F401
 from services import app

@@ -12,7 +12,8 @@ from support.scenario import LANGUAGE, WORK
 ROOT = Path(os.environ["QUEEN_CLIENTS_ROOT"])
 EXAMPLES = ROOT / "examples/workflows"
 WORKERS = {"python": [sys.executable, EXAMPLES / "worker.py"],
-           "typescript": ["node", WORK / "typescript/tests/workflows/worker.mjs"]}
+           "typescript": ["node", "--frozen-intrinsics", "--no-warnings",
+                          WORK / "typescript/tests/workflows/worker.mjs"]}
 QUEUE = "workflows"
 PAID = ["reservation: book", "payment: book"]
 UNDONE = ["payment undone: book", "reservation undone: book"]
@@ -68,10 +69,22 @@ class Examples(unittest.TestCase):
         self.broker.call(f"jobs/{QUEUE}/{self.id()}", method="DELETE")
         self.assert_effects(*PAID, *UNDONE, *PAID, *UNDONE)
 
-    def test_the_manual_shows_that_saga(self) -> None:
-        source = (EXAMPLES / ("saga.py" if LANGUAGE == "python" else "saga.mjs")).read_text()
-        self.assertIn(source[source.index("app.workflow"):],
-                      (ROOT / "docs/workers/sagas.md").read_text())
+    def test_the_manual_shows_these_programs(self) -> None:
+        for name in ("saga", "checkout"):
+            source = (EXAMPLES / f"{name}.{'py' if LANGUAGE == 'python' else 'mjs'}").read_text()
+            self.assertIn(source[source.index("app.workflow"):],
+                          (ROOT / "docs/workers/sagas.md").read_text())
+
+    def test_the_wallet_pays_for_a_declined_card(self) -> None:
+        self.start("checkout", card="expired")
+        self.assert_effects("payment: wallet")
+
+    def test_a_provider_that_answers_late_causes_no_second_payment(self) -> None:
+        self.start("checkout", card="slow")
+        self.await_status(state="completed")
+        effects = eventually(lambda: "answered" in (text := Path(self.output.name).read_text())
+                             and text)
+        self.assertEqual(effects.count("payment:") - effects.count("payment undone:"), 1)
 
     def test_a_subscription_renews_until_it_is_cancelled(self) -> None:
         self.start("subscription", customer="c")

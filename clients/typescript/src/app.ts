@@ -2,7 +2,7 @@ import type { Json, Saved, Schema } from './arguments.js';
 import { toConsumer, type ConsumerOptions } from './consumer.js';
 import type { Duration } from './durations.js';
 import { checkRange, QueenError, report } from './errors.js';
-import type { FailureHook, HookOptions } from './failures.js';
+import type { EndedJobHook, HookOptions } from './failures.js';
 import { JobHandle } from './handle.js';
 import { toSettings, type TransportOptions } from './http/settings.js';
 import { Tokens } from './http/tokens.js';
@@ -46,6 +46,8 @@ export interface AppOptions<Track extends boolean = false> extends TransportOpti
   logger?: Logger;
   /** Throws a `TypeError` instead of logging a warning about an option or an argument. */
   strict?: boolean;
+  /** If false, only `job.race` withdraws a losing `receive`, and `Promise` stays untouched. New programs should set it. */
+  guessRaces?: boolean;
   /** Options for every task and workflow that does not give its own. */
   taskDefaults?: TaskDefaults;
 }
@@ -101,7 +103,14 @@ export class App<Track extends boolean = false> {
     const registry: Registry = new Registry(() => producer, warnOnce(log));
     const transport = new Transport(toSettings(url, options), Tokens.from(options.token), log);
     const producer = new Producer(transport, registry, options, log, warn);
-    this.#parts = { registry, producer, log, ownership: { owner: name, retentionMs: Math.ceil(retentionMs) } };
+    const warnOfGuess = options.guessRaces === false ? undefined : warnOnce(log);
+    this.#parts = {
+      registry,
+      producer,
+      log,
+      warnOfGuess,
+      ownership: { owner: name, retentionMs: Math.ceil(retentionMs) },
+    };
     Object.defineProperty(this, INTERNALS, { value: this.#parts });
   }
 
@@ -212,7 +221,7 @@ export class App<Track extends boolean = false> {
   }
 
   /** Adds a function that runs at least once for each job of any task that ends as dead or cancelled. */
-  onFailure(hook: FailureHook, options: HookOptions = {}): void {
+  onFailure(hook: EndedJobHook, options: HookOptions = {}): void {
     const { compensates } = checkOptions('onFailure', options, HOOK, this.#parts.producer.warn);
     this.#parts.registry.addHook({ call: hook, compensates });
   }

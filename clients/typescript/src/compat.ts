@@ -23,6 +23,7 @@ const FEATURES = {
   refunds: [],
   sagas: [],
   slidingWindows: ['rateWindow', 'partitionRateWindow'],
+  stoppedChildren: [],
   weights: ['weights'],
   workerDetails: [],
   workers: [],
@@ -255,10 +256,13 @@ export async function readCounts(read: <Body>(suffix: string, field: string) => 
 export class StepDialect {
   #hasWorkflows: boolean;
   readonly #hasSagas: boolean;
+  /** Whether it can stop children, list them for a hook, and raise the priority of a job that waits. */
+  readonly stopsChildren: boolean;
 
   constructor(known: Features) {
     this.#hasWorkflows = known.includes('workflows');
     this.#hasSagas = known.includes('sagas');
+    this.stopsChildren = known.includes('stoppedChildren');
   }
 
   get listingPath(): string {
@@ -301,10 +305,12 @@ export class StepDialect {
     return 'timeoutMs' in wait ? { ...wait, timeoutMs: this.#toLength(timeoutMs!) } : wait;
   }
 
-  joinTimeout(timeoutMs?: number): number | undefined {
-    if (timeoutMs === undefined) return undefined;
+  joinTimeout(timeoutMs?: number, cancels = false): { timeoutMs?: number; cancelOnTimeout?: true } {
+    if (cancels && !this.stopsChildren) throw new Error(tooOldFor('cancelOnTimeout'));
+    const cancelOnTimeout = cancels || undefined;
+    if (timeoutMs === undefined) return { cancelOnTimeout };
     if (!this.#hasSagas) throw new Error(tooOldFor('the timeout of children'));
-    return this.#toLength(timeoutMs);
+    return { timeoutMs: this.#toLength(timeoutMs), cancelOnTimeout };
   }
 
   /** Returns the waits that the broker can check without suspending their job. */
@@ -313,8 +319,9 @@ export class StepDialect {
   }
 
   /** Returns the write that suspends a job, for at most `timeoutMs`. */
-  suspension(waits: Wait[], timeoutMs?: number): Suspension {
-    if (this.#hasWorkflows) return { op: 'await', waits, suspend: true, timeoutMs };
+  suspension(waits: Wait[], timeoutMs?: number, resumePriority?: number): Suspension {
+    const priority = this.stopsChildren ? resumePriority : undefined;
+    if (this.#hasWorkflows) return { op: 'await', waits, suspend: true, timeoutMs, priority };
     return { op: 'wait', name: waits[0]!.name, timeoutMs: waits[0]!.timeoutMs };
   }
 

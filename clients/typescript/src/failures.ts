@@ -5,7 +5,7 @@ import { lacksKey, Postpone, QueenError, WaitsForKey } from './errors.js';
 import { idempotencyKey, originOf, type MessageIds } from './identity.js';
 import { toPolicy, type Handler, type Job, type Subscription } from './job.js';
 import type { Producer } from './producer.js';
-import { members } from './steps/protocol.js';
+import { members, type StepResponse } from './steps/protocol.js';
 import { isEnvelope, type TaskQueue } from './task-queue.js';
 import type { Attempt } from './worker/attempt.js';
 
@@ -43,6 +43,24 @@ export interface FailedJob<Args = Record<string, unknown>> {
 /** `job` is the hook's own job, which is retried if the hook throws, and can have steps. */
 export type FailureHook<Args = Record<string, unknown>> = (failed: FailedJob<Args>, job: Job) => unknown;
 
+/** What has become of the child of `job.invoke`. */
+export interface InvokedChild {
+  readonly jobId: string;
+  readonly state: string;
+  /** Present if it has completed. */
+  readonly result?: unknown;
+  readonly error?: string;
+}
+
+/** The job that a failure hook receives. */
+export interface EndedJob<Args = Record<string, unknown>> extends FailedJob<Args> {
+  /** By the names of their steps. For a hook that compensates, all have stopped. */
+  readonly children: Readonly<Record<string, InvokedChild>>;
+}
+
+/** A `FailureHook` that may also read the job's children. */
+export type EndedJobHook<Args = Record<string, unknown>> = (failed: EndedJob<Args>, job: Job) => unknown;
+
 /** The options of `onFailure`. */
 export interface HookOptions {
   /** The hook undoes steps of a tracked job. Once it has started, a retry needs `restart` or `force`. */
@@ -50,7 +68,7 @@ export interface HookOptions {
 }
 
 export interface DeclaredHook extends HookOptions {
-  readonly call: FailureHook;
+  readonly call: EndedJobHook;
 }
 
 type Nullable = 'jobId' | 'headers' | 'error' | 'errorType' | 'failedStep';
@@ -61,8 +79,8 @@ export type Notice = Pick<FailedJob, 'state' | 'cause' | 'attempts'> & {
 } & MessageIds & { uid?: string | null; data: unknown };
 
 const POLICY = toPolicy({ retries: 15, backoffMs: [1000, 3_600_000] });
-/** How long a hook waits for a retry that is in progress. A guess. */
-const RETRY_PAUSE_MS = 100;
+/** How long a hook waits for a retry that is in progress, or for children that are stopping. A guess. */
+const PAUSE_MS = { min: 100, max: 2000 };
 
 export function failedTaskOf(notice: unknown): string | undefined {
   const { data } = Object(notice) as Notice;
@@ -89,7 +107,8 @@ async function startHooks(job: Attempt, compensates: boolean): Promise<'saved' |
   if (!jobId || !(compensates || recordsHooks(notice))) return 'saved';
   const { status, error } = await job.link('write', members({ op: 'hook', name: jobId, compensates }));
   if (status === 'saved' || status === 'superseded' || status === 'retried') return status;
-  if (status === 'again') throw new Postpone(RETRY_PAUSE_MS);
+  const ageMs = Date.now() - job.enqueuedAt.getTime();
+  if (status === 'again') throw new Postpone(Math.min(Math.max(Math.ceil(ageMs / 4), PAUSE_MS.min), PAUSE_MS.max));
   throw new QueenError(`cannot start the failure hooks: ${error ?? status}`);
 }
 
@@ -113,23 +132,44 @@ export class Notices implements Subscription {
     return [...this.#tasks.hooks, ...this.#appHooks].some((hook) => hook.compensates);
   }
 
+  lacksTaskOf(notice: unknown): boolean {
+    const name = failedTaskOf(notice);
+    return name !== undefined && !this.#tasks.find(name);
+  }
+
   handlerOf(_: unknown, payload: unknown): Handler | undefined {
     const name = failedTaskOf(payload);
     const task = this.#tasks.find(name);
-    if (name !== undefined && !task && this.#appHooks.length === 0) return undefined;
+    if (this.lacksTaskOf(payload) && this.#appHooks.length === 0) return undefined;
     const hooks = [...(task?.hooks ?? []), ...this.#appHooks];
     const compensates = hooks.some((hook) => hook.compensates);
     const run = async (job: Job) => {
       if (hooks.length === 0) return;
       const status = await startHooks(job as Attempt, compensates);
-      const failed = await this.#read(job.payload as Notice, status !== 'saved', task?.name ?? name, task?.schema);
+      const failed = await this.#read(job as Attempt, status !== 'saved', task?.name ?? name, task?.schema);
       const due = status === 'retried' ? hooks.filter((hook) => !hook.compensates) : hooks;
       for (const { call } of due) await call(failed, job);
     };
     return { run, policy: POLICY, warn: this.#producer().warn };
   }
 
-  async #read(notice: Notice, superseded: boolean, task?: string, schema?: Schema): Promise<FailedJob> {
+  async #readChildren({ jobId, uid }: Notice, listing?: StepResponse): Promise<EndedJob['children']> {
+    const children: [string, InvokedChild][] = [];
+    for (const list of listing?.children ?? []) {
+      if (!('name' in list) || list.created !== 1) continue;
+      for (const row of await this.#producer().children(this.noticesOf, jobId!, uid!, list.name).catch(waitForKey)) {
+        const result = row.state === 'completed' ? row.result : undefined;
+        children.push([
+          list.name,
+          { jobId: row.jobId, state: row.state ?? 'removed', result, error: row.error ?? undefined },
+        ]);
+      }
+    }
+    return Object.fromEntries(children);
+  }
+
+  async #read(job: Attempt, superseded: boolean, task?: string, schema?: Schema): Promise<EndedJob> {
+    const notice = job.payload as Notice;
     const { jobId, uid, data, state, cause, attempts } = notice;
     const queue = this.noticesOf;
     const listing = jobId && uid ? await this.#producer().steps(queue, jobId, uid).catch(waitForKey) : undefined;
@@ -140,7 +180,7 @@ export class Notices implements Subscription {
     } catch {
       // Invalid arguments may be why the job has failed.
     }
-    const failed: FailedJob = {
+    const failed: EndedJob = {
       id: notice.originalTransactionId ?? notice.transactionId,
       jobId: jobId ?? undefined,
       task,
@@ -158,6 +198,7 @@ export class Notices implements Subscription {
       uncertain: listing?.uncertain ?? [],
       timedOut: listing?.timedOut ?? [],
       superseded,
+      children: job.dialect.stopsChildren ? await this.#readChildren(notice, listing) : {},
       idempotencyKey: (name) => idempotencyKey(originOf(notice), listing, name),
     };
     // A hook may clone or store the job, which a function would prevent.

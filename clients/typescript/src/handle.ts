@@ -42,6 +42,8 @@ export interface JobStatus<Result = unknown> {
   readonly hookRan: boolean;
   /** Whether a hook is undoing the steps of a dead job, or has done so. */
   readonly compensation?: 'compensating' | 'compensated';
+  /** The state of the failure hook's own job. A dead hook has not compensated. */
+  readonly hookState?: JobState;
   /** The counts of all its children, if it has any. */
   readonly children?: ChildCounts & { readonly unfinished: number };
   readonly parent?: { readonly queue: string; readonly jobId: string };
@@ -279,6 +281,7 @@ export function toStatus<Result>(job: JobReport<Result>): JobStatus<Result> {
     failedStep: job.failedStep ?? undefined,
     hookRan: job.hookRan ?? false,
     compensation: job.compensation ?? undefined,
+    hookState: job.hookState ?? undefined,
     children: job.children ?? undefined,
     parent: job.parent ?? undefined,
     lastError,

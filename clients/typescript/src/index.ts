@@ -21,7 +21,7 @@ export {
   UnavailableError,
   WaitTimeoutError,
 } from './errors.js';
-export type { FailedJob, FailureHook, HookOptions } from './failures.js';
+export type { EndedJob, EndedJobHook, FailedJob, FailureHook, HookOptions, InvokedChild } from './failures.js';
 export type { DeadLetter, Group, GroupCounts, Position } from './group.js';
 export type {
   JobHandle,
@@ -54,11 +54,14 @@ export type {
   ChildOutcome,
   Children,
   JobSteps,
+  JoinOptions,
   ProgressOptions,
+  RaceBranches,
   ReceivedMessage,
   Signal,
   StepOptions,
   WaitOptions,
+  Winner,
 } from './steps/api.js';
 export type {
   CallOptions,

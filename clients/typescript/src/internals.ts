@@ -1,4 +1,4 @@
-import type { Logger } from './logger.js';
+import type { Logger, Warn } from './logger.js';
 import type { Producer } from './producer.js';
 import type { Registry } from './registry.js';
 import type { Ownership } from './schedules.js';
@@ -9,6 +9,8 @@ export interface Internals {
   readonly producer: Producer;
   readonly log: Logger;
   readonly ownership: Ownership;
+  /** Missing if the App does not guess the losers of races. */
+  readonly warnOfGuess?: Warn;
 }
 
 /** The key of an App's hidden property, which is the same in every copy of the library. */

@@ -3,7 +3,7 @@ import { fixNames, type ErrorClasses } from './error-names.js';
 import { checkInteger, checkRange, MAX_DELAY_MS } from './errors.js';
 import type { Warn } from './logger.js';
 import type { Checked } from './options.js';
-import type { JobSteps } from './steps/api.js';
+import type { JobSteps, RaceBranches, Winner } from './steps/api.js';
 import { MAX_TIMER_MS } from './time.js';
 
 /** Why a running handler should stop. */
@@ -67,12 +67,17 @@ export interface EmitOptions {
 export interface RunningJob<Payload = unknown> extends Job<Payload> {
   /** Pushes a message in the transaction that completes this job, or not at all. */
   emit(queue: string, payload: unknown, options?: EmitOptions): void;
+  /**
+   * Returns the name and value of the first function to resolve, or rejects with the first error. The others take no
+   * further message and start no further step.
+   */
+  race<Branches extends RaceBranches>(name: string, branches: Branches): Promise<Winner<Branches>>;
 }
 
 /** One of the jobs that a batch handler receives. It has no steps. */
 export interface BatchJob<Payload = unknown, Args = unknown> extends Omit<
   RunningJob<Payload>,
-  keyof JobSteps | 'batch'
+  keyof JobSteps | 'batch' | 'race'
 > {
   /** The task's arguments, unless a consumer handles the message. */
   readonly args: Args;
@@ -127,6 +132,7 @@ export interface Policy extends Readonly<Checked<HandlerOptions>> {
 
 export interface Workflow {
   readonly errors: ErrorClasses;
+  readonly resumePriority?: number;
 }
 
 export interface Handler {
@@ -173,6 +179,8 @@ export interface Subscription {
   readonly noticesOf?: string;
   /** Whether one of their hooks undoes steps. */
   readonly compensates?: boolean;
+  /** Whether a notice concerns a task that this program does not know, and whose hooks it may therefore lack. */
+  lacksTaskOf?(notice: unknown): boolean;
   /** Returns the name of a payload's task. Throws if it should have one and does not. */
   taskOf?(payload: unknown): string;
   /** Returns `undefined` for an unknown task. `hasRetryDelay` says whether the queue sets one. */

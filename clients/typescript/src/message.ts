@@ -6,6 +6,8 @@ import type { Checked } from './options.js';
 import type { SqlConnection } from './sql.js';
 
 const MAX_STORED_BYTES = 64 * 1024; // the broker's limit
+/** The start of the id of a message whose job does not take the id of a finished job. */
+export const ONCE = '$once:';
 
 /** Merges the calls that have the same key. The newest arguments win. */
 export interface Debounce {

@@ -8,7 +8,7 @@ import type { Table } from './options.js';
 import type { JobQuery } from './queue.js';
 import type { Limit } from './queues.js';
 import type { ScheduleOptions } from './schedules.js';
-import type { ProgressOptions, StepOptions, WaitOptions } from './steps/api.js';
+import type { JoinOptions, ProgressOptions, StepOptions, WaitOptions } from './steps/api.js';
 import type { EnqueueOptions, TaskDefaults, TaskOptionsWithSchema, WorkflowDeclaration } from './task.js';
 import type { CaptureOptions, RunOptions } from './testing.js';
 import type { WorkOptions } from './worker/worker.js';
@@ -40,7 +40,12 @@ export const TASK: Table<TaskOptionsWithSchema> = {
   batch: BATCH,
 };
 
-export const WORKFLOW: Table<WorkflowDeclaration> = { ...ANY_TASK, errors: 'other', interruptible: 'boolean' };
+export const WORKFLOW: Table<WorkflowDeclaration> = {
+  ...ANY_TASK,
+  errors: 'other',
+  interruptible: 'boolean',
+  resumePriority: 'number',
+};
 
 export const APP: Table<AppOptions> = {
   token: 'token',
@@ -54,6 +59,7 @@ export const APP: Table<AppOptions> = {
   scheduleRetentionMs: 'ms',
   logger: 'other',
   strict: 'boolean',
+  guessRaces: 'boolean',
   taskDefaults: 'object',
 };
 
@@ -71,7 +77,13 @@ export const PUSH: Table<PushOptions> = {
   connection: 'other',
 };
 
-export const ENQUEUE: Table<EnqueueOptions> = { ...PUSH, queue: 'string', expiresAt: 'other', expiresInMs: 'ms' };
+export const ENQUEUE: Table<EnqueueOptions> = {
+  ...PUSH,
+  queue: 'string',
+  expiresAt: 'other',
+  expiresInMs: 'ms',
+  reuse: 'boolean',
+};
 
 export const SCHEDULE: Table<ScheduleOptions> = {
   name: 'string',
@@ -114,6 +126,8 @@ export const JOB_FILTER: Table<JobQuery> = { ...FAILED_FILTER, state: 'string', 
 export const STEP: Table<StepOptions> = { retries: 'number', backoffMs: 'msPair', timeoutMs: 'ms' };
 
 export const WAIT: Table<WaitOptions> = { timeoutMs: 'ms' };
+
+export const JOIN: Table<JoinOptions> = { ...WAIT, cancelOnTimeout: 'boolean' };
 
 export const PROGRESS: Table<ProgressOptions> = { wait: 'boolean' };
 

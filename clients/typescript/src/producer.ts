@@ -14,7 +14,7 @@ import type { QueueBackend } from './queue.js';
 import { Queues } from './queues.js';
 import type { Registry } from './registry.js';
 import { checkTransactional, stage, toFunction, type SqlConnection } from './sql.js';
-import type { StepResponse } from './steps/protocol.js';
+import type { ChildRow, StepResponse } from './steps/protocol.js';
 import { Tenant } from './tenant.js';
 import { now } from './time.js';
 
@@ -33,6 +33,7 @@ export interface Interceptor {
   store(message: Message, job: OutgoingJob): Receipt | Promise<Receipt>;
   queue(name: string): QueueBackend;
   steps(queue: string, jobId: string, uid?: string): StepResponse | undefined;
+  children(uid: string, name: string): ChildRow[];
   job(queue: string, jobId: string, action: JobAction, options: JobRequest): Promise<JobReport | undefined>;
   post(queue: string, jobId: string, post: JobPost): boolean | undefined;
 }
@@ -129,6 +130,14 @@ export class Producer {
     const path = `${jobPath(queue, jobId)}/steps?version=2&sagas=true${uid ? `&uid=${encodeURIComponent(uid)}` : ''}`;
     const request = { ...this.requestOptions(), expect: objectWith('steps') };
     return this.request<StepResponse>(path, request).catch(ignoreUnknownJob);
+  }
+
+  /** Reads the first children of a step, for the failure hook of the job `uid`. */
+  async children(queue: string, jobId: string, uid: string, name: string): Promise<ChildRow[]> {
+    if (this.interceptor) return this.interceptor.children(uid, name);
+    const path = `${jobPath(queue, jobId)}/children?name=${encodeURIComponent(name)}&uid=${encodeURIComponent(uid)}`;
+    const request = { ...this.requestOptions(), expect: objectWith('children') };
+    return (await this.request<{ children: ChildRow[] }>(path, request).catch(ignoreUnknownJob))?.children ?? [];
   }
 
   /** Returns whether the broker has stored the signal or message, or `undefined` if it does not know the job. */

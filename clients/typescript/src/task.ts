@@ -1,8 +1,9 @@
+import { randomUUID } from 'node:crypto';
 import { checkArguments, convert, toJson, type Schema } from './arguments.js';
 import { toTime, type Duration, type Time } from './durations.js';
 import { ErrorClasses, type ErrorClass } from './error-names.js';
 import { checkRange, StepOverrunError } from './errors.js';
-import type { DeclaredHook, FailureHook, HookOptions } from './failures.js';
+import type { DeclaredHook, EndedJobHook, HookOptions } from './failures.js';
 import { JobHandle } from './handle.js';
 import {
   toBatchLimits,
@@ -13,7 +14,7 @@ import {
   type RunningJob,
   type Workflow,
 } from './job.js';
-import { checkJobId, checkPriority, toName, type PushOptions, type Receipt } from './message.js';
+import { checkJobId, checkPriority, ONCE, toName, type PushOptions, type Receipt } from './message.js';
 import { ENQUEUE, HOOK, SCHEDULE } from './option-tables.js';
 import { checkOptions, type Checked } from './options.js';
 import type { Producer } from './producer.js';
@@ -58,6 +59,8 @@ export interface WorkflowOptions<Args = object> extends Omit<
   errors?: readonly ErrorClass[];
   /** A cancellation or a lost lease interrupts the running steps at once, instead of giving them the grace period. */
   interruptible?: boolean;
+  /** The least priority of a job after a wait, and of its children. With 1, the jobs that have begun go first. */
+  resumePriority?: number;
 }
 
 /** The options that `App.workflow` accepts: `WorkflowOptions`, whose `errors` may also be an object. */
@@ -72,7 +75,7 @@ export type TaskDefaults = Pick<TaskOptions, keyof HandlerOptions | 'queue' | 'r
 /** The schema checks the JSON form of the arguments in the producer, and converts it for the handler. */
 export type TaskOptionsWithSchema = TaskOptions<never> & { schema?: Schema; batch?: Batch };
 
-type DeclaredOptions = Checked<TaskOptionsWithSchema> & Pick<WorkflowOptions, 'interruptible'>;
+type DeclaredOptions = Checked<TaskOptionsWithSchema> & Pick<WorkflowOptions, 'interruptible' | 'resumePriority'>;
 
 /** The options of `Task.enqueue`. */
 export interface EnqueueOptions extends PushOptions {
@@ -82,6 +85,8 @@ export interface EnqueueOptions extends PushOptions {
   expiresAt?: Time;
   /** The same, counted from this call. */
   expiresInMs?: Duration;
+  /** If false, a finished job keeps its `jobId` too, for as long as the broker keeps it. */
+  reuse?: boolean;
 }
 
 /** The options of `Task.call`, which describes a child job. */
@@ -134,7 +139,8 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
           'recognize its saved errors; name the class in an object, as in errors: { CardDeclined }',
       );
     }
-    const workflow = classes && { errors: classes };
+    checkPriority(options.resumePriority);
+    const workflow = classes && { errors: classes, resumePriority: options.resumePriority };
     const handler = handle && { ...toHandler(name, handle, options, workflow), warn: producer.warn };
     const declared = { name, aliases, handler, schema: options.schema, hooks: this.#hooks };
     registry.addTask(declared, this.#queues, key ? [queue, ...otherQueues] : []);
@@ -147,7 +153,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     const mayWait = track || options.jobId !== undefined || options.delayMs || options.at || options.debounce;
     const { queue, payload, partition, checked } = this.#wrap(args, options, mayWait ? Date.now() : undefined);
     if (checked) await checked;
-    const receipt = await this.#producer.push(queue, payload, withPartition(options, partition), this.name, track);
+    const receipt = await this.#producer.push(queue, payload, toPushOptions(options, partition), this.name, track);
     return (track ? new JobHandle(this.#producer, queue, receipt.jobId!, receipt) : receipt) as Enqueued;
   }
 
@@ -160,11 +166,13 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     }
     const encoder =
       (isInvoked: boolean): Call['encode'] =>
-      async (isEncrypted) => {
+      async (isEncrypted, leastPriority = 0) => {
         const { queue, payload, partition, checked } = this.#wrap(args, options, Date.now());
         if (isInvoked) payload.invoked = true;
         if (checked) await checked;
-        return this.#producer.prepare(queue, payload, withPartition(options, partition), this.name, isEncrypted);
+        const pushed = toPushOptions(options, partition);
+        if (leastPriority > 0) pushed.priority = Math.max(pushed.priority ?? 0, leastPriority);
+        return this.#producer.prepare(queue, payload, pushed, this.name, isEncrypted);
       };
     return { encode: encoder(false), invoked: () => ({ encode: encoder(true) }) };
   }
@@ -185,12 +193,12 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
   }
 
   /** Adds a function that a worker runs at least once for each job of this task that ends as dead or cancelled. */
-  onFailure(hook: FailureHook<Received>, options: HookOptions = {}): void {
+  onFailure(hook: EndedJobHook<Received>, options: HookOptions = {}): void {
     const { compensates } = checkOptions('onFailure', options, HOOK, this.#producer.warn);
     if (compensates && !this.#options.track) {
       throw new TypeError(`task ${this.name} must be tracked to have a hook that compensates`);
     }
-    this.#registry.addHook({ call: hook as FailureHook, compensates }, this.#hooks, this.#queues);
+    this.#registry.addHook({ call: hook as EndedJobHook, compensates }, this.#hooks, this.#queues);
   }
 
   /** `checked` is the outcome of an asynchronous schema. Any other has thrown already. */
@@ -216,8 +224,12 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
 }
 
 /** A spread that is followed by a new property is slow. */
-function withPartition(options: Checked<PushOptions>, partition: PushOptions['partition']): Checked<PushOptions> {
-  return Object.assign({}, options, { partition });
+function toPushOptions(options: Checked<EnqueueOptions>, partition: PushOptions['partition']): Checked<PushOptions> {
+  if (options.reuse !== false) return Object.assign({}, options, { partition });
+  if (options.jobId === undefined || options.debounce || options.id !== undefined) {
+    throw new TypeError('reuse: false needs a jobId, and excludes id and debounce');
+  }
+  return Object.assign({}, options, { partition, id: ONCE + randomUUID() });
 }
 
 function toKey(task: string, key?: string | number | null): string | undefined {

@@ -18,11 +18,12 @@ type Write = Omit<Entry, 'kind'> & {
   op?: string;
   kind?: Entry['kind'] | 'attempt' | 'interrupted';
   attempts?: number;
-} & Partial<Record<'renew' | 'forget' | 'suspend' | 'last' | 'compensates', boolean>> & {
+} & Partial<Record<'renew' | 'forget' | 'suspend' | 'last' | 'compensates' | 'cancelOnTimeout', boolean>> & {
     waits: Wait[];
     first: number;
     items: Item[];
     timeoutMs?: number;
+    priority?: number;
   };
 
 /** `order` decides among the events of one millisecond. */
@@ -42,6 +43,8 @@ export interface Surroundings {
   /** Returns an error, and creates nothing, if the broker would reject a child. */
   create(items: Item[]): CapturedJob[] | string;
   savedErrorOf(child: CapturedJob): unknown;
+  /** Cancels a job and its descendants for good. */
+  undo(job: CapturedJob): void;
   /** For a notice. */
   startHooks(compensates: boolean): StepResponse['status'];
 }
@@ -74,6 +77,8 @@ export class CapturedSteps {
   /** By their ids, in the order of their arrival. */
   readonly #unread = new Map<string, UnreadMessage & Moment>();
   readonly #messageIds = new Set<string>();
+  /** The joins that cancel their children when they time out. */
+  readonly #cancelling = new Set<string>();
   readonly #interrupted = new Set<string>();
   readonly #forgotten = new Map<string, number>();
   /** The lists that are not complete, and the outcomes of those that have been joined. */
@@ -214,18 +219,19 @@ export class CapturedSteps {
     return this.#entries.set(entry.name, { ...entry, seq: ++this.#seq, bytes }).get(entry.name)!;
   }
 
-  #create({ name, parent, first, last, items, timeoutMs = MAX_WAIT_MS }: Write): StepResponse {
+  #create({ name, parent, first, last, items, timeoutMs = MAX_WAIT_MS, cancelOnTimeout }: Write): StepResponse {
     if (this.children.has(name)) return { status: 'exists' };
     this.#lists.set(name, first === 0 ? items : [...this.#lists.get(name)!, ...items]);
     if (!last) return { status: 'saved' };
     const children = this.#around.create(this.#lists.get(name)!);
     if (typeof children === 'string') return { status: 'rejected', error: children };
     this.children.set(name, children);
+    if (cancelOnTimeout) this.#cancelling.add(name);
     this.#pending.set(name, { name, parent, kind: 'join', deadline: this.#around.time() + timeoutMs });
     return { status: 'saved' };
   }
 
-  #await({ waits, suspend }: Write): StepResponse {
+  #await({ waits, suspend, priority = 0 }: Write): StepResponse {
     const time = this.#around.time();
     const open = waits.filter(({ name }) => !this.#entries.has(name));
     const records = open.map((wait) => {
@@ -246,6 +252,7 @@ export class CapturedSteps {
     if (steps.length > 0 || !suspend) return { status: 'saved', steps };
     if (this.#around.isOrdered()) return { status: 'rejected', error: 'waiting needs a queue with ordering none' };
     this.#suspendedFor = names;
+    Object.assign(this.#job, { priority: Math.max(this.#job.priority, priority) });
     return { status: 'suspended' };
   }
 
@@ -264,7 +271,10 @@ export class CapturedSteps {
       if (!first || (first.kind === 'message' && hasFinished)) return hasFinished;
       const { wait, id, kind, value, signal, topic } = first;
       if (id !== undefined) this.#unread.delete(id);
-      if (kind === 'children') this.#outcomes.set(wait.name, this.#rowsOf(wait.name));
+      if (kind === 'timeout' && this.#cancelling.delete(wait.name)) {
+        for (const child of this.children.get(wait.name)!) if (!isFinished(child)) this.#around.undo(child);
+      }
+      if (kind === 'children') this.#outcomes.set(wait.name, this.rowsOf(wait.name));
       this.#store({ name: wait.name, parent: wait.parent, sleep: wait.sleep, kind, value, signal, topic });
     }
   }
@@ -293,11 +303,11 @@ export class CapturedSteps {
     return [{ at: time, order: order + 1, wait, kind: 'children', value }];
   }
 
-  #rowsOf(name: string): ChildRow[] {
+  rowsOf(name: string): ChildRow[] {
     return this.children.get(name)!.map((child, index) => {
       const { queue, jobId, state, result, errors } = child;
       const ending = state === 'dead' ? { error: errors.at(-1), result: this.#around.savedErrorOf(child) } : { result };
-      return { index, queue, jobId: jobId!, outcome: state as ChildOutcome['state'], ...ending };
+      return { index, queue, jobId: jobId!, outcome: state as ChildOutcome['state'], state, ...ending };
     });
   }
 }

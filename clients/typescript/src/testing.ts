@@ -7,7 +7,7 @@ import type { Notice } from './failures.js';
 import type { JobAction, JobPost, JobReport, JobRequest, JobStatus, RetryOptions, UnreadMessage } from './handle.js';
 import { internalsOf, type Internals } from './internals.js';
 import type { Subscription } from './job.js';
-import type { Message, OutgoingJob, Receipt } from './message.js';
+import { ONCE, type Message, type OutgoingJob, type Receipt } from './message.js';
 import { CAPTURE, RUN } from './option-tables.js';
 import { checkOptions, toMs } from './options.js';
 import { IMPLICIT_QUEUE, TASK_QUEUE } from './queues.js';
@@ -85,6 +85,8 @@ class Capture {
   readonly #endings = new WeakMap<CapturedJob, { notice: CapturedJob; started?: true; compensates?: boolean }>();
   /** The jobs that have been cancelled. Their ids are free, even while they still run. */
   readonly #cancelled = new WeakSet<CapturedJob>();
+  /** The jobs that their own compensation, or an ancestor, has stopped for good. */
+  readonly #undone = new WeakSet<CapturedJob>();
   /** The job that had the id of each job before. */
   readonly #predecessors = new WeakMap<CapturedJob, CapturedJob>();
   /** The queues and keys that `Throttled` holds, or that wait for a postponed job. */
@@ -102,6 +104,7 @@ class Capture {
     producer.interceptor = {
       store: (...call) => this.#store(eager, ...call),
       steps: (...call) => this.#listing(...call),
+      children: (uid, name) => structuredClone(this.#steps.get(this.#failed.get(uid)!)!.rowsOf(name)),
       queue: (name) => this.#queue(name),
       job: (...call) => this.#report(...call),
       post: (...call) => this.#post(...call),
@@ -202,14 +205,21 @@ class Capture {
     const job = this.#failed.get(notice.id)!;
     if (this.#endings.get(job)?.notice !== notice) return 'retried';
     this.#endings.set(job, { notice, started: true, compensates });
+    if (compensates) this.#undo(job);
     const newest = this.#find(job.queue, job.jobId!) ?? job;
     return newest !== job && (this.#attempts.has(newest) || isFinished(newest)) ? 'superseded' : 'saved';
   }
 
   #compensationOf(job: CapturedJob): JobStatus['compensation'] {
     const ending = this.#endings.get(job);
-    if (job.state !== 'dead' || !ending?.compensates) return undefined;
-    return isFinished(ending.notice) ? 'compensated' : 'compensating';
+    if (job.state !== 'dead' || !this.#undone.has(job)) return undefined;
+    return ending?.compensates && ending.notice.state !== 'completed' ? 'compensating' : 'compensated';
+  }
+
+  #undo(job: CapturedJob): void {
+    this.#cancel(job);
+    this.#undone.add(job);
+    for (const child of this.#childrenOf(job)) this.#undo(child);
   }
 
   /** Returns the notices that have finished. One that is postponed or suspended stays for the next call. */
@@ -242,7 +252,8 @@ class Capture {
 
   #isDuplicate({ queue, transactionId, jobId, partition }: Item): boolean {
     return this.enqueued.some((job) => {
-      const holdsId = jobId !== undefined && job.jobId === jobId && !isFinished(job) && !this.#cancelled.has(job);
+      const isOpen = !isFinished(job) && !this.#cancelled.has(job);
+      const holdsId = jobId !== undefined && job.jobId === jobId && (isOpen || transactionId.startsWith(ONCE));
       return job.queue === queue && (holdsId || (job.id === transactionId && job.partition === partition));
     });
   }
@@ -296,7 +307,14 @@ class Capture {
     const savedErrorOf = (child: CapturedJob) => this.#steps.get(child)!.savedError;
     this.#steps.set(
       job,
-      new CapturedSteps(job, { time: () => this.#time, isOrdered, create, startHooks, savedErrorOf }),
+      new CapturedSteps(job, {
+        time: () => this.#time,
+        isOrdered,
+        create,
+        startHooks,
+        savedErrorOf,
+        undo: (child) => this.#undo(child),
+      }),
     );
     return job;
   }
@@ -325,13 +343,15 @@ class Capture {
     const { state } = job;
     if (state !== 'dead' && (state !== 'waiting' || repair)) throw new BrokerError(`the job is ${state}`, 409);
     const compensation = this.#compensationOf(job);
-    if (compensation === 'compensating' || (compensation && !repair?.restart && !repair?.force)) {
+    const notice = this.#endings.get(job)?.notice;
+    if (compensation === 'compensating' && notice?.state === 'dead') {
+      if (!repair?.force) throw new BrokerError("the job's failure hook has died before it could undo the steps", 409);
+    } else if (compensation === 'compensating' || (compensation && !repair?.restart && !repair?.force)) {
       throw new BrokerError(
         "a failure hook undoes the job's steps; once it has finished, retry with restart or force",
         409,
       );
     }
-    const notice = this.#endings.get(job)?.notice;
     if (repair?.restart && notice && !isFinished(notice)) {
       throw new BrokerError('restart the job once its hook has finished', 409);
     }
@@ -341,6 +361,8 @@ class Capture {
     this.#groups.revive(job);
     this.#notices.delete(job);
     this.#endings.delete(job);
+    for (const each of [job, ...this.#childrenOf(job)])
+      if (!this.#endings.get(each)?.compensates) this.#undone.delete(each);
     for (const child of repair?.children ? this.#childrenOf(job) : []) {
       if (child.state === 'dead' && !this.#compensationOf(child)) this.#retry(child);
     }
@@ -365,6 +387,7 @@ class Capture {
       waitsFor,
       failedStep: this.#steps.get(job)!.failedStep,
       hookRan: this.#endings.get(job)?.started,
+      hookState: this.#endings.get(job)?.notice.state,
       compensation: this.#compensationOf(job),
       children: counts.total ? counts : undefined,
     };
@@ -389,7 +412,12 @@ class Capture {
 
   #listing(queue: string, jobId: string, uid?: string): StepResponse | undefined {
     const job = uid ? this.#failed.get(uid) : this.#find(queue, jobId);
-    return job && structuredClone(this.#steps.get(job)!.listing);
+    if (!job) return undefined;
+    const { listing, children } = this.#steps.get(job)!;
+    return structuredClone({
+      ...listing,
+      children: [...children].map(([name, { length }]) => ({ name, created: length })),
+    });
   }
 
   #post(queue: string, jobId: string, [route, name, body]: JobPost): boolean | undefined {

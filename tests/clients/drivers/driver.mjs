@@ -97,6 +97,7 @@ const app = new App(settings.urls, {
   pushTimeoutMs: settings.pushTimeoutMs ?? 60_000,
   maxBufferBytes: settings.maxBufferBytes,
   logger: { info: log(false), warn: log(true), error: log(true) },
+  ...settings.appOptions,
 });
 const tasks = settings.tasks.map((queue) =>
   app.task('step', { queue, track: settings.track, timeoutMs: settings.timeoutMs }, run),

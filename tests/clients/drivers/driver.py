@@ -196,6 +196,7 @@ app = App(
     push_timeout=settings.get("pushTimeoutMs", 60_000) / 1000,
     max_buffer_bytes=settings.get("maxBufferBytes", 2**26),
     **({"track": True} if settings.get("trackAll") else {}),
+    **to_python(settings.get("appOptions", {})),
 )
 run = run_async if settings.get("async") else run_plain
 track = settings.get("track", settings.get("trackAll", False))
@@ -242,7 +243,8 @@ for schedule in map(to_python, settings.get("schedules", [])):
 
 
 async def send(call: dict[str, Any], connection: Any = None) -> Receipt | JobHandle[Any]:
-    options = {key: call[key] for key in ("id", "partition", "priority", "headers") if key in call}
+    options = {key: call[key] for key in ("id", "partition", "priority", "headers", "reuse")
+               if key in call}
     options.update(delay=call.get("delayMs", 0) / 1000, connection=connection,
                    job_id=call.get("jobId"))
     if "debounce" in call:

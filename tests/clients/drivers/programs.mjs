@@ -59,9 +59,13 @@ function keyOf(job, name) {
 
 export function compensate(failed) {
   const { args, state, uncertain = [], superseded = false } = failed;
+  const isOpen = (gate) => existsSync(counter(args.key, gate));
+  if (isOpen('hook breaks') && !isOpen('hook mended')) throw new PermanentError('the hook is broken');
+  const invoked = Object.entries(failed.children ?? {});
+  const children = Object.fromEntries(invoked.map(([name, child]) => [name, [child.state, child.result ?? null]]));
   const steps = Object.keys(failed.steps);
   const keys = Object.fromEntries([...steps, ...uncertain].map((name) => [name, keyOf(failed, name)]));
-  emit('compensated', { job: args.key, state, uncertain, steps, superseded, keys });
+  emit('compensated', { job: args.key, state, uncertain, steps, superseded, keys, children });
 }
 
 export async function aroundRun(job, next) {
@@ -229,7 +233,7 @@ class Interpreter {
         .filter((n) => !(node.shrinks && existsSync(counter(this.id, `${name}/${n}`))))
         .map((n) => this.child(node, name, n));
     };
-    const done = await this.entry('children', name, node.lazy ? calls : calls().values());
+    const done = await this.entry('children', name, node.lazy ? calls : calls().values(), node.options);
     if (!node.outcomes) {
       if (node.strict && done.failed) throw new PermanentError(`${done.failed} failed`);
       return [done.total, done.completed, done.failed];
@@ -241,8 +245,10 @@ class Interpreter {
     return outcomes;
   }
 
-  child({ task = 'row', program, childOptions, equal, dead = [] }, name, n) {
-    const args = program ? { program } : { parent: this.id, name, n: equal ? 0 : n, fails: dead.includes(n) };
+  child({ task = 'row', program, shares, childOptions, equal, dead = [] }, name, n) {
+    const args = program
+      ? { program, key: shares && this.id }
+      : { parent: this.id, name, n: equal ? 0 : n, fails: dead.includes(n) };
     return TASKS[task].call(args, childOptions?.[n]);
   }
 
@@ -312,6 +318,12 @@ class Interpreter {
 
   together({ branches }, _, suffix) {
     return Promise.all(branches.map((each) => this.block(each, suffix)));
+  }
+
+  async first({ branches }, name, suffix) {
+    const functions = Object.entries(branches).map(([key, body]) => [key, () => this.block(body, suffix)]);
+    const winner = await this.entry('race', name, Object.fromEntries(functions));
+    return [winner.name, winner.value];
   }
 
   race({ branches, direct }, _, suffix) {

@@ -12,6 +12,7 @@ import time
 import weakref
 from contextlib import suppress
 from datetime import datetime, timezone
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -92,8 +93,13 @@ def key_of(job: Any, name: str) -> str:
 
 
 def compensate(failed: Any) -> None:
+    key = failed.args["key"]
+    if counter(key, "hook breaks").exists() and not counter(key, "hook mended").exists():
+        raise PermanentError("the hook is broken")
     uncertain = list(getattr(failed, "uncertain", ()))
-    emit("compensated", job=failed.args["key"], state=failed.state, uncertain=uncertain,
+    emit("compensated", job=key, state=failed.state, uncertain=uncertain,
+         children={name: [child.state, child.result]
+                   for name, child in getattr(failed, "children", {}).items()},
          steps=list(failed.steps), superseded=getattr(failed, "superseded", False),
          keys={name: key_of(failed, name) for name in [*failed.steps, *uncertain]})
 
@@ -288,7 +294,8 @@ class Interpreter:
             return [self.child(node, name, n) for n in range(node["count"])
                     if not (node.get("shrinks") and counter(self.id, f"{name}/{n}").exists())]
 
-        done = await self.entry("children", name, calls if node.get("lazy") else iter(calls()))
+        done = await self.entry("children", name, calls if node.get("lazy") else iter(calls()),
+                                **to_python(node.get("options", {})))
         if not node.get("outcomes"):
             if node.get("strict") and done.failed:
                 raise PermanentError(f"{done.failed} failed")
@@ -304,7 +311,7 @@ class Interpreter:
         options = to_python(node.get("childOptions", {}).get(str(n), {}))
         task = TASKS[node.get("task", "row")].options(**options)
         if "program" in node:
-            return task.call(program=node["program"])
+            return task.call(program=node["program"], key=self.id if node.get("shares") else None)
         return task.call(parent=self.id, name=name, n=0 if node.get("equal") else n,
                          fails=n in node.get("dead", []))
 
@@ -385,6 +392,13 @@ class Interpreter:
             task.cancel()
         winner = min(map(tasks.index, done))
         return [winner, tasks[winner].result()]
+
+    async def op_first(self, node: dict, name: str, suffix: str) -> list[object]:
+        def branch(body: list[dict]) -> object:
+            return self.block(body, suffix) if self.is_async else complete(self.block(body, suffix))
+
+        branches = {key: partial(branch, body) for key, body in node["branches"].items()}
+        return list(await self.entry("race", name, branches))
 
     async def op_limit(self, node, _, suffix):
         try:

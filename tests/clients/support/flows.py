@@ -7,6 +7,7 @@ import tempfile
 import unittest
 import uuid
 from pathlib import Path
+from urllib.parse import quote
 
 from .broker import TIMEOUT, eventually, shared_broker
 from .proxy import Proxy
@@ -57,6 +58,24 @@ class Application:
     def work(self, via=None, *, language=LANGUAGE, released=None, declare=None, **work):
         return self.start(via, language, released, declare=declare or self.tasks,
                           work={"concurrency": _CONCURRENCY, **work})
+
+    def add_saga(self) -> None:
+        """Gives `workflow` a hook that compensates. The workflow `child` has none."""
+        self.tasks["child"] = self.tasks["workflow"]
+        self.settings["sagas"] = {"workflow": {"compensates": True}}
+
+    def work_without_tasks(self, released: str | None = None) -> Driver:
+        """Starts a worker of the queue that has an App's hook, and knows only `row`."""
+        return self.start(released=released, declare={"row": self.tasks["row"]}, sagas={},
+                          onFailure=True, work={})
+
+    def replay_dead_letters(self, suffix: str = "") -> None:
+        outcome = self.client.call(queueObject=self.queue + suffix, method="retryFailed")
+        assert "error" not in outcome, outcome
+
+    def seek_to_start(self) -> None:
+        path = f"consumer-groups/__QUEUE_MODE__/queues/{quote(self.queue, safe='')}/seek"
+        self.broker.call(path, {"timestamp": "2000-01-01T00:00:00Z"})
 
     def proxy(self):
         self._proxies.append(Proxy(self.broker))
@@ -146,6 +165,9 @@ class Flow:
             return status.get("waitsFor") and name in (None, status["waitsFor"]) and status
         return self.app.until(probe)
 
+    def reaches(self, **fields: object) -> None:
+        self.app.until(lambda: fields.items() <= self.status().items())
+
     def wake(self):
         self.suspended("nap")
         self.signal("nap")
@@ -168,9 +190,10 @@ class Flow:
 
 
 @functools.cache
-def _shared(plain, captured):
+def _shared(plain, captured, guesses):
     app = Application(plain=plain, captured=captured)
     atexit.register(app.close)
+    app.settings["appOptions"] = {} if guesses else {"guessRaces": False}
     ordered = app.queue + "-ordered"
     app.tasks["ordered"] = {**app.tasks["workflow"], "queue": ordered}
     app.tasks["repeating"] = {**app.tasks["task"], "saveFailures": False}
@@ -184,11 +207,12 @@ class FlowScenario(unittest.TestCase):
 
     plain = False
     captured = False
+    guesses = True
     maxDiff = None
 
     @functools.cached_property
     def app(self):
-        app = _shared(self.plain, self.captured)
+        app = _shared(self.plain, self.captured, self.guesses)
         if self.captured:
             app.client.capture("clear")
         return app

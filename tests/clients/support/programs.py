@@ -66,6 +66,7 @@ def children(name, count, **fields):
     """Its value is [total, completed, failed], or with `outcomes` what each child has returned.
 
     Child n returns 2n, unless it has a `program`. `task` and `childOptions` (by n) make its call.
+    shares: A child's program has the events and gates of its parent.
     dead: These children die until the gate `fixed` opens. With `strict`, the handler then fails.
     lazy: Passes a function. `shrinks` omits the children that have run, and `equal` makes n zero.
     """
@@ -95,6 +96,11 @@ def race(*branches, cancel=None, direct=None):
     """Its value is [winner, values]. With `cancel`, Python cancels the losers. With `direct`,
     JavaScript races a branch's only receive without an async function around it."""
     return op("race", branches=branches, cancel=cancel, direct=direct)
+
+
+def first(name: str, **branches: object) -> dict[str, object]:
+    """`job.race`. Its value is [winner, values]."""
+    return op("first", name=name, branches=branches)
 
 
 def choose(on, cases):

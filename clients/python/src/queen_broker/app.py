@@ -71,7 +71,7 @@ class _Parts:
         token: Token | None = None, tenant: str | None = None, tls: Tls | None = None,
         headers: Mapping[str, str] | None = None, push_timeout: Duration = 30,
         max_buffer_bytes: int = 64 * 2**20, track: bool = False,
-        task_defaults: TaskDefaults | None = None, strict: bool = False,
+        task_defaults: TaskDefaults | None = None, strict: bool = False, guess_races: bool = True,
     ) -> None:
         self._mistakes = Mistakes(strict)
         self._task_defaults: dict[str, Any] = {**_TASK_DEFAULTS, **(task_defaults or {})}
@@ -79,6 +79,7 @@ class _Parts:
         if problems := options.wrong_types(self._task_defaults):
             raise TypeError(problems[0])
         self._track = track
+        self._guess_races = guess_races
         self._brokers = Brokers(url, token, tenant, tls, headers)
         self._registry = Registry(name, self._mistakes,
                                   lambda job, is_async: self._producer.prepare(job, is_async))
@@ -108,6 +109,7 @@ class App(_Parts):
     track: Tracks every task that does not say `track=False`.
     task_defaults: Options for every task and workflow that does not give its own.
     strict: Raises TypeError instead of logging a warning about an option or an argument.
+    guess_races: If False, only `Job.race` withdraws a losing `receive`. New programs should set it.
     """
 
     if TYPE_CHECKING:
@@ -117,7 +119,7 @@ class App(_Parts):
             token: Token | None = ..., tenant: str | None = ..., tls: Tls | None = ...,
             headers: Mapping[str, str] | None = ..., push_timeout: Duration = ...,
             max_buffer_bytes: int = ..., task_defaults: TaskDefaults | None = ...,
-            strict: bool = ..., track: Literal[True],
+            strict: bool = ..., guess_races: bool = ..., track: Literal[True],
         ) -> "_TrackingApp": ...
 
         @overload
@@ -126,7 +128,7 @@ class App(_Parts):
             token: Token | None = ..., tenant: str | None = ..., tls: Tls | None = ...,
             headers: Mapping[str, str] | None = ..., push_timeout: Duration = ...,
             max_buffer_bytes: int = ..., task_defaults: TaskDefaults | None = ...,
-            strict: bool = ..., track: bool = ...,
+            strict: bool = ..., guess_races: bool = ..., track: bool = ...,
         ) -> AnyApp: ...
 
         def __new__(cls, *args: Any, **options: Any) -> Any: ...
@@ -213,7 +215,7 @@ class App(_Parts):
         retries: int | None = ..., backoff: Backoff | None = ..., expires: Duration | None = ...,
         key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
         other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
-        remote: bool = ..., interruptible: bool = ...,
+        remote: bool = ..., interruptible: bool = ..., resume_priority: int = ...,
     ) -> Callable[[Callable[P, R]], Task[P, R, JobHandle[R]]]: ...
 
     def workflow(
@@ -223,7 +225,7 @@ class App(_Parts):
         expires: Duration | None = _DEFAULT, remote: bool = False,
         key: Key | None = None, aliases: Names = (), former_queues: Names = (),
         other_queues: Names = (), retry_on: Errors = _DEFAULT, no_retry_on: Errors = _DEFAULT,
-        interruptible: bool = False,
+        interruptible: bool = False, resume_priority: int = 0,
     ) -> Any:
         """Declares a tracked task with steps. `task` describes the other options.
 
@@ -232,10 +234,13 @@ class App(_Parts):
 
         interruptible: A cancellation or a lost lease interrupts the running steps at once, instead
             of giving them the grace period.
+        resume_priority: The least priority of a job after a wait, and of its children. With 1, the
+            jobs that have begun go before those that have not.
         """
         declare = self._declarer(
             name, remote, key, aliases, former_queues, other_queues,
             track=True, is_workflow=True, interruptible=interruptible,
+            resume_priority=resume_priority,
             **self._with_defaults(queue=queue, timeout=timeout, retries=retries, backoff=backoff,
                                   expires=expires, retry_on=retry_on, no_retry_on=no_retry_on))
         return declare if function is None else declare(function)
@@ -249,7 +254,7 @@ class App(_Parts):
         other_queues: Names, track: bool, save_failures: bool = True, at_most_once: bool = False,
         batch: Batch | None = None, is_workflow: bool = False, interruptible: bool = False, *,
         queue: str, timeout: Duration | None, retries: int | None, backoff: Backoff | None,
-        expires: Duration | None, retry_on: Errors, no_retry_on: Errors,
+        expires: Duration | None, retry_on: Errors, no_retry_on: Errors, resume_priority: int = 0,
     ) -> Callable[[Callable[P, R]], Task[P, R, Any]]:
         check_retries(None, backoff)
         if any(isinstance(each, str) for each in (aliases, former_queues, other_queues)):
@@ -274,7 +279,7 @@ class App(_Parts):
                 is_workflow=is_workflow, decode=signature.arguments, retry_on=retried,
                 no_retry_on=fatal, saves_failures=save_failures, at_most_once=at_most_once,
                 interruptible=interruptible, mistakes=self._mistakes, find_job=self.job,
-                batch=batch)
+                batch=batch, guesses_races=self._guess_races, resume_priority=resume_priority)
             queues = [queue, *other_queues]
             task = Task(task_name, queues, function, signature, handler, key, self._registry,
                         self._producer, enqueued)
@@ -347,7 +352,7 @@ class App(_Parts):
             handler = Handler(
                 _with_batch(function) if batch else function, inspect.iscoroutinefunction(function),
                 limit("timeout", timeout), retries=retries, backoff=backoff, group=group,
-                mistakes=self._mistakes, batch=batch)
+                mistakes=self._mistakes, batch=batch, guesses_races=self._guess_races)
             self._registry.warn_if_working(f"a consumer of queue {queue}")
             self._registry.consumers.append(
                 Subscription(queue, group, handler, start=position, has_batches=bool(batch)))

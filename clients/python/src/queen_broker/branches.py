@@ -8,13 +8,14 @@ from .errors import Postpone, QueenError, StepError, Unwind, causes, decisive, w
 from .failures import advice_on_dropped
 from .journal import FAILURES, Journal
 from .message import START_RECORD
+from .rules import Rules
 from .states import Operation
 
 log = logging.getLogger(__name__)
 
 
 class Branches:
-    def __init__(self, job: Any, journal: Journal, is_workflow: bool) -> None:
+    def __init__(self, job: Any, journal: Journal, rules: Rules) -> None:
         self.reached: dict[str, Operation] = {}
         self.failed: list[Operation] = []
         """Those whose error the handler has received."""
@@ -28,7 +29,7 @@ class Branches:
         """Follows the job's error."""
         self._job = job
         self._journal = journal
-        self._is_workflow = is_workflow
+        self._keeps = rules.keeps_failures
 
     def reset_inner(self, outer: Operation) -> None:
         """Lets the next try of a step reach the operations in its function again."""
@@ -50,7 +51,7 @@ class Branches:
             if following and following not in self.reached and not operation.parent:
                 text = (f"the failure of step {operation.name} led to {following} in an earlier "
                         "attempt, but not in this one")
-                if self._is_workflow:
+                if self._keeps:
                     return StepError(text)
                 log.warning("%s runs the step again: %s", self._job, text)
                 error = Postpone(0)
@@ -60,14 +61,14 @@ class Branches:
 
     async def record_failure(self, error: BaseException) -> None:
         """Names the step at which the attempt has failed, and forgets what a task must repeat."""
-        direct = set(map(id, causes(error, False) if self._is_workflow else wrapped(error)))
+        direct = set(map(id, causes(error, False) if self._keeps else wrapped(error)))
         failed = [each for each in self.failed if id(each.error) in direct]
         invoked = [name for name, each in self.child_errors.items() if id(each) in direct]
-        self.is_final = bool(invoked) or self._is_workflow and any(each.is_saved for each in failed)
-        forgets = {} if self._is_workflow else dict.fromkeys(self._to_repeat(error, failed), True)
+        self.is_final = bool(invoked) or self._keeps and any(each.is_saved for each in failed)
+        forgets = {} if self._keeps else dict.fromkeys(self._to_repeat(error, failed), True)
         kept = [name for name, each in self.reached.items()
                 if each.is_saved and each.entry["kind"] in FAILURES and name not in forgets]
-        if kept and not self._is_workflow:
+        if kept and not self._keeps:
             self.advice = (f" (the failure of step {kept[0]} is saved; with save_failures=False, "
                            "a retry runs every failed step again)")
         # The broker shows the last name.

@@ -78,7 +78,8 @@ def to_error(name: str, child: ChildOutcome) -> BaseException | None:
 
 
 async def create(
-    journal: Journal, join: dict[str, Any], given: Iterable[Call[Any]], encrypted: bool
+    journal: Journal, join: dict[str, Any], given: Iterable[Call[Any]], encrypted: bool,
+    priority: int,
 ) -> int:
     """Stores the list, unless another has won. Returns its length."""
     name, calls = join["name"], list(given)
@@ -105,7 +106,7 @@ async def create(
     while created < len(calls):
         items, size = [], 0
         for call in calls[created:created + _MAX_CHILDREN]:
-            message = await call.encode(bool(running_loop()), encrypted, call.is_invoked)
+            message = await call.encode(bool(running_loop()), encrypted, call.is_invoked, priority)
             items.append(message.json)
             if (size := size + message.size) > _MAX_BYTES:
                 break

@@ -34,6 +34,7 @@ ALL_FEATURES: Features = frozenset([
     "refunds",
     "sagas",
     "slidingWindows",
+    "stoppedChildren",
     "weights",
     "workerDetails",
     "workers",
@@ -283,6 +284,10 @@ async def read_counts(read: Callable[[str, str], Awaitable[Any]], path: str) -> 
             "limited": depth.get("limited", 0)}
 
 
+def lists_children_for_hooks(known: Features) -> bool:
+    return "stoppedChildren" in known
+
+
 class StepDialect:
     """What a broker understands of steps.
 
@@ -345,21 +350,25 @@ class StepDialect:
             return {"until": until.isoformat(timespec="milliseconds")}
         return self.timeout(max(until.timestamp() - time(), 0))
 
-    def join_timeout(self, length: Duration | None) -> dict[str, Any]:
+    def join_timeout(self, length: Duration | None, cancels: bool) -> dict[str, Any]:
+        if cancels and "stoppedChildren" not in self._known:
+            raise StepError(too_old_for("cancel_on_timeout"))
+        fields = {"cancelOnTimeout": True} if cancels else {}
         if length is None:
-            return {}
+            return fields
         if "sagas" not in self._known:
             raise StepError(too_old_for("the timeout of children"))
-        return self.timeout(length)
+        return self.timeout(length) | fields
 
     def pollable(self, waits: list[Operation]) -> list[Operation]:
         """Returns those that the broker can check without suspending their job."""
         return waits if "workflows" in self._known else []
 
-    def suspension(self, waits: list[Any], pause: float | None) -> dict[str, Any]:
+    def suspension(self, waits: list[Any], pause: float | None, priority: int) -> dict[str, Any]:
         """Returns the write that suspends a job, for at most `pause` seconds."""
         if "workflows" not in self._known:
             return {"op": "wait", "name": waits[0]["name"],
                     "timeoutMs": waits[0].get("timeoutMs", MAX_WAIT * 1000)}
         timeout = {} if pause is None else {"timeoutMs": math.ceil(pause * 1000)}
-        return {"op": "await", "waits": waits, "suspend": True, **timeout}
+        raised = {"priority": priority} if priority and "stoppedChildren" in self._known else {}
+        return {"op": "await", "waits": waits, "suspend": True, **timeout, **raised}

@@ -82,7 +82,7 @@ class Functions:
         """Follows the function. Raises if the attempt has ended in it, whatever it has caught."""
         if step.inner:
             self._journal.drop_failures_in(step)
-            if any(each.state == "stopped" for each in step.inner):
+            if any(each.state == "stopped" and not each.has_lost for each in step.inner):
                 self.cut_off(step)
                 raise Unwind(f"the attempt ends in step {step.name}")
         if step.error and self._job.interruption:
@@ -116,7 +116,7 @@ class Functions:
         """Whether a timeout or a sibling may cancel the function. Another task is expensive."""
         return step.task is not None and step.sort == "step" and bool(
             step.interrupted or self.interrupted()
-            or self._attempt.handler.is_workflow and step.task is not self._attempt.task)
+            or self._attempt.handler.rules.finishes_steps and step.task is not self._attempt.task)
 
     async def _await_apart(self, step: Operation, awaitable: Any, timer: "_Timer | None") -> Any:
         """Runs the function in a task of its own, and decides what a cancellation does to it."""
@@ -145,7 +145,7 @@ class Functions:
     def _may_detach(self) -> bool:
         """A TaskGroup cancels the siblings of a failed step. If the handler then fails, they must
         finish, or its retry would repeat them."""
-        return bool(self._attempt.handler.is_workflow and self._replay.reacting_to
+        return bool(self._attempt.handler.rules.finishes_steps and self._replay.reacting_to
                     and self._attempt.phase not in ("halted", "closed"))
 
 

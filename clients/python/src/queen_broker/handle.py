@@ -99,6 +99,8 @@ class JobStatus:
     """Whether the failure hook for the job's end has started."""
     compensation: Literal["compensating", "compensated"] | None = None
     """Whether a hook is undoing the steps of a dead job, or has done so."""
+    hook_state: JobState | None = None
+    """The state of the failure hook's own job. A dead hook has not compensated."""
 
 
 def to_status(job: Any) -> JobStatus:
@@ -112,7 +114,8 @@ def to_status(job: Any) -> JobStatus:
                      parent and (parent["queue"], parent["jobId"]),
                      compat.is_suspended(job), get("failedStep"),
                      counts and ChildCounts(*map(counts.get, ChildCounts._fields)),
-                     get("jobId"), get("taskName"), get("hookRan", False), get("compensation"))
+                     get("jobId"), get("taskName"), get("hookRan", False), get("compensation"),
+                     get("hookState"))
 
 
 def _unread(listing: Any) -> list[UnreadMessage]:

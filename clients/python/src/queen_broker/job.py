@@ -19,11 +19,13 @@ from .durations import MAX_WAIT, Backoff, Duration, Time, check_retries, limit
 from .errors import ArgumentError, Retry, StepError, StepOverrunError, leaves
 from .identity import Resets, idempotency_key
 from .iso import parse_time
-from .message import Call, Id, NewJob
+from .message import Call, Id, NewJob, check_priority
 from .options import Mistakes, checked
 from .queues import QueueSettings
+from .races import Winner
+from .rules import TASK, WORKFLOW, Rules
 from .states import Attempt
-from .steps import StepOptions, Steps
+from .steps import JoinTimeout, StepOptions, Steps
 
 T = TypeVar("T")
 Scalar = TypeVar("Scalar", str, bool, int, float)
@@ -34,8 +36,8 @@ Interruption = Literal["timeout", "lease_lost", "shutdown", "cancelled"]
 
 DEFAULT_TIMEOUT = 3600
 MAX_EMITTED = 9999  # a transaction has at most 10,000 messages and acks
-_STEP_BACKOFF = (1, 60)
-_NO_OPTIONS = StepOptions(0, _STEP_BACKOFF, None)
+_NO_OPTIONS = StepOptions()
+_STEP_BACKOFF = _NO_OPTIONS.backoff
 
 
 class Signal(NamedTuple):
@@ -239,43 +241,63 @@ class Job:
         return await self._tracked().step(name, function, options, returns)
 
     @overload
-    def invoke(self, name: str, call: Call[Awaitable[T]], timeout: Duration | None = ...) -> T: ...
+    def invoke(self, name: str, call: Call[Awaitable[T]], timeout: Duration | None = ..., *,
+               cancel_on_timeout: bool = ...) -> T: ...
 
     @overload
-    def invoke(self, name: str, call: Call[T], timeout: Duration | None = ...) -> T: ...
+    def invoke(self, name: str, call: Call[T], timeout: Duration | None = ..., *,
+               cancel_on_timeout: bool = ...) -> T: ...
 
-    def invoke(self, name: str, call: Call[Any], timeout: Duration | None = None) -> Any:
+    def invoke(self, name: str, call: Call[Any], timeout: Duration | None = None, *,
+               cancel_on_timeout: bool = False) -> Any:
         """Runs a task as a child, and returns its result or raises a copy of its error.
 
         Raises ChildFailedError if the child has ended in another way, such as a cancellation.
+
+        cancel_on_timeout: StepTimeoutError is raised only when the child has been cancelled and has
+            stopped. If it completes instead, its result is returned.
         """
-        return blocking(self.invoke_async(name, call, timeout))
+        return blocking(self.invoke_async(name, call, timeout, cancel_on_timeout=cancel_on_timeout))
 
     @overload
     async def invoke_async(self, name: str, call: Call[Awaitable[T]],
-                           timeout: Duration | None = ...) -> T: ...
+                           timeout: Duration | None = ..., *, cancel_on_timeout: bool = ...) -> T:
+        ...
 
     @overload
-    async def invoke_async(self, name: str, call: Call[T], timeout: Duration | None = ...) -> T: ...
+    async def invoke_async(self, name: str, call: Call[T], timeout: Duration | None = ..., *,
+                           cancel_on_timeout: bool = ...) -> T: ...
 
-    async def invoke_async(self, name: str, call: Call[Any],
-                           timeout: Duration | None = None) -> Any:
-        return await self._tracked().invoke(name, call, timeout)
+    async def invoke_async(self, name: str, call: Call[Any], timeout: Duration | None = None, *,
+                           cancel_on_timeout: bool = False) -> Any:
+        return await self._tracked().invoke(name, call, JoinTimeout(timeout, cancel_on_timeout))
 
     def children(
-        self, name: str, calls: Calls | Callable[[], Calls], timeout: Duration | None = None
+        self, name: str, calls: Calls | Callable[[], Calls], timeout: Duration | None = None, *,
+        cancel_on_timeout: bool = False,
     ) -> Children:
         """Creates a job for each `task.call(...)` once, and suspends until all have finished.
 
         A function that returns the calls is not called again once its list is stored.
         """
-        return blocking(self.children_async(name, calls, timeout))
+        return blocking(
+            self.children_async(name, calls, timeout, cancel_on_timeout=cancel_on_timeout))
 
     async def children_async(
         self, name: str, calls: Calls | Callable[[], Calls | Awaitable[Calls]],
-        timeout: Duration | None = None,
+        timeout: Duration | None = None, *, cancel_on_timeout: bool = False,
     ) -> Children:
-        return await self._tracked().children(name, calls, timeout)
+        return await self._tracked().children(name, calls, JoinTimeout(timeout, cancel_on_timeout))
+
+    def race(self, name: str, branches: Mapping[str, Callable[[], object]]) -> Winner:
+        """Returns the name and value of the first function to return, or raises the first error.
+
+        The others take no further message and start no further step.
+        """
+        return blocking(self.race_async(name, branches))
+
+    async def race_async(self, name: str, branches: Mapping[str, Callable[[], object]]) -> Winner:
+        return await self._tracked().race(name, branches)
 
     def progress(self, value: object, *, wait: bool = False) -> None:
         """Overwrites the `progress` in the job's status. The worker writes it in the background.
@@ -363,7 +385,7 @@ class Job:
             self.stopping = reason
         for job in self.batch:
             job._stop(reason)
-        if self._attempt and self._attempt.handler.is_workflow:
+        if self._attempt and self._attempt.handler.rules.finishes_steps:
             self._attempt.enter("stopping")
             if reason != "shutdown" and not (self._steps and self._steps.replay.operations):
                 self._interrupt(reason)
@@ -454,8 +476,11 @@ class Handler:
     no_retry_on: tuple[type, ...] = ()
     on_failure: list[DeclaredHook] = field(default_factory=list)
     batch: Batch | None = None
+    guesses_races: bool = True
+    resume_priority: int = 0
 
     def __post_init__(self) -> None:
+        check_priority(self.resume_priority)
         if not isinstance(self.batch, Batch | None):
             raise TypeError(f"batch must be a Batch, such as Batch(100), not {self.batch!r}")
         if self.batch and self.at_most_once:
@@ -469,6 +494,15 @@ class Handler:
         for kind in (*self.retry_on, *self.no_retry_on):
             if not (isinstance(kind, type) and issubclass(kind, BaseException)):
                 raise TypeError(f"retry_on and no_retry_on take exception classes, not {kind!r}")
+
+    @property
+    def rules(self) -> Rules:
+        return WORKFLOW if self.is_workflow else TASK
+
+    def warn(self, text: str) -> None:
+        """Logs each text once."""
+        if self.mistakes:
+            self.mistakes.warn(f"in task {self.task}, {text}" if self.task else text)
 
     def may_retry(self, error: BaseException) -> bool:
         """An exception group is retried if its own class, or that of each member, allows that."""

@@ -66,7 +66,7 @@ class Journal:
         self.names = {*self.unreached, *self.pending}
         self.older_lists = {each["name"] for each in listing["children"]} - self.names
         self._highest = max((each.get("seq") or 0 for each in listing["steps"]), default=0)
-        if self._handler.is_workflow:
+        if self._handler.rules.resumes:
             self.ahead = {name for name, each in (self.unreached | self.pending).items()
                           if not each.get("parent")}
 
@@ -117,7 +117,7 @@ class Journal:
     def send_save(
         self, value: str, name: str, kind: str, parent: str | None = None, **numbers: int
     ) -> Future[Any]:
-        renews = self._handler.is_workflow and kind != "attempt"  # or retries never end
+        renews = self._handler.rules.resumes and kind != "attempt"  # or retries never end
         fields = self.dialect.save_fields(kind, parent, numbers, renews)
         return self.send("write", f'{{"op":"save","value":{value},"name":{to_json(name)}{fields}}}')
 
@@ -125,7 +125,7 @@ class Journal:
         """Returns the entry, with the value as every attempt gets it."""
         response = await self.response(request)
         self._highest = max(self._highest, response.get("seq") or 0)
-        if self._handler.is_workflow:  # the save has renewed its retries
+        if self._handler.rules.resumes:  # the save has renewed its retries
             self._job._count(self._handler, 0, 1)
         return {"seq": None, **response} if "value" in response else {  # an earlier write has won
             "kind": kind, "seq": response.get("seq"), "value": json.loads(value)}
@@ -190,7 +190,7 @@ class Journal:
         if lacks_key(response):
             self.wait_for_key()
         status = response.get("status")
-        if status == "cancelled" and self._handler.is_workflow:
+        if status == "cancelled" and self._handler.rules.finishes_steps:
             self._job._stop("cancelled")
         elif status in ("lost", "unavailable", "cancelled"):
             self._interrupt("cancelled" if status == "cancelled" else "lease_lost")

@@ -19,8 +19,10 @@ _events = itertools.count()  # orders those of one millisecond
 class StoredSteps:
     """`now` is the test mode's clock in milliseconds. A StepError is a rejection."""
 
-    def __init__(self, join: Callable[[str], Any], restarts: int = 0) -> None:
-        """`join` returns the counts of a step's children, once all have finished."""
+    def __init__(self, join: Callable[[str], Any], stop: Callable[[str], None],
+                 restarts: int = 0) -> None:
+        """`join` returns the counts of a step's children, once all have finished, and `stop`
+        cancels them."""
         self.entries: dict[str, Any] = {}
         self.pending: dict[str, Any] = {}
         self.signals: dict[str, Any] = {}
@@ -32,6 +34,7 @@ class StoredSteps:
         self._message_ids: set[str] = set()
         self._unread: dict[str, Any] = {}
         self._join = join
+        self._stop = stop
         self._seq = itertools.count(1)
 
     @property
@@ -93,6 +96,8 @@ class StoredSteps:
                 if any(name in self.entries for name in names):  # the receive may have lost a race
                     break
                 del self._unread[fields.pop("id")]
+            if fields["kind"] == "timeout" and wait.get("cancelOnTimeout"):
+                self._stop(wait["name"])
             self._finish(wait, **fields)
         return any(name in self.entries for name in names)
 

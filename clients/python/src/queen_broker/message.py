@@ -13,6 +13,8 @@ from .options import checked_constructor
 _NAME = re.compile(r"(?!\.\.?\Z)[^\x00-\x1f\x7f-\x9f]+")
 START_RECORD = "$start"
 """The name under which a job that runs at most once records its start."""
+ONCE = "$once:"
+"""The start of the id of a message whose job does not take the id of a finished job."""
 
 R = TypeVar("R", covariant=True)
 Id = str | int | uuid.UUID
@@ -98,9 +100,9 @@ class Message:
 class Call(Generic[R]):
     """A task with its arguments, for `Job.children` and `Job.invoke`."""
 
-    encode: Callable[[bool, bool, bool], Awaitable[Message]]
-    """Applies the hooks. Takes whether they may be async, whether the parent is encrypted, and
-    `is_invoked`."""
+    encode: Callable[[bool, bool, bool, int], Awaitable[Message]]
+    """Applies the hooks. Takes whether they may be async, whether the parent is encrypted,
+    `is_invoked`, and the least priority."""
     decode: Callable[[Any], R]
     """Converts the result."""
     is_invoked: bool = False

@@ -3,8 +3,10 @@ import inspect
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
-from typing import Any, Literal
+from dataclasses import dataclass, field, replace
+from time import time
+from typing import Any, Literal, NamedTuple
+from urllib.parse import urlencode
 
 from . import compat
 from .arguments import to_json
@@ -21,7 +23,17 @@ NO_HOOK = Handler(lambda _: None, False, DEFAULT_TIMEOUT)
 # About four hours. The TypeScript library has the same values.
 _RETRIES = 15
 _BACKOFF = (1, 3600)
-_RETRY_PAUSE = 0.1  # seconds for which a hook waits for a retry that is in progress; a guess
+_PAUSES = (0.1, 2)  # seconds, while a retry is in progress or children are stopping; a guess
+
+
+class InvokedChild(NamedTuple):
+    """What has become of the child of `Job.invoke`."""
+
+    job_id: str
+    state: str
+    result: Any
+    """As JSON, if it has completed."""
+    error: str | None
 
 
 @dataclass(frozen=True)
@@ -51,6 +63,8 @@ class FailedJob:
     """Whether the job has been retried, or a newer job with its `job_id` may have started."""
     _origin: str | None = field(default=None, repr=False)
     _resets: Resets = field(default=Resets(), repr=False)
+    children: Mapping[str, InvokedChild] = field(default_factory=dict, repr=False)
+    """By the names of their steps. For a hook that compensates, all have stopped."""
 
     def idempotency_key(self, name: str) -> str:
         """Returns what `Job.idempotency_key` has returned in the job."""
@@ -71,12 +85,17 @@ class FailedJob:
 FailureHook = Callable[[FailedJob], object]
 
 
-def route(notice: Any, tasks: Mapping[str, Handler], of_app: Sequence[DeclaredHook]) -> Handler:
-    """Returns a handler that calls the hooks. Raises UnknownTask."""
+def route(
+    notice: Any, tasks: Mapping[str, Handler], of_app: Sequence[DeclaredHook], may_wait: bool
+) -> Handler:
+    """Returns a handler that calls the hooks. Raises UnknownTask.
+
+    may_wait: The App's hooks wait for a worker that knows the task, which may have hooks too.
+    """
     name = task_name(notice.get("data")) if isinstance(notice, dict) else None
     task = None if name is None else tasks.get(name)
     hooks = [*(task.on_failure if task else ()), *of_app]
-    if not hooks and not task and name is not None:
+    if (may_wait or not hooks) and not task and name is not None:
         raise UnknownTask(name)
     if not hooks or not isinstance(notice, dict):
         return NO_HOOK
@@ -85,7 +104,9 @@ def route(notice: Any, tasks: Mapping[str, Handler], of_app: Sequence[DeclaredHo
     async def call(job: Job) -> Any:
         """A plain handler leaves the async hooks to the worker's event loop."""
         status = await _start(job, any(each.compensates for each in hooks), is_async)
-        failed = _to_job(notice, name, task, await _read_steps(job, is_async), status != "saved")
+        listing = await _read(job, compat.steps_query(job._settings.features), is_async)
+        failed = replace(_to_job(notice, name, task, listing, status != "saved"),
+                         children=await _read_children(job, listing, is_async))
         due = [each.function for each in hooks if not (each.compensates and status == "retried")]
         later = [hook for hook in due if inspect.iscoroutinefunction(hook)]
         results = [hook(failed) for hook in due if hook not in later]
@@ -102,7 +123,8 @@ def route(notice: Any, tasks: Mapping[str, Handler], of_app: Sequence[DeclaredHo
 
     return Handler(lambda job: call(job) if is_async else complete(call(job)), is_async,
                    DEFAULT_TIMEOUT, retries=_RETRIES, backoff=_BACKOFF, is_hook=True,
-                   mistakes=task.mistakes if task else None)
+                   mistakes=task.mistakes if task else None,
+                   guesses_races=all(each.guesses_races for each in tasks.values()))
 
 
 async def _start(job: Job, compensates: bool, is_async: bool) -> str:
@@ -114,20 +136,33 @@ async def _start(job: Job, compensates: bool, is_async: bool) -> str:
     write = to_json({"op": "hook", "name": job_id, "compensates": compensates})
     response = await result_of(job._attempt.link(job, "write", write), is_async)
     if (status := response["status"]) == "again":
-        raise Postpone(_RETRY_PAUSE)
+        age = time() - job.enqueued_at.timestamp()
+        raise Postpone(min(max(age / 4, _PAUSES[0]), _PAUSES[1]))
     if status not in ("saved", "superseded", "retried"):
         raise QueenError(f"cannot start the failure hooks: {response.get('error', status)}")
     return str(status)
 
 
-async def _read_steps(job: Job, is_async: bool) -> Any:
+async def _read_children(job: Job, listing: Any, is_async: bool) -> dict[str, InvokedChild]:
+    if not compat.lists_children_for_hooks(job._settings.features):
+        return {}
+    children = {}
+    for name in (each["name"] for each in listing.get("children", ()) if each["created"] == 1):
+        page = await _read(job, f"children?{urlencode({'name': name})}", is_async)
+        for child in page.get("children", ()):
+            result = child.get("result") if child["state"] == "completed" else None
+            children[name] = InvokedChild(
+                child["jobId"], child["state"] or "removed", result, child.get("error"))
+    return children
+
+
+async def _read(job: Job, query: str, is_async: bool) -> Any:
     if not (job.payload.get("uid") and job._attempt):
         return {}
-    query = compat.steps_query(job._settings.features)
     listing = await result_of(job._attempt.link(job, "notice", query), is_async)
     if lacks_key(listing):
         job._tracked().journal.wait_for_key()
-    if "steps" not in listing and not listing.get("notFound"):
+    if "children" not in listing and not listing.get("notFound"):
         raise QueenError(f"cannot read the job's steps: {listing.get('error', listing['status'])}")
     return listing
 

@@ -74,12 +74,12 @@ class Subscription:
         of_tasks = (hook for each in self.handlers.values() for hook in each.on_failure)
         return any(hook.compensates for hook in (*self.on_failure, *of_tasks))
 
-    def route(self, payload: object) -> Handler:
+    def route(self, payload: object, may_wait: bool = False) -> Handler:
         """Raises UnknownTask or PermanentError if the payload has no handler."""
         if self.consumer:
             return self.consumer
         if self.source:
-            return notices.route(payload, self.handlers, self.on_failure)
+            return notices.route(payload, self.handlers, self.on_failure, may_wait)
         if (name := task_name(payload)) is None:
             raise PermanentError(
                 'the payload is not a task: expected {"task": NAME, "args": OBJECT}'

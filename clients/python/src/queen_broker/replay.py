@@ -24,8 +24,10 @@ from typing import Any
 from .background import result_of, running_loop
 from .errors import StepError, Throttled, Unwind, decisive
 from .journal import Journal, new_response
-from .receives import Receives
-from .states import ATTEMPT, ENCLOSING, PAUSED, Attempt, Halt, Operation, Sort, State
+from .lockstep import Lockstep
+from .race_guessing import RaceGuesser
+from .rules import Rules
+from .states import ATTEMPT, BRANCH, ENCLOSING, PAUSED, Attempt, Branch, Halt, Operation, Sort, State
 
 # All are guesses.
 _MAX_REST = 1  # seconds of back-off for which a job keeps its worker
@@ -34,7 +36,7 @@ _MAX_TURNS = 50  # of the event loop, for the handler to react to a completion
 
 
 @dataclass
-class _Line:
+class Line:
     """The paused operations of one event loop or blocking caller."""
 
     paused: list[Operation] = field(default_factory=list)
@@ -47,7 +49,10 @@ class _Line:
 class Replay:
     def __init__(self, job: Any, attempt: Attempt, journal: Journal) -> None:
         self.operations: set[Operation] = set()
-        self.receives = Receives()
+        handler = attempt.handler
+        self.guesser = RaceGuesser(handler.warn) if handler.guesses_races else None
+        self.branch_tasks: set[asyncio.Task[None]] = set()
+        """An event loop does not keep its tasks, and the loser of a race may still be in a step."""
         self.reacting_to: Operation | None = None
         """The completion to which the handler is reacting. Otherwise, a timer has woken it."""
         self.detached: dict[Operation, asyncio.Future[Any]] = {}
@@ -57,8 +62,8 @@ class Replay:
         self._job = job
         self._attempt = attempt
         self._journal = journal
-        self._is_workflow: bool = attempt.handler.is_workflow
-        self._lines: dict[asyncio.AbstractEventLoop, _Line] = {}
+        self._rules: Rules = handler.rules
+        self._lines: dict[asyncio.AbstractEventLoop, Line] = {}
         self._counter = itertools.count()
         self._turn = 0
         self._watchers: set[Future[None]] = set()
@@ -69,15 +74,29 @@ class Replay:
         step = ENCLOSING.get()
         return step if step in self.operations else None
 
+    def branch_in(self, step: Operation | None) -> Branch | None:
+        """Returns the caller's branch, if its race runs directly in this step or the handler."""
+        branch = BRANCH.get()
+        return branch if branch and (branch.attempt, branch.step) == (self._attempt, step) else None
+
+    def withdraw_losers(self) -> None:
+        """Ends their paused operations. Any other ends when it pauses."""
+        for operation in list(self.operations):
+            if operation.has_lost and _is_paused(operation):
+                _resume(operation, "stopped")
+
     def open(self, name: str, sort: Sort) -> Operation:
         task = asyncio.current_task() if running_loop() else None
-        operation = Operation(name, sort, self.enclosing(), task, next(self._counter), self._turn)
+        step = self.enclosing()
+        operation = Operation(
+            name, sort, step, task, next(self._counter), self._turn, self.branch_in(step))
         self.operations.add(operation)
         return operation
 
     def close(self, operation: Operation) -> None:
         self.operations.remove(operation)
-        self.receives.discard(operation)
+        if self.guesser:
+            self.guesser.discard(operation)
         if self._attempt.phase == "stopping" and self._is_cancelled and not self.operations:
             self._job._interrupt("cancelled")
         self.changed()
@@ -92,7 +111,7 @@ class Replay:
             return True
         if self._is_cancelled and operation.state == "waiting":
             return True
-        if self._is_workflow and self._is_in_step(operation):
+        if self._rules.finishes_steps and self._is_in_step(operation):
             return False
         if attempt.phase == "stopping":
             return self._is_cancelled
@@ -106,8 +125,8 @@ class Replay:
 
     def is_held_back(self, operation: Operation) -> bool:
         """Whether a request to stop keeps the operation from starting."""
-        return bool(self._job.stopping and self._is_workflow and not self._is_in_step(operation)
-                    and operation.state in ("queued", "resting"))
+        return bool(self._job.stopping and self._rules.finishes_steps
+                    and not self._is_in_step(operation) and operation.state in ("queued", "resting"))
 
     async def start(self, operation: Operation) -> None:
         """Returns when the operation may do something new."""
@@ -135,23 +154,34 @@ class Replay:
         """Returns when it is the operation's turn. Raises if the attempt is over."""
         if operation.state != state:  # or `despite_timers` repeats the call
             operation.move(state)
-        line = self._line() or _Line()
-        if state == "ready":
+        lockstep = None if operation.task else Lockstep.current(self)
+        line = lockstep.line if lockstep else self._line() or Line()
+        if operation.has_lost:
+            operation.stop()
+        elif state == "ready":
             # A request is not stored, so every attempt gives it the next turn.
             position = ((-1, operation.number) if operation.sort == "request"
                         else self._journal.position(operation.entry))
             heappush(line.ready, (position, next(self._counter), operation))
-        else:
+        elif not operation.will_lose:  # or else only the end of its race resumes it
             line.paused.append(operation)
-        if operation.task:
+        if lockstep:
+            lockstep.wait_until(lambda: operation.state not in PAUSED)
+        elif operation.task and operation.state in PAUSED:
             operation.resume = operation.task.get_loop().create_future()
             self.changed()
             await operation.resume
         while operation.state in PAUSED:
-            if (delay := await self._decide(line)) > 0:
-                time.sleep(min(delay, _POLL_INTERVAL))
+            await self.decide_or_sleep(line)
         if operation.state == "stopped":
+            if operation.task and operation.has_lost:  # Unwind would cancel a TaskGroup's steps
+                raise asyncio.CancelledError
             raise Unwind(f"the attempt ends at {operation.name}")
+
+    async def decide_or_sleep(self, line: Line) -> None:
+        """Blocks."""
+        if (delay := await self._decide(line)) > 0:
+            time.sleep(min(delay, _POLL_INTERVAL))
 
     async def despite_timers(
         self, operation: Operation, run: Callable[..., Awaitable[Any]], *arguments: object
@@ -208,7 +238,7 @@ class Replay:
 
     def _is_alone(self) -> bool:
         return len(self.operations) == 1 and self._attempt.phase == "open" and not (
-            self._lines or self._journal.requests)
+            self._lines or self._journal.requests or BRANCH.get())
 
     def _is_active(self, loop: asyncio.AbstractEventLoop) -> bool:
         """Whether a callback of this job is ready. Only the standard event loop can tell."""
@@ -228,7 +258,7 @@ class Replay:
         return bool(busy)
 
     def _suspends_in_steps(self, operation: Operation) -> bool:
-        return operation.state == "waiting" and not self._is_workflow
+        return operation.state == "waiting" and self._rules.waits_in_steps
 
     def _alive(self) -> list[Operation]:
         """A plain handler may have left operations in an event loop that has ended."""
@@ -245,15 +275,15 @@ class Replay:
             finally:
                 self._watchers.discard(change)
 
-    def _line(self) -> _Line | None:
+    def _line(self) -> Line | None:
         """Returns the line of the running event loop, and sees to it that a task serves it."""
         if (loop := running_loop()) and loop not in self._lines:
-            line = self._lines[loop] = _Line()
+            line = self._lines[loop] = Line()
             line.task = loop.create_task(self._serve(loop, line))
             line.task.add_done_callback(self._served)
         return self._lines[loop] if loop else None
 
-    async def _serve(self, loop: asyncio.AbstractEventLoop, line: _Line) -> None:
+    async def _serve(self, loop: asyncio.AbstractEventLoop, line: Line) -> None:
         await asyncio.sleep(0)  # the task may start eagerly
         while True:
             for _ in range(_MAX_TURNS):
@@ -281,7 +311,7 @@ class Replay:
             for operation in filter(_is_paused, [*line.paused, *(it[2] for it in line.ready)]):
                 _resume(operation, "stopped")
 
-    async def _decide(self, line: _Line) -> float:
+    async def _decide(self, line: Line) -> float:
         """Makes one decision. Returns the seconds for which there is no other to make."""
         if line.task and self._journal.requests:  # a response may have an earlier completion
             return math.inf
@@ -298,7 +328,7 @@ class Replay:
             self._attempt.halt(Halt("failed", error))
         return 0
 
-    def _deliver_next(self, line: _Line) -> float | None:
+    def _deliver_next(self, line: Line) -> float | None:
         """Returns None if no outcome is due."""
         while line.ready:
             operation = line.ready[0][2]
@@ -316,7 +346,8 @@ class Replay:
         return None
 
     def _deliver(self, operation: Operation) -> None:
-        self.receives.observe()
+        if self.guesser:
+            self.guesser.observe()
         if operation.entry:
             self._journal.note_seen(operation.entry)
             self._turn += not operation.parent
@@ -339,10 +370,11 @@ class Replay:
                 _resume(operation, "active")
         return bool(starting)
 
-    async def _wait_or_end(self, line: _Line, live: list[Operation]) -> float:
+    async def _wait_or_end(self, line: Line, live: list[Operation]) -> float:
         journal, attempt, now = self._journal, self._attempt, monotonic()
-        waits = self.receives.eligible([each for each in live if each.state == "waiting"],
-                                       list(self.operations), self._turn)
+        waits = sorted((each for each in live if each.state == "waiting"), key=lambda it: it.number)
+        if self.guesser:
+            waits = self.guesser.eligible(waits, list(self.operations), self._turn)
         polled = journal.dialect.pollable(waits)
         rest = min((each.due - now for each in live
                     if each.state == "resting" and not self.is_held_back(each)), default=math.inf)
@@ -372,7 +404,7 @@ class Replay:
                 each.entry = entries[each.name]
                 _resume(each, "active")
 
-    def _end(self, line: _Line, live: list[Operation], waits: list[Operation]) -> None:
+    def _end(self, line: Line, live: list[Operation], waits: list[Operation]) -> None:
         """Nothing more can happen in this attempt."""
         attempt, job = self._attempt, self._job
         handler_runs = not (attempt.ended or attempt.phase == "closed" or job.interruption)
@@ -383,7 +415,7 @@ class Replay:
         attempt.enter("closed")
         # An exception would end only the branches that wait for a step, and `asyncio.wait` would
         # report these as done.
-        handler = attempt.task if self._is_workflow and line.task else None
+        handler = attempt.task if line.task and not self._rules.catches_halts else None
         for operation in line.paused:
             if handler and operation.resume:
                 operation.resume.cancel()
@@ -401,7 +433,8 @@ class Replay:
         if errors and (len(errors) == len(live) or not self._journal.may_suspend):
             return Halt("postponed", errors[0])
         delay = max(timed[0].due - monotonic(), 0) if timed else None
-        write = self._journal.dialect.suspension([each.wait for each in waits], delay)
+        write = self._journal.dialect.suspension(
+            [each.wait for each in waits], delay, self._attempt.handler.resume_priority)
         return Halt("suspended", suspension=((waits or live)[0].name, write))
 
     def _cancel_detached(self, steps: list[Operation]) -> None:

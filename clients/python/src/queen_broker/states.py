@@ -127,6 +127,24 @@ class Attempt:
 
 
 @dataclass(eq=False, slots=True)
+class Branch:
+    """One side of `Job.race`."""
+
+    attempt: Attempt
+    step: "Operation | None"
+    """The step in whose function the race runs."""
+    outer: "Branch | None"
+    is_known_loser: bool
+    """An earlier attempt has saved another winner."""
+    is_withdrawn: bool = False
+
+    def with_outer(self) -> Iterator["Branch"]:
+        yield self
+        if self.outer:
+            yield from self.outer.with_outer()
+
+
+@dataclass(eq=False, slots=True)
 class Operation:
     """A call that the handler can await."""
 
@@ -139,6 +157,8 @@ class Operation:
     """Orders the operations as the handler has reached them."""
     turn: int
     """How many completions the handler had received by then."""
+    branch: Branch | None
+    """None in the function of a branch's step, because that step finishes whoever wins."""
     state: State = "active"
     entry: Any = None
     """How it has finished, as the broker lists it."""
@@ -170,6 +190,16 @@ class Operation:
         """The error of an enclosing step whose timeout has passed."""
         return (self.parent.timeout_error or self.parent.overrun) if self.parent else None
 
+    @property
+    def has_lost(self) -> bool:
+        return self.branch is not None and any(
+            each.is_withdrawn for each in self.branch.with_outer())
+
+    @property
+    def will_lose(self) -> bool:
+        return self.branch is not None and any(
+            each.is_known_loser for each in self.branch.with_outer())
+
     def ancestors(self) -> Iterator["Operation"]:
         if self.parent:
             yield self.parent
@@ -185,5 +215,6 @@ class Operation:
 
 
 ATTEMPT: ContextVar[Attempt | None] = ContextVar("queen_broker.attempt", default=None)
+BRANCH: ContextVar[Branch | None] = ContextVar("queen_broker.branch", default=None)
 ENCLOSING: ContextVar[Operation | None] = ContextVar("queen_broker.step", default=None)
 """The step whose function has led to the current call."""

@@ -7,7 +7,7 @@ import asyncio
 import inspect
 import logging
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from copy import deepcopy
 from dataclasses import replace
@@ -35,7 +35,9 @@ from .failures import rebuild, to_failure
 from .functions import Detached, Functions
 from .journal import MAX_NAMES, Journal
 from .message import Call, check_name
+from .races import Race, Winner
 from .replay import Replay
+from .rules import Rules
 from .states import Attempt, Halt, Operation, Sort
 from .waits import to_wait
 
@@ -50,21 +52,26 @@ _InvalidWait = type("StepError", (StepError, ValueError), {})
 
 
 class StepOptions(NamedTuple):
-    retries: int
-    backoff: Backoff
-    timeout: float | None
+    retries: int = 0
+    backoff: Backoff = (1, 60)
+    timeout: float | None = None
+
+
+class JoinTimeout(NamedTuple):
+    length: Duration | None
+    cancels: bool
 
 
 class Steps:
     def __init__(self, job: Any, attempt: Attempt) -> None:
         self._job = job
         self._attempt = attempt
-        self._is_workflow = attempt.handler.is_workflow
+        self._rules: Rules = attempt.handler.rules
         self._raised: BaseException | None = None
         self.journal = Journal(job, attempt)
         self.replay = Replay(job, attempt, self.journal)
         self.functions = Functions(job, attempt, self.journal, self.replay)
-        self.branches = Branches(job, self.journal, self._is_workflow)
+        self.branches = Branches(job, self.journal, self._rules)
 
     def free_frames(self) -> None:
         """Follows the attempt. An asyncio task has its own reference to its error's traceback."""
@@ -80,9 +87,10 @@ class Steps:
         self._raised = error
         job, attempt, branches = self._job, self._attempt, self.branches
         # A task may catch the error of a halt and return, unless it has tried another step.
-        halt = attempt.halted if error or self._is_workflow or attempt.phase == "closed" else None
+        catches = self._rules.catches_halts
+        halt = attempt.halted if error or not catches or attempt.phase == "closed" else None
         await self._drain(error)
-        if self._is_workflow and attempt.halted and isinstance(attempt.halted.error, StepError):
+        if not catches and attempt.halted and isinstance(attempt.halted.error, StepError):
             halt = attempt.halted  # of a step that was running
         if attempt.lacks_key or attempt.suspension:
             return None
@@ -118,12 +126,24 @@ class Steps:
     async def receive(self, name: str, topics: list[str], timeout: Duration) -> Any:
         """Returns the entry."""
         with self._operation(name, "receive") as operation:
-            self.replay.receives.add(operation, topics)
+            if guesser := self.replay.guesser:
+                guesser.add(operation, topics)
             await self._wait(operation, topics, timeout, {})
             return await self._result(
                 operation, f"no message of the topic {' or '.join(topics)} has arrived in time")
 
-    async def invoke(self, name: str, call: Call[Any], timeout: Duration | None) -> Any:
+    async def race(self, name: str, branches: Mapping[str, Callable[[], object]]) -> Winner:
+        if not (isinstance(branches, Mapping) and branches and all(
+                isinstance(key, str) and callable(each) for key, each in branches.items())):
+            raise StepError(f"the race {name} needs a dictionary of names and functions")
+        saved = self.journal.unreached.get(name, {}).get("value")
+        if saved not in (None, *branches):
+            raise StepError(f"the race {name} no longer has its saved winner {saved}")
+        winner = await Race(self.replay, self._attempt, branches, saved).run()
+        await self.step(name, lambda: winner.name, StepOptions(), None)
+        return winner
+
+    async def invoke(self, name: str, call: Call[Any], timeout: JoinTimeout) -> Any:
         if isinstance(call, Call):  # or else `children` rejects it
             call = replace(call, is_invoked=True)
         outcomes, _ = await (await self.children(name, [call], timeout))._page(-1)
@@ -135,7 +155,7 @@ class Steps:
             raise error
         return call.decode(outcomes[0].result)
 
-    async def children(self, name: str, calls: Any, timeout: Duration | None) -> children.Children:
+    async def children(self, name: str, calls: Any, timeout: JoinTimeout) -> children.Children:
         with self._operation(name, "fan-out") as operation:
             if not operation.entry and name not in self.journal.pending:
                 await self._create(operation, calls, timeout)
@@ -151,7 +171,7 @@ class Steps:
                                  lambda after: self._request("read", f"{path}{after}"))
 
     async def progress(self, value: object, wait: bool) -> None:
-        is_in_step = self._is_workflow and self.replay.enclosing()
+        is_in_step = self._rules.finishes_steps and self.replay.enclosing()
         if self._job.interruption or (self._attempt.suspension and not is_in_step):
             raise Unwind(f"{self._job} must stop")
         try:
@@ -172,7 +192,7 @@ class Steps:
             return response
         except QueenError as error:
             # A handler that caught this would take a branch that a replay does not.
-            if self._is_workflow and kind == "read" and not operation.parent:
+            if kind == "read" and not (self._rules.catches_halts or operation.parent):
                 self._attempt.halt(Halt("failed", error))
             raise
         finally:
@@ -187,7 +207,8 @@ class Steps:
         owes_steps = not error and any(
             each.state == "queued" and replay.is_held_back(each) for each in operations)
         try:
-            if not job.interruption and (error or self._is_workflow or self._attempt.suspension):
+            if not job.interruption and (
+                    error or self._rules.finishes_steps or self._attempt.suspension):
                 await replay.drain()
             if owes_steps:
                 job._interrupt(job.stopping)
@@ -221,7 +242,7 @@ class Steps:
 
     def _reach(self, name: str, sort: Sort) -> Operation:
         journal, branches = self.journal, self.branches
-        if self._is_workflow:
+        if self._rules.resumes:
             journal.dialect.require_workflows()
         if self._job.interruption:
             self._attempt.enter("closed")
@@ -262,7 +283,7 @@ class Steps:
             self._attempt.enter("closed")
         is_wait = operation.sort in ("wait", "receive") or operation.wait
         has_lost_race = is_wait and self.replay.reacting_to
-        if self.replay.must_stop(operation):
+        if operation.has_lost or self.replay.must_stop(operation):
             operation.stop()
         elif not (operation.is_saved or operation.state == "saving" or has_lost_race
                   or operation.overrun):
@@ -280,7 +301,8 @@ class Steps:
     async def _start_wait(self, operation: Operation) -> None:
         """No handler catches the error of a wait in a step, because it might take that for a
         timeout. A wait that the job began as a task keeps the worker instead."""
-        if self._is_workflow and operation.parent and operation.name not in self.journal.pending:
+        if operation.parent and not (
+                self._rules.waits_in_steps or operation.name in self.journal.pending):
             await self._halt(operation, StepError(
                 f"step {operation.parent.name} cannot wait for {operation.name}, because its "
                 "function would run again; move the wait out of the step"))
@@ -323,11 +345,11 @@ class Steps:
     async def _check_failure(self, operation: Operation, error: BaseException) -> None:
         """Raises if the function's error is not a failure of its own."""
         if self._job.interruption:
-            raise Unwind() if self._is_workflow else error
+            raise error if self._rules.catches_halts else Unwind()
         if operation.overrun:
             raise operation.overrun
         if isinstance(postponed := decisive(error), Postpone):
-            if not self._is_workflow:
+            if self._rules.catches_halts:
                 raise error
             if operation.parent not in self.replay.operations:  # or that would run again
                 operation.due = monotonic() + postponed.delay
@@ -407,7 +429,8 @@ class Steps:
     def _fail(self, operation: Operation, error: BaseException, started_at: float) -> None:
         value, operation.error = to_failure(error), error
         operation.entry = {**_fields(operation, "failure", started_at), "value": value}
-        if self._is_workflow and all(error is not each.error for each in self.branches.failed):
+        if self._rules.keeps_failures and all(
+                error is not each.error for each in self.branches.failed):
             operation.error = rebuild(value).with_traceback(error.__traceback__)
             operation.error.__cause__ = error.__cause__
 
@@ -416,21 +439,22 @@ class Steps:
         self._attempt.halt(Halt("failed", error))
         operation.error = error
         self.branches.failed.append(operation)
-        if self._is_workflow or isinstance(error, Postpone):
+        if not self._rules.catches_halts or isinstance(error, Postpone):
             await self.replay.pause(operation, "blocked")
         raise error
 
-    async def _create(self, operation: Operation, calls: Any, timeout: Duration | None) -> None:
+    async def _create(self, operation: Operation, calls: Any, timeout: JoinTimeout) -> None:
         """Stores the children, or else gives the operation its entry."""
         journal = self.journal
         with self._checking(operation):
-            head = {"name": operation.name} | journal.dialect.join_timeout(timeout)
+            head = {"name": operation.name} | journal.dialect.join_timeout(*timeout)
 
         async def create() -> int:
             given = calls() if callable(calls) else calls
             if running_loop() and inspect.isawaitable(given):
                 given = await given
-            return await children.create(journal, head, given, self._job._settings.encrypted)
+            return await children.create(journal, head, given, self._job._settings.encrypted,
+                                         self._attempt.handler.resume_priority)
 
         await self._start_wait(operation)
         started_at = monotonic()
@@ -451,7 +475,7 @@ class Steps:
         try:
             yield
         except ValueError as error:
-            if not self._is_workflow:  # it may try again with another duration
+            if self._rules.catches_halts:  # it may try again with another duration
                 del self.branches.reached[operation.name]
             raise _InvalidWait(str(error)) from None
 

@@ -6,13 +6,13 @@ from datetime import tzinfo
 from functools import update_wrapper
 from time import time
 from typing import Any, Generic, ParamSpec, TypeVar, overload
-from uuid import UUID
+from uuid import UUID, uuid4
 
 from .arguments import Signature, to_json
 from .background import complete
 from .durations import Duration, Time, is_time, seconds, timestamp, zone_name
 from .job import CURRENT_JOB, Handler
-from .message import Call, Debounce, Id, Message, NewJob, Receipt, check_priority
+from .message import ONCE, Call, Debounce, Id, Message, NewJob, Receipt, check_priority
 from .notices import FailureHook
 from .options import checked
 from .producer import Producer
@@ -105,11 +105,13 @@ class Task(Generic[P, R, E]):
             raise ValueError("a child cannot have a delay, debounce or a connection")
         unused = [self._job(args, kwargs)]  # each further use is another child, with its own id
 
-        async def encode(is_async: bool, encrypted: bool, is_invoked: bool) -> Message:
+        async def encode(
+            is_async: bool, encrypted: bool, is_invoked: bool, priority: int
+        ) -> Message:
             job = unused.pop() if unused else self._job(args, kwargs)
             if is_invoked:
                 job.payload["invoked"] = True
-            job.track = True
+            job.track, job.priority = True, max(job.priority, priority)
             return await self._producer.prepare(job, is_async, encrypted)
 
         return Call(encode, self._decode_result)
@@ -136,7 +138,7 @@ class Task(Generic[P, R, E]):
         priority: int = _KEEP, delay: Duration = _KEEP,
         headers: Mapping[str, object] | None = _KEEP, connection: SqlConnection | None = _KEEP,
         debounce: Debounce | None = _KEEP, at: Time | None = _KEEP,
-        expires: Duration | Time | None = _KEEP, queue: str = _KEEP,
+        expires: Duration | Time | None = _KEEP, queue: str = _KEEP, reuse: bool = _KEEP,
     ) -> "Task[P, R, E]":
         """Returns a copy of the task that enqueues with these options, besides those it has.
 
@@ -144,6 +146,7 @@ class Task(Generic[P, R, E]):
             random UUID.
         job_id: The broker tracks the job under this id, and drops it while an unfinished job has
             the same. For a tracked task, the default is `id`.
+        reuse: If False, a finished job keeps its `job_id` too, for as long as the broker keeps it.
         priority: From 0 to 5. On an unordered queue, higher priorities run first.
         partition: On an ordered queue, the jobs of one partition run in sequence. It replaces the
             task's key.
@@ -160,7 +163,7 @@ class Task(Generic[P, R, E]):
             headers = {**(self._options.get("headers") or {}), **headers}
         given = dict(id=id, job_id=job_id, partition=partition, priority=priority, delay=delay,
                      headers=headers, connection=connection, debounce=debounce, at=at,
-                     expires=expires, queue=queue)
+                     expires=expires, queue=queue, reuse=reuse)
         return self._with({name: value for name, value in given.items() if value is not _KEEP})
 
     def schedule(
@@ -214,6 +217,10 @@ class Task(Generic[P, R, E]):
         arguments, now, track = self._arguments(args, kwargs), time(), self._handler.stores_result
         payload: dict[str, object] = {"task": self.name, "args": arguments}
         options = {**self._options, "queue": self.queue, "partition": self._partition(arguments)}
+        if not options.pop("reuse", True):
+            if not options.get("job_id") or options.get("debounce") or options.get("id"):
+                raise ValueError("reuse=False needs a job_id, and excludes id and debounce")
+            options["id"] = f"{ONCE}{uuid4()}"
         if (at := options.pop("at", None)) is not None:
             options["delay"] = max(timestamp("at", at) - now, 0)
         # Otherwise the message's own time is right.

@@ -29,7 +29,7 @@ from .errors import (
 )
 from .handle import JobHandle, JobStatus
 from .job import Handler, Job, as_batch
-from .message import Message, NewJob, Receipt
+from .message import ONCE, Message, NewJob, Receipt
 from .middleware import run_hooks
 from .notices import NO_HOOK, SUFFIX
 from .producer import resolved
@@ -174,7 +174,8 @@ class Recorder:
         return "debounceKey" not in item and bool({message_id, job_id} & self._ids) and any(
             other.queue == item["queue"] and (
                 (other.id, other.partition) == (message_id, item.get("partition"))
-                or (job_id and other.job_id == job_id and other.state in UNFINISHED))
+                or (job_id and other.job_id == job_id and (
+                    other.state in UNFINISHED or str(message_id).startswith(ONCE))))
             for other in self.enqueued)
 
     def _add(self, item: Any, task: str | None, connection: object, depth: int = 0) -> RecordedJob:
@@ -208,10 +209,13 @@ class Recorder:
 
     def _respond(self, job: RecordedJob, kind: str, text: str) -> Any:
         """Stands in for the broker's routes of steps."""
+        name = kind in ("notice", "read") and parse_qs(text.partition("?")[2]).get("name")
         if kind == "notice":
-            return job._failed._steps.listing(self._now)
+            ended = job._failed
+            lists = [{"name": step, "created": len(each)} for step, each in ended.children.items()]
+            return {**ended._steps.listing(self._now),
+                    "children": ended._child_rows(name[0]) if name else lists}
         if kind == "read":
-            name = parse_qs(text.partition("?")[2]).get("name")
             return ({"next": None, "children": job._outcomes.get(name[0], [])} if name
                     else job._steps.listing(self._now))
         write = json.loads(text)
@@ -228,6 +232,7 @@ class Recorder:
         if write["op"] == "progress":
             job.progress = write["value"]
             return {"status": "saved"}
+        job.priority = max(job.priority, write.get("priority", 0))
         response = job._steps.write(write, self._now)
         job.failures = 0 if write.get("renew") else job.failures
         return response
@@ -246,6 +251,8 @@ class Recorder:
         if ended._notice is not notice:
             return {"status": "retried"}
         notice._compensates |= compensates
+        if compensates:
+            ended._undo()
         is_late = any((each.queue, each.job_id) == (ended.queue, ended.job_id)
                       and (each.attempts or each.waits_for or each.state not in UNFINISHED)
                       for each in self._jobs[self._jobs.index(ended) + 1:])
@@ -264,8 +271,8 @@ class Recorder:
             job.children[chunk["name"]] = [
                 self._add(item, item.get("taskName"), None, job._depth + 1) for item in job._list]
             timeout = chunk.get("timeoutMs", MAX_WAIT * 1000)
-            job._steps.add_wait({"name": chunk["name"], "join": True, "timeoutMs": timeout},
-                                self._now)
+            job._steps.add_wait({"name": chunk["name"], "join": True, "timeoutMs": timeout,
+                                 "cancelOnTimeout": chunk.get("cancelOnTimeout")}, self._now)
         return {"status": "saved", "created": len(job._list)}
 
     def _wake(self) -> None:
@@ -464,6 +471,7 @@ class _RecordedHandle(JobHandle[Any]):
             failed_step=job._steps.failed_step,
             children=count_children(job._all_children()) if job.children else None,
             job_id=job.job_id, task=job.task, compensation=job._compensation,
+            hook_state=job._notice.state if job._notice and job._notice.attempts else None,
             hook_ran=bool(job._notice and job._notice.state != "waiting")))
 
     def _listing(self) -> Future[Any]:

@@ -55,7 +55,7 @@ class RecordedJob:
     """Of its current ending, for the failure hooks."""
 
     def __post_init__(self) -> None:
-        self._steps = StoredSteps(self._join)
+        self._steps = StoredSteps(self._join, self._stop_step)
         self._origin = str(uuid4())
         self._delivery: Job | None = None
         self._overrun: str | None = None
@@ -66,6 +66,8 @@ class RecordedJob:
         """Of a notice: the job that has ended."""
         self._compensates = False
         """Of a notice: a hook that compensates has started."""
+        self._is_undone = False
+        """Its own compensation, or an ancestor, has stopped it for good."""
         self._created_at = datetime.now(timezone.utc).isoformat()
         self._copies: dict[str, RecordedJob] = {}
         """What has become of the message in each named group."""
@@ -107,12 +109,26 @@ class RecordedJob:
     def _join(self, name: str) -> dict[str, int] | None:
         if (counts := count_children(self.children[name])).unfinished:
             return None
-        self._outcomes[name] = [
+        self._outcomes[name] = self._child_rows(name)
+        return dict(zip(COUNTS, counts))
+
+    def _child_rows(self, name: str) -> list[Any]:
+        return [
             {"index": index, "queue": each.queue, "jobId": each.job_id, "outcome": each.state,
-             "result": each._failure if each.state == "dead" else each.result,
+             "state": each.state, "result": each._failure if each.state == "dead" else each.result,
              "error": each.last_error if each.state == "dead" else None}
             for index, each in enumerate(self.children[name])]
-        return dict(zip(COUNTS, counts))
+
+    def _stop_step(self, name: str) -> None:
+        for child in self.children[name]:
+            if child.state in UNFINISHED:
+                child._undo()
+
+    def _undo(self) -> None:
+        self._cancel()
+        self._is_undone = True
+        for child in self._all_children():
+            child._undo()
 
     def _due_notice(self) -> "RecordedJob | None":
         if self.state in ("dead", "cancelled") and not self._notice:
@@ -138,23 +154,30 @@ class RecordedJob:
 
     @property
     def _compensation(self) -> Literal["compensating", "compensated"] | None:
-        if not (self.state == "dead" and self._notice and self._notice._compensates):
+        if not (self.state == "dead" and self._is_undone):
             return None
-        return "compensating" if self._notice.state in UNFINISHED else "compensated"
+        hook = self._notice.state if self._notice and self._notice._compensates else None
+        return "compensating" if hook in (*UNFINISHED, "dead") else "compensated"
 
     def _revive(self, now: int, forget: Sequence[str] = (), children: bool = False,
                 restart: bool = False, force: bool = False) -> None:
-        if self._compensation == "compensating" or self._compensation and not (restart or force):
+        if self._compensation == "compensating" and self._notice and self._notice.state == "dead":
+            if not force:
+                raise BrokerError("the job's failure hook has died before it could undo the steps "
+                                  "(status 409)", 409, "conflict")
+        elif self._compensation == "compensating" or self._compensation and not (restart or force):
             raise BrokerError("a failure hook undoes the job's steps; once it has finished, retry "
                               "with restart or force (status 409)", 409, "conflict")
         if restart and self._notice and self._notice.state in ("running", "scheduled", "retrying"):
             raise BrokerError("restart the job once its hook has finished (status 409)", 409,
                               "conflict")
         if restart:
-            self._steps = StoredSteps(self._join, self._steps.restarts + 1)
+            self._steps = StoredSteps(self._join, self._stop_step, self._steps.restarts + 1)
             self.children, self.progress = {}, None
         self._steps.repair(list(forget), now)
         self.state, self.failures, self._notice = "waiting", 0, None
+        for job in (self, *self._all_children()):
+            job._is_undone = bool(job._notice and job._notice._compensates)
         for copy in self._copies.values():
             if copy.state == "dead":
                 copy._revive(now)

@@ -19,7 +19,7 @@ export interface Call<Result = unknown> {
    * Applies the schema and the middleware. `isEncrypted` is called if the child's queue may have to be created.
    * @internal
    */
-  encode(isEncrypted?: () => Promise<boolean>): Promise<Message>;
+  encode(isEncrypted?: () => Promise<boolean>, leastPriority?: number): Promise<Message>;
 }
 
 export type Calls = Iterable<Call> | (() => Iterable<Call> | PromiseLike<Iterable<Call>>);
@@ -67,6 +67,23 @@ export interface WaitOptions {
   timeoutMs?: Duration;
 }
 
+/** The options of `Job.invoke` and `Job.children`. */
+export interface JoinOptions extends WaitOptions {
+  /**
+   * The timeout cancels the unfinished children, and the wait rejects only when they have stopped. If they all complete
+   * instead, it resolves as usual.
+   */
+  cancelOnTimeout?: boolean;
+}
+
+/** The functions of `RunningJob.race`, by name. */
+export type RaceBranches = Readonly<Record<string, () => unknown>>;
+
+/** The result of `RunningJob.race`. */
+export type Winner<Branches extends RaceBranches = RaceBranches> = {
+  [Name in keyof Branches & string]: { readonly name: Name; readonly value: Awaited<ReturnType<Branches[Name]>> };
+}[keyof Branches & string];
+
 /** The result of `Job.waitForAny`. */
 export interface Signal<Name extends string = string, Value = unknown> {
   readonly name: Name;
@@ -84,12 +101,12 @@ export interface JobSteps {
   /** Calls `run` unless an earlier attempt has saved its result. Returns the result as it is after a trip through JSON. */
   step<Value>(name: string, run: () => Value | PromiseLike<Value>, options?: StepOptions): Promise<Saved<Value>>;
   /** Creates the children once, and waits until all have finished in any way. A function is not called again then. */
-  children(name: string, calls: Calls, options?: WaitOptions): Promise<Children>;
+  children(name: string, calls: Calls, options?: JoinOptions): Promise<Children>;
   /**
    * Runs a task as a child, and returns its result or rejects with a copy of its error.
    * Rejects with a `ChildFailedError` if the child has ended in another way, such as a cancellation.
    */
-  invoke<Result>(name: string, call: Call<Result>, options?: WaitOptions): Promise<Result>;
+  invoke<Result>(name: string, call: Call<Result>, options?: JoinOptions): Promise<Result>;
   /** Waits for the oldest unread message of `handle.send`, of one topic or several. */
   receive<Value = unknown, Topic extends string = string>(
     name: string,

@@ -12,7 +12,13 @@ type Send = (...request: StepRequest) => Promise<StepResponse>;
  * No child of a list starts until its last chunk has arrived. Without `asList`, which is how older libraries and
  * brokers work, each chunk starts at once, and the broker says where an earlier attempt has ended.
  */
-export async function sendChildren(send: Send, head: object, calls: Call[], asList: boolean): Promise<void> {
+export async function sendChildren(
+  send: Send,
+  head: object,
+  calls: Call[],
+  asList: boolean,
+  priority?: number,
+): Promise<void> {
   if (!calls.every((call) => typeof call?.encode === 'function')) {
     throw new StepError("a child must be the result of a task's method call");
   }
@@ -27,7 +33,7 @@ export async function sendChildren(send: Send, head: object, calls: Call[], asLi
   for (;;) {
     // A call passes the middleware once, however its chunk is split.
     while (first + encoded.length < calls.length && encoded.length < maxItems && size <= MAX_CHARACTERS) {
-      const { json } = await calls[first + encoded.length]!.encode(asList ? isEncrypted : undefined);
+      const { json } = await calls[first + encoded.length]!.encode(asList ? isEncrypted : undefined, priority);
       encoded.push(json);
       size += json.length;
     }

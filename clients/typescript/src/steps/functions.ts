@@ -9,13 +9,13 @@ import type { Attempt } from '../worker/attempt.js';
 import type { Branches } from './branches.js';
 import type { Journal } from './journal.js';
 import type { Replay } from './replay.js';
-import type { Operation } from './states.js';
+import type { Branch, Operation, Scope } from './states.js';
 
 /** How long a step may take to stop after its timeout, before the attempt ends. A guess. */
 const STOP_MS = 3000;
 
 /** The workflow's handler, or the step, whose function has led to the current call. */
-const scopes = new AsyncLocalStorage<{ job: Attempt; step?: Operation }>();
+const scopes = new AsyncLocalStorage<Scope & { job: Attempt }>();
 
 export class Functions {
   readonly #job: Attempt;
@@ -31,7 +31,7 @@ export class Functions {
   }
 
   /** Undefined outside this job's functions. In the test mode, a step's function can run another job. */
-  get scope(): { step?: Operation } | undefined {
+  get scope(): Scope | undefined {
     const scope = scopes.getStore();
     return scope?.job === this.#job ? scope : undefined;
   }
@@ -45,6 +45,10 @@ export class Functions {
 
   callHandler(handler: () => unknown): Promise<unknown> {
     return scopes.run({ job: this.#job }, async () => await handler());
+  }
+
+  callBranch(branch: Branch, run: () => unknown): Promise<unknown> {
+    return scopes.run({ job: this.#job, step: this.scope?.step, branch }, async () => await run());
   }
 
   async call<Value>(step: Operation, run: () => Value, timeoutMs?: number, willRetry = false): Promise<Awaited<Value>> {

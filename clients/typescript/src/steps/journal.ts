@@ -36,18 +36,20 @@ export class Journal {
     this.#job = job;
     this.#handler = handler;
     this.#replay = replay;
+    replay.onWithdrawn = ({ name }) => this.ahead.delete(name);
   }
 
   async load(): Promise<void> {
     const job = this.#job;
     const replay = this.#replay;
-    const { workflow, repeatsFailures } = this.#handler;
+    const { repeatsFailures } = this.#handler;
+    const { resumes } = replay.rules;
     const listing = await replay.send('read', job.dialect.listingPath);
     if (!listing) return;
     if (listing.status === 'rejected') return replay.halt(new StepError(listing.error));
     if (listing.holderCancelled) return job.interrupt('cancelled');
     job.dialect.learn(listing);
-    if (workflow && job.dialect.workflowError) return replay.halt(job.dialect.workflowError);
+    if (resumes && job.dialect.workflowError) return replay.halt(job.dialect.workflowError);
     for (const entry of listing.steps!) {
       // A failure may have been saved before the task had its option.
       const repeats = repeatsFailures && entry.kind === 'failure';
@@ -56,7 +58,7 @@ export class Journal {
     for (const pending of listing.pending ?? []) this.pending.set(pending.name, pending);
     for (const { name, parent } of this.records) {
       this.names.add(name);
-      if (workflow && !parent) this.ahead.add(name);
+      if (resumes && !parent) this.ahead.add(name);
     }
     this.lists = (listing.children as { name: string }[]).map(({ name }) => name);
   }
@@ -142,7 +144,7 @@ export class Journal {
 
   #write({ name, parent, durationMs }: Operation, fields: Fields, json: string): Promise<StepResponse | undefined> {
     const head = this.#job.dialect.head({ name, parent: parent?.name, durationMs, ...fields });
-    const tail = this.#handler.workflow && fields.kind !== 'attempt' ? RENEW : '';
+    const tail = this.#replay.rules.resumes && fields.kind !== 'attempt' ? RENEW : '';
     return this.#replay.send('write', `"op":"save",${members(head)},"value":${json}${tail}`);
   }
 }

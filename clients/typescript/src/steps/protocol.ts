@@ -32,7 +32,8 @@ export interface Wait extends Named {
 }
 
 /** The write that acknowledges a job and suspends it. A broker without workflows knows only `wait`. */
-export type Suspension = { op: 'await'; waits: Wait[]; suspend: true; timeoutMs?: number } | ({ op: 'wait' } & Wait);
+export type Suspension =
+  { op: 'await'; waits: Wait[]; suspend: true; timeoutMs?: number; priority?: number } | ({ op: 'wait' } & Wait);
 
 /** A finished step or wait. `seq` numbers them in the order in which they were written. */
 export interface Entry extends Named {
@@ -74,11 +75,11 @@ export interface StepResponse extends Partial<Entry>, Resets {
   uncertain?: string[];
   timedOut?: string[];
   /** The lists of children in a listing of steps, and otherwise a page of one list. */
-  children?: { name: string }[] | ChildRow[];
+  children?: { name: string; created?: number }[] | ChildRow[];
   next?: number | null;
 }
 
-export type ChildRow = Omit<ChildOutcome, 'state'> & { outcome: ChildOutcome['state'] };
+export type ChildRow = Omit<ChildOutcome, 'state'> & { outcome: ChildOutcome['state']; state?: string | null };
 
 /**
  * `write` and `create` have the members of a JSON object, and `read` has what follows the job's path.

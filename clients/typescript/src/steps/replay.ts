@@ -12,8 +12,9 @@ import type { Attempt } from '../worker/attempt.js';
 import { RELEASED, UNDECRYPTABLE, type Outcome } from '../worker/outcome.js';
 import type { Branches } from './branches.js';
 import { members, type Entry, type StepRequest, type StepResponse } from './protocol.js';
-import { Operation, PHASES, type Phase, type Sort, type State } from './states.js';
-import { eligible } from './waits.js';
+import type { RaceGuesser } from './race-guessing.js';
+import type { Rules } from './rules.js';
+import { Operation, PHASES, type Phase, type Scope, type Sort, type State } from './states.js';
 
 // These are guesses.
 /** How often the waits beside a running step are checked. */
@@ -30,10 +31,9 @@ export class Replay {
   readonly closed: Promise<void>;
   /** In the order in which the handler has reached them. */
   readonly operations = new Set<Operation>();
-  /** By topic, the turn in which the handler has reached its last receive. */
-  readonly receives = new Map<string, number>();
+  /** Receives each operation that never settles because its branch loses a race. */
+  onWithdrawn?: (operation: Operation) => void;
   readonly #job: Attempt;
-  readonly #isWorkflow: boolean;
   readonly #branches: Branches;
   readonly #ready: Operation[] = [];
   /** The steps that wait for the steps that their functions have left behind. */
@@ -51,9 +51,13 @@ export class Replay {
   #timer?: NodeJS.Timeout;
   #onClosed!: () => void;
 
-  constructor(job: Attempt, isWorkflow: boolean, branches: Branches) {
+  constructor(
+    job: Attempt,
+    readonly rules: Rules,
+    branches: Branches,
+    readonly guesser?: RaceGuesser,
+  ) {
     this.#job = job;
-    this.#isWorkflow = isWorkflow;
     this.#branches = branches;
     this.closed = new Promise((resolve) => (this.#onClosed = resolve));
   }
@@ -79,8 +83,9 @@ export class Replay {
     this.enter('draining');
   }
 
-  open(name: string, sort: Sort, parent?: Operation): Operation {
-    const operation = new Operation(name, sort, this.#turn, parent);
+  open(name: string, sort: Sort, scope?: Scope): Operation {
+    const parent = scope?.step;
+    const operation = new Operation(name, sort, this.#turn, parent, scope?.branch);
     this.operations.add(operation);
     if (sort === 'request') operation.order = this.#requestOrder++;
     if (parent) (parent.inner ??= []).push(operation);
@@ -106,6 +111,21 @@ export class Replay {
     }
   }
 
+  /** Drops their paused operations. Any other is dropped when it pauses. */
+  withdrawLosers(): void {
+    for (const each of this.operations) if (each.isPaused && each.branch?.hasLost) this.#withdraw(each);
+  }
+
+  #withdraw(operation: Operation): void {
+    const { state, parent } = operation;
+    if (state === 'queued') this.#queued--;
+    if (state === 'ready') this.#ready.splice(this.#ready.indexOf(operation), 1);
+    if (parent) parent.inner = parent.inner?.filter((each) => each !== operation);
+    this.operations.delete(operation);
+    this.onWithdrawn?.(operation);
+    this.schedule();
+  }
+
   /** Returns when the steps that a step's function has left behind have finished. */
   join(step: Operation): Promise<unknown> {
     this.#joining.add(step);
@@ -117,6 +137,7 @@ export class Replay {
   pause(operation: Operation, state: State, delayMs = 0): Promise<Entry | undefined> {
     operation.move(state);
     if (state === 'queued') this.#queued++;
+    if (operation.branch?.hasLost || (operation.branch?.willLose && state !== 'ready')) this.#withdraw(operation);
     this.#moves++;
     this.schedule();
     return new Promise((resolve, reject) => Object.assign(operation, { resolve, reject, dueAt: now() + delayMs }));
@@ -129,7 +150,8 @@ export class Replay {
 
   /** Returns when the handler may see an outcome. A lone one that has just been written needs no turn. */
   finish(operation: Operation, order: number, isNew = false): Promise<unknown> | undefined {
-    if (isNew && this.operations.size === 1 && !this.#immediate && this.#phase === 'open') return undefined;
+    if (isNew && this.operations.size === 1 && !operation.branch && !this.#immediate && this.#phase === 'open')
+      return undefined;
     if (operation.sort === 'request' && this.#phase === 'closed') return undefined;
     operation.order = order;
     const later = this.#ready.findIndex((each) => each.order > order);
@@ -149,7 +171,7 @@ export class Replay {
   async send(...request: StepRequest): Promise<StepResponse | undefined> {
     const response = await this.link(...request);
     const { status, error } = response;
-    const isInterrupted = status === 'lost' || (status === 'cancelled' && !this.#isWorkflow);
+    const isInterrupted = status === 'lost' || (status === 'cancelled' && !this.rules.finishesSteps);
     if (lacksKey(response)) this.halt(new WaitsForKey(), UNDECRYPTABLE);
     else if (isInterrupted) this.halt(this.#job.attemptSignal.reason);
     else if (status === 'failed') this.halt(new QueenError(error));
@@ -184,7 +206,7 @@ export class Replay {
 
   #deliverNext(): boolean {
     const isWithheld = (each: Operation) =>
-      this.#isWorkflow && (this.halted ?? (this.#job.stopping === 'cancelled' && !each.isInStep));
+      !this.rules.catchesHalts && (this.halted ?? (this.#job.stopping === 'cancelled' && !each.isInStep));
     const index = this.#ready.findIndex((each) => each.sort === 'request' || !isWithheld(each));
     if (index >= 0) this.#resume(this.#ready.splice(index, 1)[0]!, 'delivered');
     return index >= 0;
@@ -229,23 +251,23 @@ export class Replay {
     // An interrupted handler goes on until it needs an operation.
     if (!halted && paused.length > 0) return this.halt(this.#job.attemptSignal.reason);
     // A task's handler may catch the halt, and its later operations must be rejected too.
-    if (!this.#isWorkflow && paused.length > 0) return paused.forEach((each) => this.#reject(each));
-    if (ended ?? (halted && this.#isWorkflow)) this.#closeUnless(busy);
+    if (this.rules.catchesHalts && paused.length > 0) return paused.forEach((each) => this.#reject(each));
+    if (ended ?? (halted && !this.rules.catchesHalts)) this.#closeUnless(busy);
   }
 
   /** A task that has returned does not wait for its steps. */
   #closeUnless(busy: boolean): void {
-    if (!busy || (!this.#isWorkflow && this.ended === 'returned')) this.enter('closed');
+    if (!busy || (!this.rules.finishesSteps && this.ended === 'returned')) this.enter('closed');
   }
 
   /** Whether a request to stop keeps the operation from starting. */
   #isHeldBack({ state, isInStep }: Operation): boolean {
     const wouldStart = state === 'queued' || state === 'resting';
-    return this.#isWorkflow && this.#job.stopping !== undefined && !isInStep && wouldStart;
+    return this.rules.finishesSteps && this.#job.stopping !== undefined && !isInStep && wouldStart;
   }
 
   #suspendsInSteps({ state }: Operation): boolean {
-    return state === 'waiting' && !this.#isWorkflow;
+    return state === 'waiting' && this.rules.waitsInSteps;
   }
 
   /** Whether a step's function has reached an operation that does not return in this attempt. */
@@ -265,7 +287,7 @@ export class Replay {
     const idle = !busy && starting.length === 0 && !staysForRest && paused.length > 0;
     if ((idle || starting.length > 0) && this.#branches.hasUnsaved) return this.#saveFailures();
     if (starting.length > 0) return starting.forEach((each) => this.#resume(each, 'active'));
-    const waits = eligible(inState('waiting'), [...this.operations], this.receives, this.#turn);
+    const waits = this.guesser?.eligible(inState('waiting'), this.operations, this.#turn) ?? inState('waiting');
     const polled = dialect.pollable(waits);
     const hasMoved = this.#moves !== this.#movesAtPoll;
     if (polled.some(({ dueAt }) => (idle ? hasMoved : dueAt <= time))) return void this.#poll(waits);
@@ -308,7 +330,7 @@ export class Replay {
     const times = paused.filter(({ wait }) => !wait).map(({ dueAt }) => Math.ceil(Math.max(dueAt - time, 0)));
     const delayMs = times.length > 0 ? Math.min(...times) : undefined;
     const isPostponed = paused.every(({ state }) => state === 'postponed');
-    const wait = isPostponed ? undefined : this.#job.dialect.suspension(waits, delayMs);
+    const wait = isPostponed ? undefined : this.#job.dialect.suspension(waits, delayMs, this.#job.resumePriority);
     const error = new Suspended(`${this.#job.toString()} waits for ${paused.map(({ name }) => name).join(', ')}`);
     // Only an ack can hold a key, so the waits are checked again after the hold.
     const [throttled] = paused.filter(({ hold }) => hold).sort((a, b) => b.dueAt - a.dueAt);

@@ -55,6 +55,32 @@ const MOVES: Record<State, readonly State[]> = {
 };
 const PAUSED: readonly State[] = ['queued', 'resting', 'waiting', 'postponed', 'blocked', 'ready'];
 
+/** One side of `job.race`. */
+export class Branch {
+  isWithdrawn = false;
+
+  constructor(
+    readonly name: string,
+    /** An earlier attempt has saved another winner. */
+    readonly isKnownLoser: boolean,
+    readonly outer?: Branch,
+  ) {}
+
+  get hasLost(): boolean {
+    return this.isWithdrawn || (this.outer?.hasLost ?? false);
+  }
+
+  get willLose(): boolean {
+    return this.isKnownLoser || (this.outer?.willLose ?? false);
+  }
+}
+
+/** Where a call comes from. The function of a branch's step has no branch, because that step finishes whoever wins. */
+export interface Scope {
+  readonly step?: Operation;
+  readonly branch?: Branch;
+}
+
 /** A call that the handler can await. */
 export class Operation {
   /** What the last call of its function has reached. */
@@ -65,8 +91,6 @@ export class Operation {
   order = 0;
   durationMs = 0;
   wait?: Wait;
-  /** What a receive has returned to the handler. */
-  promise?: { readonly hasLost: boolean };
   /** Set if its function has thrown `Throttled`. */
   hold?: Hold;
   /** Stands in for the job's signal, in the function of a step with a timeout. */
@@ -86,6 +110,7 @@ export class Operation {
     readonly turn: number,
     /** The step in whose function it was reached. */
     readonly parent?: Operation,
+    readonly branch?: Branch,
   ) {}
 
   get state(): State {

@@ -3,21 +3,34 @@ import { setImmediate } from 'node:timers/promises';
 import { toTime, type Time } from '../durations.js';
 import { describe, isPermanent, isPostpone, QueenError, StepError, StepTimeoutError } from '../errors.js';
 import { chainOf, withAdvice, wrappedBy } from '../errors.js';
-import { toPolicy, type Handler, type Workflow } from '../job.js';
-import type { Logger } from '../logger.js';
+import { toPolicy, type Handler } from '../job.js';
+import type { Logger, Warn } from '../logger.js';
 import { checkName, toStored } from '../message.js';
 import type { Checked } from '../options.js';
 import type { Attempt } from '../worker/attempt.js';
 import { backoff, RELEASED, type Outcome } from '../worker/outcome.js';
-import type { Call, Calls, ChildCounts, Children, ReceivedMessage, Signal, StepOptions } from './api.js';
+import type {
+  Call,
+  Calls,
+  ChildCounts,
+  Children,
+  JoinOptions,
+  RaceBranches,
+  ReceivedMessage,
+  Signal,
+  StepOptions,
+  Winner,
+} from './api.js';
 import { Branches, isSaved, type Failure } from './branches.js';
 import { readOutcomes, sendChildren, toError } from './children.js';
 import { Functions } from './functions.js';
 import { Journal } from './journal.js';
 import { MAX_NAMES, MAX_WAIT_MS, START_RECORD } from './protocol.js';
 import type { Entry, Pending, StepRequest, StepResponse, Wait } from './protocol.js';
-import { WatchedPromise, watchRaces } from './races.js';
+import { RaceGuesser } from './race-guessing.js';
+import { runRace } from './races.js';
 import { Replay } from './replay.js';
+import { TASK_RULES, WORKFLOW_RULES, type Rules } from './rules.js';
 import { rebuild, toSaved, type SavedError } from './saved-error.js';
 import type { Operation } from './states.js';
 import { toSources } from './waits.js';
@@ -40,7 +53,7 @@ export class Steps {
   readonly functions: Functions;
   readonly #job: Attempt;
   readonly #handler: Handler;
-  readonly #workflow?: Workflow;
+  readonly #rules: Rules;
   readonly #log: Logger;
   readonly #journal: Journal;
   readonly #branches = new Branches((failure) => this.#journal.saveFailure(failure));
@@ -57,15 +70,16 @@ export class Steps {
   /** The reports of progress since the last completion. */
   #reports = 0;
 
-  constructor(job: Attempt, log: Logger, handler: Handler) {
+  constructor(job: Attempt, log: Logger, handler: Handler, warnOfGuess?: Warn) {
     this.#job = job;
     this.#handler = handler;
-    this.#workflow = handler.workflow;
+    this.#rules = handler.workflow ? WORKFLOW_RULES : TASK_RULES;
     this.#log = log;
-    this.replay = new Replay(job, handler.workflow !== undefined, this.#branches);
+    const guesser =
+      warnOfGuess && new RaceGuesser((text) => warnOfGuess(job.task ? `in task ${job.task}, ${text}` : text));
+    this.replay = new Replay(job, this.#rules, this.#branches, guesser);
     this.#journal = new Journal(job, handler, this.replay);
     this.functions = new Functions(job, this.replay, this.#journal, this.#branches);
-    watchRaces();
     if (job.interruption) this.interrupt();
   }
 
@@ -114,14 +128,14 @@ export class Steps {
     if (ending.status === 'completed') replay.end('returned');
     else this.#endWithFailure();
     await replay.closed;
-    if (this.#workflow) this.functions.interrupt(replay.halted?.error); // the halt has ended them at an inner step
+    if (!this.#rules.catchesHalts) this.functions.interrupt(replay.halted?.error); // the halt has ended them at an inner step
     await this.#journal.flush();
     await this.#reported; // the broker would drop progress that arrives after the ack
     if (replay.halted?.outcome) return replay.halted.outcome;
     if (job.jobId === undefined || job.interruption) return ending;
 
     // A task cannot rebuild its own classes of errors, so its replay may take another branch. The step then runs again.
-    const [left] = this.#workflow ? [] : this.#branches.unfollowed;
+    const [left] = this.#rules.keepsFailures ? [] : this.#branches.unfollowed;
     if (left && (await this.#journal.reportFailure(left.operation.name, true))) return RELEASED;
     const outcome = ending.status === 'completed' ? ending : await this.#failAt(ending, error);
     if (outcome.status === 'completed' || outcome.status === 'dlq') this.#warnOfUnreached();
@@ -141,7 +155,7 @@ export class Steps {
         } catch (error) {
           if (step.containsStop || step.overrun || this.#job.interruption) throw error;
           // The end of the attempt would interrupt the enclosing step.
-          if (isPostpone(error) && this.#workflow && step.isInStep) restMs = error.delayMs;
+          if (isPostpone(error) && !this.#rules.waitsInSteps && step.isInStep) restMs = error.delayMs;
           else if (++attempts > retries || !this.#mayRetry(error)) throw error;
           else restMs = await this.#journal.saveAttempt(step, error, attempts, backoff(backoffMs, attempts - 1));
           for (const [inner, each] of this.#reached) if (each.isWithin(step)) this.#reached.delete(inner);
@@ -159,7 +173,7 @@ export class Steps {
     this.#checkTracked();
     // In a workflow, neither a suspension nor an interruption enters a catch block.
     const check = () => {
-      if (this.#workflow) return;
+      if (!this.#rules.catchesHalts) return;
       if (replay.halted?.outcome) throw replay.halted.error;
       if (job.interruption) job.attemptSignal.throwIfAborted();
     };
@@ -196,11 +210,13 @@ export class Steps {
         new StepTimeoutError(`no message of the topic ${topics.join(' or ')} has arrived in time`),
       );
     });
-    const operation = this.#reached.get(name);
-    const promise = new WatchedPromise(message);
-    if (operation?.sort === 'receive') operation.promise ??= promise;
-    for (const each of topics) this.replay.receives.set(each, operation?.turn ?? 0);
-    return promise;
+    return this.replay.guesser?.watch(message, topics, this.#reached.get(name)) ?? message;
+  }
+
+  async race(name: string, branches: RaceBranches): Promise<Winner> {
+    const winner = await runRace(this.functions, this.replay, name, branches, this.#journal.entries.get(name)?.value);
+    await this.step(name, () => winner.name);
+    return winner;
   }
 
   async sleep(name: string, durationMs: number): Promise<void> {
@@ -218,8 +234,8 @@ export class Steps {
     });
   }
 
-  async invoke(name: string, call: Call, timeoutMs?: number): Promise<unknown> {
-    const children = await this.children(name, [call?.invoked?.() ?? call], timeoutMs);
+  async invoke(name: string, call: Call, options?: Checked<JoinOptions>): Promise<unknown> {
+    const children = await this.children(name, [call?.invoked?.() ?? call], options);
     for await (const outcome of children.total === 1 ? children.outcomes() : []) {
       if (outcome.state === 'completed') return outcome.result ?? undefined; // as from a handle
       const error = toError(name, outcome, (saved) => this.#rebuild(saved));
@@ -229,9 +245,9 @@ export class Steps {
     throw new StepError(`${name} invokes one child now, but is saved as a list of children`);
   }
 
-  async children(name: string, calls: Calls, timeoutMs?: number): Promise<Children> {
+  async children(name: string, calls: Calls, options?: Checked<JoinOptions>): Promise<Children> {
     const { kind, value } = await this.#perform(name, 'list of children', async (operation, pending) => {
-      const entry = pending ? undefined : await this.#create(operation, calls, timeoutMs);
+      const entry = pending ? undefined : await this.#create(operation, calls, options);
       return entry ?? this.#await(operation, { join: true, timeoutMs: MAX_WAIT_MS });
     });
     if (kind === 'signal') throw new StepError(`step ${name} has received a signal instead of its children`);
@@ -244,23 +260,23 @@ export class Steps {
   }
 
   /** Stores the children, or else returns the operation's entry. */
-  async #create(operation: Operation, calls: Calls, timeoutMs?: number): Promise<Entry | undefined> {
+  async #create(operation: Operation, calls: Calls, options?: Checked<JoinOptions>): Promise<Entry | undefined> {
     const { name, parent } = operation;
     const { dialect } = this.#job;
-    const length = checked(() => dialect.joinTimeout(timeoutMs));
+    const timeout = checked(() => dialect.joinTimeout(options?.timeoutMs, options?.cancelOnTimeout));
     await this.#admitWait(operation);
     const list = [...(typeof calls === 'function' ? await this.functions.call(operation, calls) : calls)];
     if (list.length === 0 && !dialect.stores('join')) return this.#journal.save(operation, NO_CHILDREN);
     const asList = dialect.stores('join') && !this.#journal.lists.includes(name);
-    const head = dialect.head({ name, parent: parent?.name, timeoutMs: length });
+    const head = dialect.head({ name, parent: parent?.name, ...timeout });
     const send = (...request: StepRequest) => this.#send(operation, ...request);
-    if (list.length > 0 || asList) await sendChildren(send, head, list, asList);
+    if (list.length > 0 || asList) await sendChildren(send, head, list, asList, this.#job.resumePriority);
     return undefined;
   }
 
   /** Gives the handler a response in its turn, so that the time that it takes cannot decide a race. */
   async #request(send: (operation: Operation) => Promise<StepResponse>, inTurn = true): Promise<StepResponse> {
-    const operation = this.replay.open('a request', 'request', this.functions.scope?.step);
+    const operation = this.replay.open('a request', 'request', this.functions.scope);
     try {
       const response = await send(operation);
       await (inTurn && !operation.isAloneInStep ? this.replay.finish(operation, operation.order) : setImmediate());
@@ -287,7 +303,7 @@ export class Steps {
         wait = this.#job.dialect.wait(name, describeWait(!pending));
       } catch (error) {
         // A task may try again with another duration, so it keeps neither the name nor the failure.
-        if (!this.#workflow) this.#reached.delete(name);
+        if (this.#rules.catchesHalts) this.#reached.delete(name);
         throw new StepError(describe(error));
       }
       if (!pending) await this.#admitWait(operation);
@@ -357,7 +373,7 @@ export class Steps {
   #reach(name: string, sort: keyof typeof KINDS): Operation | undefined {
     this.#checkTracked();
     const { scope } = this.functions;
-    if (this.#workflow && !this.#inHandler && !scope) {
+    if (!this.#rules.catchesHalts && !this.#inHandler && !scope) {
       throw new StepError('the middleware of a workflow cannot use steps');
     }
     this.#warnIfSuspended();
@@ -365,7 +381,7 @@ export class Steps {
     if (this.replay.ended && parent?.hasEnded !== false) return undefined;
     checked(() => checkName('the name of a step', name));
     if (this.#reached.has(name)) throw new StepError(`the step name ${name} is used twice in one attempt`);
-    const operation = this.replay.open(name, sort, parent);
+    const operation = this.replay.open(name, sort, scope);
     this.#reached.set(name, operation);
     this.#branches.reach(operation);
     operation.follows = this.#branches.unfollowed;
@@ -378,7 +394,7 @@ export class Steps {
 
   /** A wait that has lost a race is still pending, and nothing shows that the handler awaits something else. */
   #warnIfSuspended(): void {
-    if (!this.#workflow || !this.replay.halted?.outcome?.wait) return;
+    if (this.#rules.catchesHalts || !this.replay.halted?.outcome?.wait) return;
     this.#log.warn(`${this.#job.toString()} was suspended while it awaited something else; put that in a step`);
   }
 
@@ -389,7 +405,7 @@ export class Steps {
   /** Returns when something new may start. */
   async #admit(operation: Operation): Promise<void> {
     const { replay } = this;
-    if (!replay.isClear || operation.follows.length > 0) {
+    if (!replay.isClear || operation.branch || operation.follows.length > 0) {
       await replay.pause(operation, 'queued');
       const left = operation.follows.find(
         (failure) => failure.operation.parent === operation.parent && this.#branches.unfollowed.includes(failure),
@@ -404,7 +420,7 @@ export class Steps {
   /** No handler catches the error of a wait in a step, because it might take that for a timeout. */
   #admitWait(operation: Operation): Promise<void> {
     const { name, parent } = operation;
-    if (this.#workflow && operation.isInStep) {
+    if (!this.#rules.waitsInSteps && operation.isInStep) {
       const advice = 'because its function would run again; move the wait out of the step';
       this.replay.halt(new StepError(`step ${parent!.name} cannot wait for ${name}, ${advice}`));
     }
@@ -421,22 +437,21 @@ export class Steps {
   /** Gives the handler a new failure, which is saved only if the handler survives it. */
   async #fail(operation: Operation, cause: unknown): Promise<never> {
     const { replay } = this;
-    const workflow = this.#workflow;
     const isStopped = operation.containsStop || this.#job.interruption;
-    if (!workflow && (isStopped || isPostpone(cause) || !this.#reached.has(operation.name))) throw cause;
+    if (this.#rules.catchesHalts && (isStopped || isPostpone(cause) || !this.#reached.has(operation.name))) throw cause;
     if (isStopped) await replay.block(operation);
     if (operation.overrun) throw operation.overrun;
     if (isPostpone(cause)) {
       operation.hold = cause.hold;
       await replay.pause(operation, 'postponed', cause.delayMs);
     }
-    const value = toSaved(cause, workflow);
+    const value = toSaved(cause, this.#handler.workflow);
     const origins = this.#branches.originsOf(cause);
     await replay.finish(operation, Infinity);
     value.after = this.#seen;
     const isFinal =
       !this.#job.dialect.stores('failure') || (replay.ended && !operation.parent) || operation.parent?.hasEnded;
-    const error = workflow ? this.#rebuild(value) : cause;
+    const error = this.#rules.keepsFailures ? this.#rebuild(value) : cause;
     return this.#throw({
       operation,
       value,
@@ -447,7 +462,7 @@ export class Steps {
   }
 
   #rebuild(saved: SavedError): unknown {
-    return rebuild(saved, this.#workflow, (text) => this.#log.warn(`in ${this.#job.toString()}, ${text}`));
+    return rebuild(saved, this.#handler.workflow, (text) => this.#log.warn(`in ${this.#job.toString()}, ${text}`));
   }
 
   #throw(failure: Failure): never {
@@ -462,19 +477,20 @@ export class Steps {
 
   /** Reports the steps at which the attempt has failed, and applies the rules for a saved failure. */
   async #failAt(ending: Outcome, error: unknown): Promise<Outcome> {
-    const origins = this.#branches.originsOf(error, this.#workflow ? chainOf : wrappedBy);
+    const { keepsFailures } = this.#rules;
+    const origins = this.#branches.originsOf(error, keepsFailures ? chainOf : wrappedBy);
     const kept = this.#branches.saved.find((failure) => !origins.includes(failure));
     const { last } = this.#branches;
     // A task that turns a failure into a `Postpone`, or again and again into its own error, wants the step to run again.
     const repeats = last && (ending.status === 'postponed' ? isSaved(last) : last.state === 'stored');
-    if (repeats && !this.#workflow && origins.length === 0 && last !== this.#failureBeforeWait) origins.push(last);
+    if (repeats && !keepsFailures && origins.length === 0 && last !== this.#failureBeforeWait) origins.push(last);
     for (const failure of origins)
-      await this.#journal.reportFailure(failure.operation.name, !this.#workflow && isSaved(failure));
+      await this.#journal.reportFailure(failure.operation.name, !keepsFailures && isSaved(failure));
     if (ending.status === 'postponed') return ending;
     const child = this.#branches.childOf(error);
     const endedAt = this.#journal.unstorable ?? child ?? this.#endedAt;
     if (endedAt !== undefined) await this.#journal.reportFailure(endedAt, false);
-    if (kept && !this.#workflow && !child && ending.status === 'failed') {
+    if (kept && !keepsFailures && !child && ending.status === 'failed') {
       const advice = 'with saveFailures: false, a retry runs every failed step again';
       return {
         ...ending,
@@ -482,7 +498,7 @@ export class Steps {
       };
     }
     // Compensation may have run, and a retry would replay the same failure.
-    const isFinal = child ?? (this.#workflow && origins.some(isSaved));
+    const isFinal = child ?? (keepsFailures && origins.some(isSaved));
     return isFinal
       ? { status: 'dlq', error: ending.error, errorType: ending.errorType, result: ending.result }
       : ending;

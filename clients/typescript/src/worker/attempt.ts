@@ -12,19 +12,22 @@ import {
   type Job,
   type RunningJob,
 } from '../job.js';
-import { reject, type Logger } from '../logger.js';
-import { EMIT, PROGRESS, STEP, WAIT } from '../option-tables.js';
+import { reject, type Logger, type Warn } from '../logger.js';
+import { EMIT, JOIN, PROGRESS, STEP, WAIT } from '../option-tables.js';
 import { checkOptions, toMs } from '../options.js';
 import type {
   Call,
   Calls,
   Children,
   JobSteps,
+  JoinOptions,
   ProgressOptions,
+  RaceBranches,
   ReceivedMessage,
   Signal,
   StepOptions,
   WaitOptions,
+  Winner,
 } from '../steps/api.js';
 import { RENEW, type StepLink, type StepRequest, type StepResponse } from '../steps/protocol.js';
 import { Steps } from '../steps/steps.js';
@@ -121,6 +124,7 @@ export class Attempt implements RunningJob, BatchJob {
   readonly #link: StepLink;
   #log!: Logger;
   #handler!: Handler;
+  #warnOfGuess?: Warn;
   /** The job that stands for the call of this job's batch. */
   #call?: Attempt;
   #resets?: Resets;
@@ -175,6 +179,10 @@ export class Attempt implements RunningJob, BatchJob {
     return this.jobId !== undefined && this.task !== undefined && (this.payload as Envelope).invoked === true;
   }
 
+  get resumePriority(): number | undefined {
+    return this.#handler.workflow?.resumePriority;
+  }
+
   get enqueuedAt(): Date {
     return new Date(this.enqueued);
   }
@@ -222,10 +230,11 @@ export class Attempt implements RunningJob, BatchJob {
   }
 
   /** Must be called in the handler's process before the handler is. */
-  prepare(log: Logger, handler: Handler): void {
+  prepare(log: Logger, handler: Handler, warnOfGuess?: Warn): void {
+    this.#warnOfGuess = warnOfGuess;
     this.#log = log;
     this.#handler = handler;
-    if (handler.workflow || this.hasSteps) this.#steps = new Steps(this, log, handler);
+    if (handler.workflow || this.hasSteps) this.#steps = new Steps(this, log, handler, warnOfGuess);
   }
 
   /** Makes a request for this job's steps, and applies what the response says about the job. */
@@ -251,12 +260,20 @@ export class Attempt implements RunningJob, BatchJob {
     );
   }
 
-  children(name: string, calls: Calls, options?: WaitOptions): Promise<Children> {
-    return this.#withSteps((steps) => steps.children(name, calls, this.#timeoutOf('children', options)));
+  children(name: string, calls: Calls, options?: JoinOptions): Promise<Children> {
+    return this.#withSteps((steps) =>
+      steps.children(name, calls, checkOptions('children', options, JOIN, this.#handler.warn)),
+    );
   }
 
-  invoke<Result>(name: string, call: Call<Result>, options?: WaitOptions): Promise<Result> {
-    return this.#withSteps((steps) => steps.invoke(name, call, this.#timeoutOf('invoke', options)) as Promise<Result>);
+  invoke<Result>(name: string, call: Call<Result>, options?: JoinOptions): Promise<Result> {
+    return this.#withSteps(
+      (steps) => steps.invoke(name, call, checkOptions('invoke', options, JOIN, this.#handler.warn)) as Promise<Result>,
+    );
+  }
+
+  race<Branches extends RaceBranches>(name: string, branches: Branches): Promise<Winner<Branches>> {
+    return this.#withSteps((steps) => steps.race(name, branches) as Promise<Winner<Branches>>);
   }
 
   receive<Value, Topic extends string>(name: string, topics: Topic | readonly Topic[], options?: WaitOptions) {
@@ -333,7 +350,7 @@ export class Attempt implements RunningJob, BatchJob {
   /** A handler may await an operation long after it has failed, or never. That must not end the process. */
   #withSteps<Result>(operation: (steps: Steps) => Promise<Result>): Promise<Result> {
     if (this.#call ?? this.batch) throw new StepError('a batch handler cannot have steps or report progress');
-    const result = operation((this.#steps ??= new Steps(this, this.#log, this.#handler)));
+    const result = operation((this.#steps ??= new Steps(this, this.#log, this.#handler, this.#warnOfGuess)));
     result.catch(() => undefined);
     return result;
   }

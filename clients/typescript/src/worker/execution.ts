@@ -43,7 +43,8 @@ export function admit(
     outcome = { status: 'dlq', error: describe(error), errorType: 'InvalidPayload' };
   }
   const { hasRetryDelay = false } = settings;
-  const handler = subscription.handlerOf(task, message.data, hasRetryDelay);
+  const waitsForTask = subscription.lacksTaskOf?.(message.data) && ageOf(message) <= UNKNOWN_NOTICE_MS;
+  const handler = waitsForTask ? undefined : subscription.handlerOf(task, message.data, hasRetryDelay);
   const { retries, expiresMs } = handler?.policy ?? {};
   const envelope = (handler && subscription.taskOf ? message.data : {}) as Partial<Envelope>;
   const { enqueuedAt, expiresAt, expiresInMs } = envelope;
@@ -76,7 +77,7 @@ export function admit(
   if (message.undecryptable) return { job, outcome: UNDECRYPTABLE };
   if (!handler) return { job, outcome: outcome ?? unknownTask(subscription, message) };
   if (!isFirstStart(message)) return { job, handler };
-  if (expiresMs !== undefined && Date.now() - Date.parse(message.createdAt) > expiresMs) {
+  if (expiresMs !== undefined && ageOf(message) > expiresMs) {
     return { job, outcome: expired(`within ${expiresMs / 1000} s`) };
   }
   if (typeof expiresInMs === 'number' && Date.now() - dueAt(message) > expiresInMs) {
@@ -93,13 +94,17 @@ function dueAt({ transactionId, createdAt }: { transactionId: string; createdAt:
   return Date.parse(/@([^@]+Z)$/.exec(transactionId)?.[1] ?? createdAt);
 }
 
+function ageOf({ createdAt }: PoppedMessage): number {
+  return Date.now() - Date.parse(createdAt);
+}
+
 function expired(when: string): Outcome {
   return { status: 'dlq', error: `the job expired: it did not start ${when}`, errorType: 'Expired' };
 }
 
 /** The delay is the job's age, so it doubles each time without a counter. */
-function unknownTask({ noticesOf }: Subscription, { createdAt }: PoppedMessage): Outcome {
-  const ageMs = Date.now() - Date.parse(createdAt);
+function unknownTask({ noticesOf }: Subscription, message: PoppedMessage): Outcome {
+  const ageMs = ageOf(message);
   if (noticesOf !== undefined && ageMs > UNKNOWN_NOTICE_MS) return COMPLETED;
   const delayMs = Math.min(Math.max(ageMs, UNKNOWN_DELAY_MS.min), UNKNOWN_DELAY_MS.max);
   return { status: 'postponed', delayMs, errorType: UNKNOWN_TASK };
@@ -116,13 +121,13 @@ export function execute(app: Internals, job: Attempt, handler: Handler, done: Do
 
 /** Calls a handler through the middleware. A callback reports the end one microtask sooner than a promise would. */
 export function callHandler(
-  { registry: { aroundRun }, producer, log }: Internals,
+  { registry: { aroundRun }, producer, log, warnOfGuess }: Internals,
   job: Attempt,
   handler: Handler,
   done: Done,
 ): void {
   const { workflow } = handler;
-  job.prepare(log, handler);
+  job.prepare(log, handler, warnOfGuess);
   const end: Done = (ending, error) => {
     if (job.steps) void job.steps.finish(ending, error).then((outcome) => done(outcome, error));
     else done(ending, error);

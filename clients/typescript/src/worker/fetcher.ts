@@ -121,7 +121,11 @@ export class Fetcher {
       batch,
       partitions: Math.min(batch, settings.keyed || limited || subscription.hasBatches ? MAX_POP : MAX_PARTITIONS),
       leaseSeconds: Math.min(settings.leaseTime, MAX_LEASE_SECONDS),
-      waitMs: this.#drain ? DRAIN_WAIT_MS : WAIT_MS,
+      // A pop that outlasts a lease in an outage would take a workflow's job before its save.
+      waitMs: Math.min(
+        this.#drain ? DRAIN_WAIT_MS : WAIT_MS,
+        subscription.hasWorkflows ? 250 * Math.min(settings.leaseTime, MAX_LEASE_SECONDS) : Infinity,
+      ),
     };
   }
 

@@ -15,7 +15,7 @@ log = logging.getLogger(__name__)
 # Seconds; all are guesses.
 _WARNING_INTERVAL = 60
 _UNKNOWN_DELAYS = (5, 300)  # the shortest and the longest, for the job of an unknown task
-_MAX_NOTICE_AGE = 86_400  # after which the notice of an unknown task is dropped
+_MAX_NOTICE_AGE = 86_400  # after which the notice of an unknown task gets only the App's hooks
 
 
 class Admission:
@@ -30,8 +30,9 @@ class Admission:
             return RELEASED
         if job.undecryptable:
             return UNDECRYPTABLE
+        may_wait = self._subscription.source is not None and job.time_in_queue <= _MAX_NOTICE_AGE
         try:
-            handler = self._subscription.route(job.payload)
+            handler = self._subscription.route(job.payload, may_wait)
         except PermanentError as error:
             return failed(job, str(error), "InvalidPayload", permanent=True)
         except UnknownTask as error:

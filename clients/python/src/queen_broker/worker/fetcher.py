@@ -88,9 +88,13 @@ class Fetcher:
             self.empty_after = idle_after
             state.notify()
 
-    async def _fetch(self, wait: int) -> None:
+    async def _fetch(self, wait: float) -> None:
         with self._pop() as pop:
-            query = {**pop, **self._pool.subscription.start, "wait": "true", "timeout": wait * 1000}
+            if any(each.is_workflow for each in self._pool.subscription.handlers.values()):
+                # A pop that outlasts a lease in an outage would take its job before the save.
+                wait = min(wait, pop["leaseSeconds"] / 4)
+            query = {**pop, **self._pool.subscription.start, "wait": "true",
+                     "timeout": round(wait * 1000)}
             if group := self._pool.subscription.group:
                 query["consumerGroup"] = group
             response = await self._state.transport.request(

@@ -92,7 +92,7 @@ class StepRequests:
         elif kind == "notice":  # the steps of the job that has ended
             queue, job_id, uid = (str(job.payload.get(key)) for key in ("queue", "jobId", "uid"))
             path = f"{job_path(queue, job_id)}/{text}&uid={quote(uid)}"
-            self._state.spawn(send(path, None, "steps"))
+            self._state.spawn(send(path, None, "children"))
         elif kind == "overrun":
             for each in self.on_overrun:
                 each(job, text)

@@ -1,12 +1,15 @@
-"""Chooses the receives that may take a message, so that the loser of a race takes none."""
+"""Guesses which receives have lost a race that does not use `Job.race`, so that they take no
+message. `App(guess_races=False)` switches this off."""
 import asyncio
+from collections.abc import Callable
 from typing import Any
 
 from .states import Operation
 
 
-class Receives:
-    def __init__(self) -> None:
+class RaceGuesser:
+    def __init__(self, warn: Callable[[str], None]) -> None:
+        self._warn = warn
         self._turns: dict[str, int] = {}
         """By topic, the turn in which the handler has reached its last receive."""
         self._was_awaited: dict[Operation, bool] = {}
@@ -14,7 +17,7 @@ class Receives:
 
     def add(self, receive: Operation, topics: list[str]) -> None:
         self._turns |= dict.fromkeys(topics, receive.turn)
-        if receive.task:
+        if receive.task and not receive.branch:
             self._was_awaited[receive] = False
 
     def discard(self, operation: Operation) -> None:
@@ -29,7 +32,7 @@ class Receives:
     def eligible(
         self, waits: list[Operation], operations: list[Operation], turn: int
     ) -> list[Operation]:
-        """Returns the waits that the broker may finish now, oldest first.
+        """Returns the waits that the broker may finish now.
 
         A receive has lost if its task was awaited, and no longer is. If only losers are left, the
         handler must be waiting for them in some other way.
@@ -40,16 +43,20 @@ class Receives:
         topics, it also takes none while the handler has a later wait.
         """
         has_work = any(each.state != "waiting" for each in operations)
-        waits = [each for each in waits if not self._has_lost(each)] or waits
-        latest = max((each.turn for each in waits), default=0)
+        awaited = [each for each in waits if not self._has_lost(each)] or waits
+        latest = max((each.turn for each in awaited), default=0)
 
         def may_finish(wait: Operation) -> bool:
-            if wait.sort != "receive" or wait.turn == turn or wait.parent:
+            if wait.sort != "receive" or wait.turn == turn or wait.parent or wait.branch:
                 return True
             is_replaced = all(self._turns[topic] > wait.turn for topic in wait.wait["topics"])
             return not has_work and not (is_replaced and latest > wait.turn)
 
-        return sorted(filter(may_finish, waits), key=lambda each: each.number)
+        chosen = list(filter(may_finish, awaited))
+        if len(chosen) < len(waits):
+            self._warn("a receive seems to have lost a race, and takes no message; write the race "
+                       "with job.race, and pass guess_races=False to the App")
+        return chosen
 
     def _has_lost(self, wait: Operation) -> bool:
         return self._was_awaited.get(wait, False) and not _is_awaited(wait.task)

@@ -1,0 +1,116 @@
+"""What holds between a workflow, its children and its hooks."""
+from support.flows import FlowScenario, also
+from support.programs import HOUR, attempt, bug, children, invoke, nap, race, receive, step, wait
+
+DIES = bug("dies", fatal=True)
+
+
+def child(name: str, *program: object, **options: object) -> dict[str, object]:
+    return invoke(name, task="child", program=program, shares=True, options=options)
+
+
+class Saga(FlowScenario):
+    def setUp(self) -> None:
+        self.own_app().add_saga()
+        self.worker = self.app.start() if self.captured else self.app.work()
+
+
+@also(captured=True)
+class Children(Saga):
+    def test_a_hook_sees_its_children_and_none_goes_on(self) -> None:
+        flow = self.submit(invoke("row"), child("pay", child("inner", wait("never")), timeoutMs=50))
+        flow.error()
+        self.assertEqual(flow.wait("compensated")[0]["children"],
+                         {"row": ["completed", 2], "pay": ["cancelled", None]})
+
+    def test_a_timeout_cancels_the_children_only_on_request(self) -> None:
+        for cancels in (True, False):
+            job_id = f"cancels {cancels}"
+            rows = children("rows", 1, task="child", program=[wait("never", HOUR)],
+                            childOptions={"0": {"jobId": job_id}},
+                            options={"timeoutMs": 50, "cancelOnTimeout": cancels})
+            self.assertEqual(self.submit(attempt([rows])).result(),
+                             [["caught", "StepTimeoutError", []]])
+            state = self.app.client.job("status", job_id, queue=self.app.queue)["value"]["state"]
+            self.assertEqual(state == "cancelled", cancels)
+
+    def test_a_job_id_without_reuse_runs_once(self) -> None:
+        flow = self.submit(step("pay"), reuse=False)
+        flow.result()
+        again = {"task": "workflow", "jobId": flow.id, "args": {"program": [step("pay")]}}
+        self.assertTrue(self.app.client.send([{**again, "reuse": False}])[0]["duplicate"])
+        self.assertEqual((flow.status()["state"], flow.effects()), ("completed", ["pay"]))
+        self.assertFalse(self.app.client.send([again])[0]["duplicate"])
+
+
+class Compensation(Saga):
+    def test_a_hook_waits_for_a_grandchild_that_is_charging(self) -> None:
+        flow = self.submit(child("pay", child("inner", step("charge", "deaf"))))
+        flow.wait("ran", name="charge")
+        flow.call("cancel")
+        self.submit(DIES).wait("compensated")  # its notice is the later one
+        self.assertEqual(flow.find("compensated"), [])
+        flow.open("charge#1")
+        flow.wait("compensated")
+        events = [each["event"] for each in self.app.events.of(flow.id)]
+        self.assertLess(events.index("left"), events.index("compensated"))
+
+    def test_no_replay_or_seek_revives_what_was_undone(self) -> None:
+        flow = self.submit(child("pay", step("charge", "permanent")), step("ship"))
+        flow.reaches(compensation="compensated")
+        self.app.replay_dead_letters()
+        self.app.seek_to_start()
+        self.submit().result()
+        self.app.until(lambda: self.app.broker.depth(self.app.queue) == (0, 0))
+        self.assertEqual(flow.effects(), ["charge"])
+        flow.call("retry", restart=True)
+        flow.result()
+        self.assertEqual(flow.effects(), ["charge", "charge", "ship"])
+
+    def test_a_dead_hook_has_not_compensated(self) -> None:
+        flow = self.submit(step("charge"), nap(), DIES)
+        flow.open("hook breaks")
+        flow.wake().reaches(hookState="dead", compensation="compensating")
+        self.assertIn("replay or delete its notice", flow.try_call("retry", restart=True)["text"])
+        flow.open("hook mended")
+        self.app.replay_dead_letters("$failures")
+        flow.reaches(hookState="completed", compensation="compensated")
+        flow.call("retry", restart=True)
+        flow.wake().result()
+
+    def test_a_worker_that_lacks_the_task_leaves_its_notice(self) -> None:
+        flow = self.submit(nap())
+        flow.suspended()
+        self.worker.stop()
+        stranger = self.app.work_without_tasks()
+        stranger.job("cancel", flow.id, queue=self.app.queue)
+        self.app.events.wait_for_log("unknown task workflow")
+        stranger.stop()
+        self.assertEqual(self.app.events.find("hook"), [])
+        self.app.work()
+        flow.wait("compensated")
+
+
+class Resuming(FlowScenario):
+    def test_workflows_that_have_begun_can_go_first(self) -> None:
+        self.own_app().tasks["workflow"]["resumePriority"] = 1
+        flows = self.app.submit_all([[step("one", delayMs=20), invoke("row"), step("two")]] * 400)
+        self.app.work(concurrency=1)
+        self.app.events.wait("ran", name="two")
+        self.assertLess(len(self.app.events.find("ran", name="one")), len(flows))
+
+    def test_jobs_that_the_previous_release_has_suspended_resume(self) -> None:
+        self.own_app().add_saga()
+        flow = self.submit(
+            attempt([step("card", "declined")], [child("pay", step("wallet"))]),
+            race([receive("early", "vote")], [step("quick")], direct=True), nap(),
+            receive("late", "vote", 0))
+        old = self.app.work(released="0.3.0")
+        flow.wait("reached", name="nap")
+        flow.suspended()
+        old.stop()
+        flow.call("send", "vote", 1)
+        flow.signal("nap")
+        self.app.work()
+        self.assertEqual(flow.result()[1:], [[1, ["quick#1"]], None, ["vote", 1]])
+        self.assertEqual(flow.effects(), ["card", "wallet", "quick"])

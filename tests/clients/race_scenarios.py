@@ -1,0 +1,64 @@
+"""`job.race`, in an App that guesses no races."""
+from support.flows import FlowScenario, also
+from support.programs import (
+    DAY, attempt, bug, first, invoke, loop, nap, race, receive, sleep, step, wait,
+)
+
+UNREAD = receive("late", "vote", 0)
+
+
+@also(plain=True, captured=True)
+class Races(FlowScenario):
+    guesses = False
+
+    def test_a_loser_takes_no_message_however_it_is_nested(self) -> None:
+        loser = [receive("early", "vote"), step("never")]
+        for branch in (loser, [attempt(loser)], [first("inner", a=loser, b=[sleep("long", DAY)])]):
+            flow = self.submit(first("race", vote=branch, go=[wait("go")]), nap(), UNREAD)
+            flow.suspended()
+            flow.signal("go", 1)
+            flow.suspended("nap")
+            flow.call("send", "vote", "yes")
+            self.assertEqual(flow.wake().result(), [["go", [1]], None, ["vote", "yes"]])
+            self.assertEqual(flow.effects(), [])
+
+    def test_only_the_winner_takes_one_of_two_waiting_messages(self) -> None:
+        flow = self.submit(
+            nap(), loop(2, first("race", a=[receive("a", "a")], b=[receive("b", "b")])))
+        flow.call("send", "a", 1)
+        flow.call("send", "b", 2)
+        self.assertCountEqual(flow.wake().result()[1], [[["a", [["a", 1]]]], [["b", [["b", 2]]]]])
+
+    def test_the_winner_stays_through_replays_and_retries(self) -> None:
+        flow = self.submit(
+            first("race", a=[step("one"), wait("a"), step("never")], b=[wait("b"), step("two")]),
+            nap(), bug("once"))
+        flow.suspended()
+        flow.signal("b", 2)
+        flow.suspended("nap")
+        flow.signal("a", 1)
+        self.assertEqual(flow.wake().result()[0], ["b", [2, "two#1"]])
+        self.assertEqual(flow.effects(), ["one", "two"])
+
+    def test_an_error_ends_the_race_and_withdraws_the_others(self) -> None:
+        racing = first("race", a=[receive("early", "vote")], b=[step("card", then="declined")])
+        flow = self.submit(attempt([racing]), nap(), UNREAD)
+        flow.suspended("nap")
+        flow.call("send", "vote", 1)
+        self.assertEqual(flow.wake().result(),
+                         [["caught", "Declined card#1 402", []], None, ["vote", 1]])
+        self.assertEqual(flow.effects(), ["card"])
+
+    def test_a_child_can_win_in_a_workflow_and_in_a_task(self) -> None:
+        for task in ("workflow", "task"):
+            flow = self.submit(first("race", a=[sleep("day", DAY)], b=[invoke("row")]), task=task)
+            self.assertEqual(flow.result(), [["b", [2]]])
+
+    def test_a_race_without_branches_is_an_error(self) -> None:
+        self.assertIn("the race empty needs", self.submit(first("empty")).error())
+
+
+class Guessing(FlowScenario):
+    def test_a_guess_logs_a_warning(self) -> None:
+        self.submit(race([receive("early", "vote")], [step("quick")], direct=True), nap())
+        self.app.events.wait_for_log("job.race")
