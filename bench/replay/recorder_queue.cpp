@@ -167,6 +167,9 @@ void Recorder::read_workers() {
                     pool.slots = std::min(
                         pool.slots + queues.at(k)["slots"].integer().value_or(share), kMaxSlots);
                     ++pool.processes;
+                    if (worker["sharesSlots"].boolean() == true) {
+                        recording_.unmodelled.insert("shared slots");
+                    }
                 }
             }
         }

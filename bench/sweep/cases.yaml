@@ -451,6 +451,10 @@ cases:
   - {request: DELETE /api/v1/resources/queues/small/holds/a, before: [*jobs, *hold_key], after: [*drop]}
   - {request: 'POST /api/v1/resources/queues/small/purge-key {"key":"Default"}', before: [*small], after: [*drop]}
   - {request: POST /api/v1/resources/queues/small/remove-waiting, before: [*jobs, *job], after: [*drop]}
+  - {request: POST /api/v1/resources/queues/small/find-jobs, before: [*jobs, *job], after: [*drop]}
+  - request: 'POST /api/v1/resources/queues/small/remove-matching {"taskName":""}'
+    before: [*jobs, *job]
+    after: [*drop]
   - {request: GET /api/v1/resources/queues/main/counts, linear: *queue}
   - request: &declaration POST /api/v1/declarations {"queue":"small","owner":"shop","options":{"retryLimit":3}}
     before: [*jobs]

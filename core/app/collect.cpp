@@ -188,9 +188,10 @@ void collect_cluster(Page& page, const broker::ClusterMetrics& figures) {
         page.add(m::kClusterAcks, {kCluster, result}, count(std::string(kAckName).append(result)));
     }
     page.add(m::kClusterDbErrors, {kCluster}, count(kDbErrorsName));
-    for (const auto& [queue, reason, task, error_type, tenant] : figures.conditions) {
+    for (const auto& [queue, reason, task, error_type, tenant, level] : figures.conditions) {
         page.add(m::kQueueCondition,
-                 {queue, reason, tenant, reason == "failing" ? "" : std::string_view(task)}, 1);
+                 {queue, reason, tenant, reason == "failing" ? "" : std::string_view(task), level},
+                 1);
         if (reason == "failing") {
             page.add(m::kTaskFailing, {queue, task, error_type}, 1);
         }
@@ -198,6 +199,7 @@ void collect_cluster(Page& page, const broker::ClusterMetrics& figures) {
     for (const auto& [state, workers] : figures.workers) {
         page.add(m::kWorkers, {state}, number(workers));
     }
+    page.add(m::kOldestSnapshot, seconds(figures.oldest_snapshot));
     if (!figures.age) {
         return; // nobody has made statistics yet: zeros would say that there is nothing
     }

@@ -96,7 +96,9 @@ queen_library(broker
     jobs/backlog.cpp
     jobs/checks.cpp
     jobs/children.cpp
+    jobs/find_jobs.cpp
     jobs/many_jobs.cpp
+    jobs/payload_scan.cpp
     jobs/notices.cpp
     jobs/repair.cpp
     jobs/steps.cpp

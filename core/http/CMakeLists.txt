@@ -61,6 +61,7 @@ queen_library(http
     admin/groups_reader.cpp
     admin/deliveries_handler.cpp
     admin/limits_handler.cpp
+    admin/find_jobs_handler.cpp
     admin/many_jobs_handler.cpp
     admin/messages_handler.cpp
     admin/resources_handler.cpp

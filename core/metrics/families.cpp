@@ -69,6 +69,7 @@ constexpr std::array kAll{
     &kSuspendedAge,
     &kWorkers,
     &kStatisticsAge,
+    &kOldestSnapshot,
     &kPopMaintenance,
     &kPushMaintenance,
     &kSpoolPending,

@@ -48,6 +48,14 @@ groups:
           summary: The database disk of {{ $labels.instance }} will be full within six hours.
           description: Enlarge the disk, enable retention or delete queues.
 
+      - alert: QueenOldSnapshot
+        expr: max by (job) (last_over_time(queen_db_oldest_snapshot_seconds[2m])) > 300
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: A transaction holds back vacuum, so jobs become slower.
+          description: Run `queenctl doctor` to find its session, and end it.
+
       - alert: QueenLogLinesDropped
         expr: increase(queen_log_dropped_lines_total[15m]) > 0
         labels: {severity: warning}
@@ -108,11 +116,20 @@ groups:
 
       # The broker has already waited for at least five minutes, or for the queue's toleratedWaitSeconds.
       - alert: QueenTaskStalled
-        expr: max by (job, tenant, queue, task) (max_over_time(queen_queue_condition{reason="stalled"}[2m]))
+        expr: max by (job, tenant, queue, task) (max_over_time(queen_queue_condition{reason="stalled", level!="warning"}[2m]))
         for: 3m
         labels: {severity: critical}
         annotations:
           summary: Jobs of {{ $labels.queue }} are waiting, and none finishes.
+          description: *why
+
+      # Some jobs hang, keep being postponed or wait behind a failing one, and the queue's other work goes on.
+      - alert: QueenJobsStuck
+        expr: max by (job, tenant, queue, task) (max_over_time(queen_queue_condition{reason="stalled", level="warning"}[2m]))
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: Some jobs of {{ $labels.queue }} do not finish.
           description: *why
 
       # The task that has become slower can change, and must not restart `for`.

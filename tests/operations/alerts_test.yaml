@@ -435,3 +435,28 @@ tests:
       - eval_time: 30m
         expr: count by (alertname, group) (ALERTS)
         exp_samples: [{labels: '{alertname="QueenConsumerLag", group="audit"}', value: 1}]
+
+  - name: an old snapshot and a stall beside other work are warnings
+    interval: 1m
+    input_series:
+      - series: queen_db_oldest_snapshot_seconds{job="queen", instance="a"}
+        values: 0+60x10
+      - series: queen_queue_condition{job="queen", instance="a", queue="q", reason="stalled", level="warning"}
+        values: 1x10
+    alert_rule_test:
+      - {eval_time: 10m, alertname: QueenTaskStalled, exp_alerts: []}
+      - {eval_time: 5m, alertname: QueenOldSnapshot, exp_alerts: []}
+      - eval_time: 10m
+        alertname: QueenJobsStuck
+        exp_alerts:
+          - exp_labels: {job: queen, queue: q, severity: warning}
+            exp_annotations:
+              summary: Some jobs of q do not finish.
+              description: Run `queenctl why 'q'`.
+      - eval_time: 10m
+        alertname: QueenOldSnapshot
+        exp_alerts:
+          - exp_labels: {job: queen, severity: warning}
+            exp_annotations:
+              summary: A transaction holds back vacuum, so jobs become slower.
+              description: Run `queenctl doctor` to find its session, and end it.

@@ -15,12 +15,13 @@ std::optional<Rate> Rate::parse(std::string_view text) {
     }
     const std::string unit(text.substr(slash + 1));
     const auto count = settings::parse_whole(text.substr(0, slash));
-    const auto period = settings::parse_duration(unit.size() == 1 ? "1" + unit : unit);
-    if (!count || *count < 1 || *count > 1'000'000 || !period || *period < 1s ||
-        *period > 30 * 24h || *period % 1s != 0s) {
+    const auto period =
+        settings::parse_duration(unit.size() == 1 || unit == "ms" ? "1" + unit : unit);
+    if (!count || *count < 1 || *count > 1'000'000 || !period || *period < 1ms ||
+        *period > 30 * 24h || *period % 1ms != 0s) {
         return std::nullopt;
     }
-    return Rate{*count, std::chrono::floor<std::chrono::seconds>(*period)};
+    return Rate{*count, std::chrono::floor<std::chrono::milliseconds>(*period)};
 }
 
 std::string Rate::text() const {

@@ -11,7 +11,7 @@ namespace queen::conformance {
 
 struct Rate {
     std::int64_t count = 0; ///< 0 for no limit
-    std::chrono::seconds period{1};
+    std::chrono::milliseconds period{1'000};
 
     /// Reads "100/m", "5/10s", or "" for none.
     static std::optional<Rate> parse(std::string_view text);

@@ -2,6 +2,7 @@
 
 #include "base/json/json.hpp"
 #include "broker/push/encryption.hpp"
+#include "model/argument_filter.hpp"
 #include "model/encryption.hpp"
 #include "model/headers.hpp"
 #include "model/job_fields.hpp"
@@ -22,9 +23,12 @@ struct ListedJobRow {
 };
 
 const store::Query<std::vector<ListedJobRow>(store::Tenant, store::Text queue, JobSelection,
-                                             std::optional<std::string> after, std::int32_t limit)>
-    kListAllJobs{"list_all_jobs", "select * from queen.list_all_jobs_v1($1, $2, $3, $4, $5)",
+                                             std::optional<std::string> after, std::int32_t limit,
+                                             bool finished)>
+    kListAllJobs{"list_all_jobs", "select * from queen.list_all_jobs_v1($1, $2, $3, $4, $5, $6)",
                  store::kRead};
+const store::Query<std::optional<std::string>(store::Tenant, store::Text queue)> kCountAllJobs{
+    "count_all_jobs", "select queen.count_all_jobs_v1($1, $2)", store::kRead};
 
 /// Reads the payloads of a page. It must be given every row, in order.
 class ListedPayloads {
@@ -33,6 +37,7 @@ public:
 
     /// @return nullopt if the payload is gone, corrupt or undecryptable. Valid until the next call.
     std::optional<Content> read(const ListedJobRow& row) {
+        transaction_id_ = {};
         if (row.segment && row.frame) {
             if (row.stored) {
                 const Decoded& added = segments_.emplace_back(decode_segment(*row.stored));
@@ -41,6 +46,7 @@ public:
             const Decoded& segment = segments_.at(static_cast<std::size_t>(*row.segment));
             const Frame* frame =
                 segment ? (*segment)->at(static_cast<std::size_t>(*row.frame)) : nullptr;
+            transaction_id_ = frame != nullptr ? frame->transaction_id : "";
             return frame != nullptr ? open(frame->payload, frame->encrypted) : std::nullopt;
         }
         if (!row.stored) {
@@ -54,6 +60,8 @@ public:
         return open(unpacked_, row.encrypted == true);
     }
 
+    /// Of the last row, if its payload is in a segment.
+    std::string_view transaction_id() const noexcept { return transaction_id_; }
     bool is_full() const noexcept { return bytes_ >= kMaxListedBytes; }
 
 private:
@@ -68,18 +76,20 @@ private:
     const Cipher* cipher_;
     std::vector<Decoded> segments_;
     std::string unpacked_, decrypted_;
+    std::string_view transaction_id_;
     std::size_t bytes_ = 0;
 };
 
-/// @param job a JSON object that has members
-std::string with_task_and_data(std::string job, std::string_view task,
-                               const std::optional<Content>& content) {
-    job.back() = ',';
-    job.append(R"("taskName":)").append(task.empty() ? "null" : json::quoted(task));
-    if (content) {
-        job.append(R"(,"data":)").append(content->payload);
-    }
-    return job + '}';
+/// A producer need not name the task outside the payload.
+std::string task_of(const Content& content) {
+    std::string named = JobFields::of_members(content.options).task;
+    return named.empty() ? ArgumentFilter().match(content.payload).value_or("") : named;
+}
+
+bool has_tracked_filter(const JobPage& page) {
+    const JobSelection& wanted = page.selection;
+    return wanted.partition || wanted.error_type || wanted.error || wanted.error_place ||
+           wanted.id_prefix || wanted.from_at || wanted.to_at || page.parent_id || page.waits_for;
 }
 
 std::string write_listed_jobs(const std::vector<ListedJobRow>& rows, const JobPage& page,
@@ -96,10 +106,10 @@ std::string write_listed_jobs(const std::vector<ListedJobRow>& rows, const JobPa
             break;
         }
         const auto content = payloads.read(row);
-        const std::string task =
-            row.task.value_or(content ? JobFields::of_members(content->options).task : "");
+        const std::string task = row.task.value_or(content ? task_of(*content) : "");
         if (page.selection.task.value_or(task) == task) {
-            out.raw(with_task_and_data(*row.job, task, content));
+            out.raw(with_message(
+                *row.job, {task, content ? content->payload : "", payloads.transaction_id()}));
             ++listed;
         }
         if (listed == page.limit || payloads.is_full()) {
@@ -112,15 +122,34 @@ std::string write_listed_jobs(const std::vector<ListedJobRow>& rows, const JobPa
 
 } // namespace
 
-Task<Report> list_all_jobs(Engine& engine, const JobPage& page) {
-    const JobSelection& wanted = page.selection;
-    if (wanted.partition || wanted.error_type || wanted.error || wanted.error_place ||
-        wanted.id_prefix || wanted.from_at || wanted.to_at || page.parent_id || page.waits_for) {
+std::string with_message(std::string job, const ListedMessage& message) {
+    job.back() = ',';
+    // Inside a string, these quotes would be escaped.
+    if (!message.transaction_id.empty() && job.find(R"("transactionId":)") == std::string::npos) {
+        job.append(R"("transactionId":)").append(json::quoted(message.transaction_id)).append(",");
+    }
+    job.append(R"("taskName":)").append(message.task.empty() ? "null" : json::quoted(message.task));
+    if (!message.payload.empty()) {
+        job.append(R"(,"data":)").append(message.payload);
+    }
+    return job + '}';
+}
+
+Task<Report> count_all_jobs(Engine& engine, const JobPage& page) {
+    if (has_tracked_filter(page) || page.selection.state || page.selection.task) {
+        co_return fail(Errc::invalid_argument, "the count of all jobs takes no filter");
+    }
+    QUEEN_RETURN(engine.database.run(kCountAllJobs(page.tenant, page.queue).owned_by(page.tenant)));
+}
+
+Task<Report> list_all_jobs(Engine& engine, const JobPage& page, bool finished) {
+    if (has_tracked_filter(page)) {
         co_return fail(Errc::invalid_argument, "with all, the only filters are state and taskName");
     }
-    QUEEN_TRY(const auto rows, engine.database.run(kListAllJobs(page.tenant, page.queue, wanted,
-                                                                page.after, page.limit)
-                                                       .owned_by(page.tenant)));
+    QUEEN_TRY(const auto rows,
+              engine.database.run(kListAllJobs(page.tenant, page.queue, page.selection, page.after,
+                                               page.limit, finished)
+                                      .owned_by(page.tenant)));
     std::optional<std::string> body;
     if (!rows.empty()) {
         body = write_listed_jobs(rows, page, engine.encryption.cipher());

@@ -1,5 +1,6 @@
 #include "broker/jobs/steps.hpp"
 
+#include "base/json/json.hpp"
 #include "broker/ack/cursor_acks.hpp"
 #include "broker/ack/failed_messages.hpp"
 #include "broker/ack/logged_acks.hpp"
@@ -7,6 +8,7 @@
 #include "broker/jobs/stored_value.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/push/encryption.hpp"
+#include "broker/stats/event_reporter.hpp"
 #include "broker/timers/timers.hpp"
 #include "model/names.hpp"
 #include "store/database.hpp"
@@ -31,6 +33,9 @@ struct RecordRow {
     SagaFacts saga;
     std::optional<StepRecord> record;
 };
+struct TaskOfJob {
+    std::string queue, task;
+};
 struct Signalled {
     bool stored;
     std::optional<std::string> error;
@@ -40,6 +45,8 @@ const Query<std::vector<StepRow>(Tenant, std::vector<StepArgument>)> kWriteSteps
     "write_steps",
     "select * from queen.write_steps_v2($1, $2)" QUEEN_REPLICATED,
     {.lane = Lane::ack, .growth = Growth::dead_letters}};
+const Query<std::optional<TaskOfJob>(Uuid partition, Offset)> kTaskOfJob{
+    "task_of_job", "select * from queen.task_of_job_v1($1, $2)", {.lane = Lane::ack}};
 const Query<std::optional<Signalled>(Tenant, Text queue, Text id, Text name, Bytea, bool encrypted)>
     kSignalJob{"job_signal",
                "select * from queen.signal_job_v1($1, $2, $3, $4, $5, $6)" QUEEN_REPLICATED,
@@ -96,6 +103,11 @@ public:
         for (StepRow& row : rows) {
             read(row);
         }
+        for (std::size_t i = 0; i < requests_.size(); ++i) {
+            if (requests_[i].kind == "attempt" && results_[i].status == "saved") {
+                QUEEN_RUN(count_failure(requests_[i]));
+            }
+        }
         co_return std::move(results_);
     }
 
@@ -121,6 +133,21 @@ private:
         }
         arguments_.push_back(std::move(argument));
         positions_.push_back(i);
+        co_return {};
+    }
+
+    /// A step that is retried by itself sends no ack that would count its failure.
+    Task<Result<void>> count_failure(const StepRequest& attempt) {
+        QUEEN_TRY(const auto job,
+                  engine_.database.run(
+                      kTaskOfJob(attempt.partition_id, attempt.offset).owned_by(tenant_)));
+        const auto error = json::Document::parse(attempt.value);
+        if (job && error) {
+            const std::string_view type = error->root()["classes"].at(0).string();
+            metrics::TaskBatch batch;
+            batch[{job->task, check_name("errorType", type) ? type : ""}].failed = 1;
+            engine_.events.tasks().add(tenant_, job->queue, batch);
+        }
         co_return {};
     }
 

@@ -50,8 +50,10 @@ ClusterMetricsCache::Snapshot parse(std::string_view text) {
                                        std::string(conditions.at(i)["reason"].string()),
                                        std::string(conditions.at(i)["task"].string()),
                                        std::string(conditions.at(i)["errorType"].string()),
-                                       std::string(conditions.at(i)["tenant"].string())});
+                                       std::string(conditions.at(i)["tenant"].string()),
+                                       std::string(conditions.at(i)["level"].string())});
     }
+    metrics->oldest_snapshot = seconds_of(root["oldestSnapshot"]);
     const auto suspended = root["suspended"];
     for (std::size_t i = 0; i < suspended.size(); ++i) {
         const auto wait = suspended.at(i);

@@ -23,6 +23,7 @@ struct ClusterMetrics {
         std::string queue, reason;
         std::string task{}, error_type{}; ///< if the condition is about one task
         std::string tenant{};             ///< empty for the default one
+        std::string level{};              ///< only if it is below the usual one
     };
     struct Suspended {
         std::string queue, task, kind;
@@ -36,6 +37,7 @@ struct ClusterMetrics {
     std::vector<Group> groups;  ///< those that are furthest behind
     std::optional<Seconds> age; ///< of everything but `counts`; empty before the first refresh
     std::vector<Condition> conditions;
+    Seconds oldest_snapshot{0};
     std::map<std::string, std::int64_t> workers{}; ///< by state
     std::vector<Suspended> suspended{};            ///< the largest waits
 };

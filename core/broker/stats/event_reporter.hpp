@@ -39,6 +39,7 @@ public:
         : with_(std::move(dependencies)), turn_(with_.workers) {}
 
     void add(metrics::QueueEvent event) const { with_.events.add(std::move(event)); }
+    metrics::TaskTable& tasks() const { return with_.tasks; }
     Task<> run(std::stop_token stop);
     /// Reports what has happened since the last call. It waits for that call, so that a read
     /// afterwards finds everything.

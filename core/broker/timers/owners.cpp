@@ -32,8 +32,9 @@ const store::Query<bool(store::Tenant, std::vector<TimerWrite>)> kChangesOwnedTi
     "select queen.changes_owned_timer_v1($1, $2)",
     {.lane = store::Lane::push, .repeat = store::Repeat::once}};
 const store::Query<std::optional<std::string>(store::Tenant, std::optional<std::string> queue,
-                                              std::int32_t limit, std::int32_t offset)>
-    kListSchedules{"list_schedules", "select queen.list_schedules_v1($1, $2, $3, $4)",
+                                              std::int32_t limit, std::int32_t offset,
+                                              std::optional<std::string> text)>
+    kListSchedules{"list_schedules", "select queen.list_schedules_v1($1, $2, $3, $4, $5)",
                    store::kRead};
 const store::Query<std::optional<ChangedSchedule>(store::Tenant, store::Text queue, store::Text key,
                                                   store::Text action)>
@@ -93,9 +94,10 @@ Task<Result<bool>> changes_owned_timer(Engine& engine, std::string_view tenant,
 }
 
 Task<Report> list_schedules(Engine& engine, std::string_view tenant,
-                            const std::optional<std::string>& queue, std::int32_t limit,
+                            const std::optional<std::string>& queue,
+                            const std::optional<std::string>& text, std::int32_t limit,
                             std::int32_t offset) {
-    return engine.database.run(kListSchedules(tenant, queue, limit, offset));
+    return engine.database.run(kListSchedules(tenant, queue, limit, offset, text));
 }
 
 Task<Result<std::string>> change_schedule(Engine& engine, std::string_view tenant,

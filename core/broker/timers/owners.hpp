@@ -54,8 +54,10 @@ Task<Result<DeclaredTimers>> declare_timers(Engine& engine, std::string_view ten
 Task<Result<bool>> changes_owned_timer(Engine& engine, std::string_view tenant,
                                        std::span<const TimerOp> ops);
 
+/// @param text a part of the key or the task
 Task<Report> list_schedules(Engine& engine, std::string_view tenant,
-                            const std::optional<std::string>& queue, std::int32_t limit,
+                            const std::optional<std::string>& queue,
+                            const std::optional<std::string>& text, std::int32_t limit,
                             std::int32_t offset);
 
 /// @param action pause, resume or run

@@ -88,11 +88,15 @@ Response get_jobs(Call& call) {
     }
     QUEEN_TRY(const auto count, call.query().boolean("count"));
     QUEEN_TRY(const auto all, call.query().boolean("all"));
+    QUEEN_TRY(const auto finished, call.query().boolean("finished"));
+    if (finished == true && count == true) {
+        QUEEN_RETURN(call.report(broker::count_all_jobs(call.engine(), page)));
+    }
     if (all == true && count == true) {
         co_return fail(Errc::invalid_argument, "all cannot be used with count");
     }
-    if (all == true) {
-        QUEEN_RETURN(call.report(broker::list_all_jobs(call.engine(), page)));
+    if (all == true || finished == true) {
+        QUEEN_RETURN(call.report(broker::list_all_jobs(call.engine(), page, finished == true)));
     }
     QUEEN_RETURN(call.report(broker::list_jobs(call.engine(), page, count == true)));
 }

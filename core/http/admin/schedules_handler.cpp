@@ -92,8 +92,9 @@ Response post_declare_timers(Call& call) {
 Response get_schedules(Call& call) {
     QUEEN_TRY(const PageQuery page, read_page(call.query(), 100));
     QUEEN_TRY(const auto queue, read_filter(call.query(), "queue"));
-    QUEEN_AWAIT(auto list, broker::list_schedules(call.engine(), call.tenant(), queue, page.limit,
-                                                  page.offset));
+    QUEEN_TRY(const auto text, read_filter(call.query(), "search"));
+    QUEEN_AWAIT(auto list, broker::list_schedules(call.engine(), call.tenant(), queue, text,
+                                                  page.limit, page.offset));
     co_return report_reply(std::move(list));
 }
 

@@ -23,9 +23,9 @@ const List* find_list(std::string_view name) {
         {"queues",
          {Resource::queues,
           {"partitions", "pending", "processing", "deadLetter", "total", "retainedBytes",
-           "lagSeconds"}}},
+           "lagSeconds", "oldestSeconds"}}},
         {"partitions", {Resource::partitions, {"pending", "processing", "total", "retainedBytes"}}},
-        {"groups", {Resource::groups, {"lag", "lagSeconds"}}},
+        {"groups", {Resource::groups, {"lag", "lagSeconds", "oldestSeconds"}}},
         {"timers", {Resource::timers, {"timers", "nextDue", "suspended"}}},
         {"consumers", {Resource::consumers, {"openPops", "pops", "messages"}}}};
     const auto found = kLists.find(name);

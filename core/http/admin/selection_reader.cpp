@@ -13,6 +13,9 @@ namespace {
 using broker::JobSelection;
 
 std::vector<std::string_view> filters_of(Selected subject) {
+    if (subject == Selected::payloads) {
+        return {"taskName", "state"};
+    }
     std::vector<std::string_view> names{"partition", "taskName", "errorType", "errorPlace",
                                         "error"};
     if (subject == Selected::jobs) {
@@ -40,9 +43,9 @@ bool may_select_none(std::string_view name) {
 }
 
 Result<void> set_filter(JobSelection& selection, std::string_view name, std::string_view text) {
-    static constexpr std::array<std::string_view, 9> kStates{"scheduled", "suspended", "waiting",
-                                                             "running",   "retrying",  "completed",
-                                                             "dead",      "cancelled", "removed"};
+    static constexpr std::array<std::string_view, 10> kStates{
+        "scheduled", "suspended", "waiting",   "running", "retrying",
+        "completed", "dead",      "cancelled", "removed", "finished"};
     if (name == "from" || name == "to") {
         return read_time_limit(name, text).map([&](WallTime time) {
             (name == "from" ? selection.from_at : selection.to_at) = time;

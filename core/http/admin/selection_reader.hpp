@@ -10,7 +10,7 @@
 
 namespace queen::http {
 
-enum class Selected { jobs, retrying, dead_letters };
+enum class Selected { jobs, retrying, dead_letters, payloads };
 
 Result<broker::JobSelection> read_selection(const Query& query, Selected subject);
 

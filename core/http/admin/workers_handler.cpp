@@ -32,7 +32,7 @@ void copy_counts(BodyObject& from, json::Writer& out, BodyObject::Names names) {
 }
 
 Result<void> copy_queue(BodyValue value, json::Writer& out, std::vector<std::string>& names) {
-    BodyObject queue(value, {"name", "tasks", "moreTasks", "slots", "running"});
+    BodyObject queue(value, {"name", "tasks", "moreTasks", "slots", "running", "failedInARow"});
     const std::string& name = names.emplace_back(queue.required("name"));
     queue.check(check_name("name", name));
     out.begin_object().key("name").string(name).key("tasks").begin_array();
@@ -41,7 +41,7 @@ Result<void> copy_queue(BodyValue value, json::Writer& out, std::vector<std::str
         return Result<void>();
     });
     out.end_array().key("moreTasks").boolean(queue.boolean("moreTasks", false));
-    copy_counts(queue, out, {"slots", "running"});
+    copy_counts(queue, out, {"slots", "running", "failedInARow"});
     out.end_object();
     return queue.finish();
 }
@@ -63,7 +63,7 @@ Result<broker::WorkerReport> read_worker_report(std::string_view body) {
                     "a report must not exceed " + std::to_string(kMaxReportBytes) + " bytes");
     }
     BodyObject root(body, {"id", "app", "host", "pid", "library", "startedAt", "slots", "running",
-                           "queues", "jobs", "stopped"});
+                           "queues", "jobs", "stopped", "sharesSlots"});
     broker::WorkerReport report;
     report.id = root.required("id");
     root.check(check_name("id", report.id));
@@ -71,6 +71,7 @@ Result<broker::WorkerReport> read_worker_report(std::string_view body) {
     json::Writer out(report.json);
     copy_labels(root, out.begin_object(), {"id", "app", "host", "library", "startedAt"});
     copy_counts(root, out, {"pid", "slots", "running"});
+    out.key("sharesSlots").boolean(root.boolean("sharesSlots", false));
     out.key("queues").begin_array();
     root.each("queues", kMaxReportedQueues,
               [&](BodyValue queue) { return copy_queue(queue, out, report.queues); });

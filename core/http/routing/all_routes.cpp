@@ -28,6 +28,7 @@ std::span<const Route> identity_routes();
 std::span<const Route> tenant_routes();
 std::span<const Route> job_routes();
 std::span<const Route> many_jobs_routes();
+std::span<const Route> find_jobs_routes();
 std::span<const Route> schedules_routes();
 std::span<const Route> step_routes();
 std::span<const Route> delivery_log_routes();
@@ -38,14 +39,17 @@ std::span<const Route> all_routes() {
     static const std::vector<Route> kAll = [] {
         std::vector<Route> all;
         for (const auto routes : {
-                 push_routes(),         pop_routes(),       ack_routes(),      transaction_routes(),
-                 resources_routes(),    search_routes(),    health_routes(),   metrics_routes(),
-                 openapi_routes(),      console_routes(),   messages_routes(), dlq_routes(),
-                 bulk_replay_routes(),  groups_routes(),    fetch_routes(),    timers_routes(),
-                 system_routes(),       analytics_routes(), traces_routes(),   kv_routes(),
-                 streams_routes(),      identity_routes(),  tenant_routes(),   job_routes(),
-                 many_jobs_routes(),    schedules_routes(), step_routes(),     limit_routes(),
-                 delivery_log_routes(), worker_routes(),
+                 push_routes(),        pop_routes(),       ack_routes(),
+                 transaction_routes(), resources_routes(), search_routes(),
+                 health_routes(),      metrics_routes(),   openapi_routes(),
+                 console_routes(),     messages_routes(),  dlq_routes(),
+                 bulk_replay_routes(), groups_routes(),    fetch_routes(),
+                 timers_routes(),      system_routes(),    analytics_routes(),
+                 traces_routes(),      kv_routes(),        streams_routes(),
+                 identity_routes(),    tenant_routes(),    job_routes(),
+                 many_jobs_routes(),   find_jobs_routes(), schedules_routes(),
+                 step_routes(),        limit_routes(),     delivery_log_routes(),
+                 worker_routes(),
              }) {
             all.insert(all.end(), routes.begin(), routes.end());
         }

@@ -80,6 +80,8 @@ constexpr RoutePolicy kPolicies[] = {
     {"POST", "/api/v1/resources/queues/:queue/resume", path_queue, Audit::yes},
     {"POST", "/api/v1/resources/queues/:queue/purge", path_queue, Audit::yes},
     {"POST", "/api/v1/resources/queues/:queue/remove-waiting", path_queue, Audit::yes},
+    {"POST", "/api/v1/resources/queues/:queue/remove-matching", path_queue, Audit::yes},
+    {"POST", "/api/v1/resources/queues/:queue/find-jobs", path_queue},
     {"GET", "/api/v1/resources/queues/:queue/counts", path_queue},
     {"GET", "/api/v1/resources/queues/:queue/options", path_queue},
     {"GET", "/api/v1/resources/queues/:queue/depth", path_queue},

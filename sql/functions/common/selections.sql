@@ -68,3 +68,6 @@ $$;
 -- How many rows one page of a selection examines. Searching the errors costs several times as much.
 CREATE OR REPLACE FUNCTION queen._page_budget(s queen.selection_v2) RETURNS integer
 LANGUAGE sql IMMUTABLE AS $$ SELECT CASE WHEN s.error IS NULL AND s.error_place IS NULL THEN 10000 ELSE 2000 END $$;
+
+CREATE OR REPLACE FUNCTION queen._contains(p_name text, p_text text) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT p_text IS NULL OR strpos(lower(p_name), lower(p_text)) > 0 $$;

@@ -4,19 +4,20 @@
 --   charges  the recent starts, oldest first. A sliding window counts them, and a refund finds its own among them.
 
 -- The period of a well-formed rate.
-CREATE OR REPLACE FUNCTION queen._rate_seconds(p_rate text) RETURNS bigint
+CREATE OR REPLACE FUNCTION queen._rate_period_ms(p_rate text) RETURNS bigint
 LANGUAGE sql IMMUTABLE AS $$
-    SELECT coalesce(nullif(left(split_part(p_rate, '/', 2), -1), ''), '1')::bigint
-           * ('{1,60,3600,86400}'::integer[])[position(right(p_rate, 1) IN 'smhd')]
+    SELECT coalesce(nullif(rtrim(split_part(p_rate, '/', 2), 'smhd'), ''), '1')::bigint
+           * CASE WHEN right(p_rate, 2) = 'ms' THEN 1
+                  ELSE ('{1000,60000,3600000,86400000}'::integer[])[position(right(p_rate, 1) IN 'smhd')] END
 $$;
 
 -- The time between two tokens of a rate such as 100/m or 5/10s; null if the text is none.
 CREATE OR REPLACE FUNCTION queen._rate_gap(p_rate text) RETURNS interval
 LANGUAGE sql IMMUTABLE AS $$
-    SELECT CASE WHEN r.count BETWEEN 1 AND 1000000 AND r.seconds BETWEEN 1 AND 30 * 86400
-                THEN ceil(r.seconds * 1000000 / r.count) * interval '1 microsecond' END
-    FROM regexp_match(p_rate, '^(([0-9]{1,7})/[0-9]{0,7}[smhd])$') m,
-         LATERAL (SELECT m[2]::numeric, queen._rate_seconds(m[1])::numeric) r (count, seconds)
+    SELECT CASE WHEN r.count BETWEEN 1 AND least(1000000, r.ms * 1000) AND r.ms / 1000 <= 30 * 86400
+                THEN ceil(r.ms * 1000 / r.count) * interval '1 microsecond' END
+    FROM regexp_match(p_rate, '^(([0-9]{1,7})/[0-9]{0,7}(?:ms|[smhd]))$') m,
+         LATERAL (SELECT m[2]::numeric, queen._rate_period_ms(m[1])::numeric) r (count, ms)
 $$;
 
 -- The size of a bucket. The default makes up for the time that a pop needs to wake.
@@ -50,7 +51,7 @@ RETURNS queen.key_rules
 LANGUAGE sql IMMUTABLE AS $$
     SELECT CASE WHEN p_sliding AND p_gap IS NOT NULL
                 THEN ROW(nullif(p_running, 0), p_gap, split_part(p_rate, '/', 1)::integer,
-                         queen._rate_seconds(p_rate) * interval '1 s')::queen.key_rules
+                         queen._rate_period_ms(p_rate) * interval '1 ms')::queen.key_rules
                 ELSE ROW(nullif(p_running, 0), p_gap, queen._burst(p_gap, p_burst), NULL)::queen.key_rules END
 $$;
 

@@ -1,10 +1,10 @@
 -- Removes the waiting jobs of a queue, tracked or not, and ends their retry delays.
 
 -- Removes the jobs of a partition that are due and have never started, among p_reach offsets from p_first on. o_next is
--- where to go on, or null.
+-- where to go on, or null. p_only restricts the offsets, and with p_dry it only counts.
 CREATE OR REPLACE FUNCTION queen._remove_waiting(
-    q queen.queues, p_pid uuid, p_until timestamptz, p_first bigint, p_reach integer,
-    OUT o_count bigint, OUT o_next bigint)
+    q queen.queues, p_pid uuid, p_until timestamptz, p_first bigint, p_reach integer, p_only int8multirange,
+    p_dry boolean, OUT o_count bigint, OUT o_next bigint)
 LANGUAGE plpgsql AS $$
 DECLARE
     v_cursor  queen.log_consumers;
@@ -48,14 +48,42 @@ BEGIN
     v_offsets := v_offsets - coalesce(queen._set_of(ARRAY(
         SELECT j."offset" FROM queen.jobs j
         WHERE j.partition_id = p_pid AND j."offset" BETWEEN p_first AND v_last AND j.started_at IS NOT NULL)), '{}');
-    IF isempty(v_offsets) THEN
+    v_offsets := coalesce(v_offsets * p_only, v_offsets);
+    o_count := coalesce(queen._size(v_offsets), 0);
+    IF isempty(v_offsets) OR p_dry THEN
         RETURN;
     END IF;
     PERFORM queen._withdraw(v_cursor, q, v_offsets, v_now);
     PERFORM queen._record_withdrawn(p_pid, ARRAY(SELECT generate_series(lower(r), upper(r) - 1)
                                                  FROM unnest(v_offsets) r), false);
     PERFORM queen._note_lost_messages(q.id, p_pid, p_first, v_last) WHERE v_part.jobs_to >= p_first;
-    o_count := queen._size(v_offsets);
+END $$;
+
+-- Removes the waiting ones among some messages of a queue with individual acks. `started` counts the others that are
+-- unfinished.
+CREATE OR REPLACE FUNCTION queen.remove_waiting_among_v1(
+    p_qid uuid, p_pids text[], p_offsets bigint[], p_dry boolean, OUT removed bigint, OUT started bigint)
+LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan SET lock_timeout = '5s' AS $$
+DECLARE
+    v_queue queen.queues := (SELECT q FROM queen.queues q WHERE q.id = p_qid);
+    v_at    record;
+    v_done  record;
+BEGIN
+    removed := 0;
+    started := 0;
+    PERFORM FROM queen.log_partitions p WHERE p.id = ANY (p_pids::uuid[]) ORDER BY p.id FOR KEY SHARE;
+    FOR v_at IN SELECT u.pid::uuid AS pid, queen._set_of(array_agg(u.pos)) AS offsets
+                FROM unnest(p_pids, p_offsets) AS u (pid, pos) GROUP BY 1 ORDER BY 1
+    LOOP
+        v_done := queen._remove_waiting(v_queue, v_at.pid, 'infinity', lower(v_at.offsets),
+                                        (upper(v_at.offsets) - lower(v_at.offsets))::integer, v_at.offsets, p_dry);
+        removed := removed + v_done.o_count;
+        SELECT started + coalesce(sum(queen._size(v_at.offsets * queen._offsets_to_list(
+                   p, c.whole, NULL, 'infinity', '', queen._clock(), false))), 0)::bigint
+        INTO started FROM queen._partitions_of(p_qid, ARRAY[v_at.pid]) p
+        LEFT JOIN queen._cursor(p.id, queen._queue_mode()) c ON true;
+    END LOOP;
+    started := started - CASE WHEN p_dry THEN removed ELSE 0 END;
 END $$;
 
 -- _remove_waiting for many partitions at once, up to p_most messages. It takes those in which every unfinished job is
@@ -133,7 +161,8 @@ BEGIN
         next := v_page[i + 1];
         CONTINUE WHEN v_page[i] = ANY (v_whole.o_pids);
         v_done := queen._remove_waiting(v_queue, v_page[i], until,
-                                        coalesce(CASE WHEN v_page[i] = p_from THEN p_offset END, 0), c_messages);
+                                        coalesce(CASE WHEN v_page[i] = p_from THEN p_offset END, 0), c_messages,
+                                        NULL, false);
         removed := removed + v_done.o_count;
         next_offset := v_done.o_next;
         next := CASE WHEN next_offset IS NULL THEN next ELSE v_page[i] END;

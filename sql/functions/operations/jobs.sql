@@ -24,7 +24,8 @@ BEGIN
     IF v_job.job_id IS NULL THEN
         RETURN;
     END IF;
-    state := queen._listed_state(v_job, (queen._job_status(v_job)).state);
+    state := CASE WHEN queen._step_failures(v_job) > 0 THEN 'scheduled'
+                  ELSE queen._listed_state(v_job, (queen._job_status(v_job)).state) END;
     dead_letter := queen._dead_letter_of(v_job);
     IF (queen._hasten_jobs(v_queue, ARRAY[v_job])).o_count > 0 THEN
         SELECT k.name, k.id INTO partition, partition_id FROM queen.log_partition_keys k
@@ -77,8 +78,8 @@ BEGIN
     RETURN NEXT;
 END $$;
 
--- Makes the scheduled and retrying ones among some locked jobs due now, unless they are suspended or parked. Returns
--- their number, and their partitions.
+-- Makes the scheduled and retrying ones among some locked jobs due now, unless they are parked, or suspended for
+-- anything but the retry of a step. Returns their number, and their partitions.
 CREATE OR REPLACE FUNCTION queen._hasten_jobs(
     q queen.queues, p_jobs queen.jobs[], OUT o_count bigint, OUT o_partitions uuid[])
 LANGUAGE plpgsql AS $$
@@ -87,8 +88,13 @@ DECLARE
 BEGIN
     UPDATE queen.log_timers t SET deliver_at = least(t.deliver_at, queen._clock()), claimed_until = NULL
     WHERE t.claim_token IS NULL AND t.parked IS NULL AND t.ctid = ANY (queen._timer_rows(q, ARRAY(
-        SELECT s.job FROM queen._with_states(p_jobs) s WHERE s.state = 'scheduled' AND (s.job).waits_for IS NULL)));
+        SELECT s.job FROM queen._with_states(p_jobs) s
+        WHERE s.state = 'scheduled' AND ((s.job).waits_for IS NULL OR queen._step_failures(s.job) > 0))));
     GET DIAGNOSTICS o_count = ROW_COUNT;
+    UPDATE queen.job_steps s SET deadline = least(s.deadline, queen._clock())
+    WHERE s.kind = 'attempt'
+      AND s.run_id = ANY (ARRAY(SELECT j.run_id FROM unnest(p_jobs) j
+                                WHERE j.waits_for IS NOT NULL AND queen._step_failures(j) > 0));
     o_partitions := '{}';
     FOR v_at IN SELECT j.partition_id AS pid, queen._set_of(array_agg(j."offset")) AS offsets
                 FROM unnest(p_jobs) j WHERE j.partition_id IS NOT NULL GROUP BY 1 ORDER BY 1

@@ -90,6 +90,8 @@ BEGIN
     END IF;
     IF g.behind_since IS NOT NULL AND (g.conditions = '{}' OR p_now - g.progress_at <= queen._least_tolerance(q)) THEN
         g.conditions := g.conditions || queen._falling_behind_json(q, g, v_due, v_running);
+    ELSIF g.conditions = '{}' AND g.consumer_group = queen._queue_mode() AND q.ordering = 'none' THEN
+        g.conditions := array_remove(ARRAY[queen._overtaken_json(q, v_due, p_now)], NULL);
     END IF;
     RETURN g;
 END $$;

@@ -55,15 +55,25 @@ BEGIN
         v_text := format('The schedule %s skips its runs, because its job %s has not finished in %s.%s',
                          w.evidence #>> '{schedule,timerKey}', w.evidence #>> '{schedule,jobId}', v_time, v_usual);
         v_next := 'Find out why that job does not finish, or cancel it.';
+    WHEN 'hanging' THEN
+        v_text := format('Some %s are running, and none has finished for %s.%s', v_jobs, v_time, v_usual);
+        v_next := 'Find out what those jobs wait for. A long job can report its progress.';
+    WHEN 'blocked' THEN
+        v_text := format('A job that keeps failing has held back the key %s for %s.', w.evidence ->> 'partition',
+                         v_time);
+        v_next := 'Read its error. Fix the cause, or dead-letter the job.';
     WHEN 'idle' THEN
         v_text := format('No job is running although the queue has consumers, and none has finished for %s.', v_time);
         v_next := 'Read the workers'' logs, and restart those that take no jobs.';
     END CASE;
     RETURN jsonb_strip_nulls(jsonb_build_object(
         'reason', 'stalled', 'taskName', w.task, 'messages', w.jobs, 'since', queen._iso_ms(w.since),
+        -- With these causes, the queue's other work goes on.
+        'level', CASE WHEN w.cause IN ('postponed', 'hanging', 'blocked') THEN 'warning' END,
         'detail', v_text, 'nextStep', v_next, 'evidence', w.evidence || jsonb_build_object(
             'cause', w.cause, 'usualMs', queen._in_ms(p_usual), 'toleratedMs', queen._in_ms(p_tolerance),
-            'jobs', CASE WHEN w.cause IN ('running', 'schedule') THEN queen._running_json(q, p_running, w.task) END)));
+            'jobs', CASE WHEN w.cause IN ('running', 'schedule', 'hanging')
+                         THEN queen._running_json(q, p_running, w.task) END)));
 END $$;
 
 CREATE OR REPLACE FUNCTION queen._falling_behind_json(
@@ -106,7 +116,8 @@ CREATE OR REPLACE FUNCTION queen._progress_conditions(p_qids uuid[])
 RETURNS TABLE (queue_id uuid, reason text, task text, shown jsonb)
 LANGUAGE sql STABLE AS $$
     SELECT g.queue_id, k.reason, c ->> 'taskName', jsonb_build_object(
-               'needsAction', true, 'group', nullif(g.consumer_group, queen._queue_mode()),
+               'needsAction', true, 'level', queen._level_of(k.reason),
+               'group', nullif(g.consumer_group, queen._queue_mode()),
                'messages', NULL, 'at', NULL,
                'message', k.message || ' ' || (c ->> 'detail')) || (c - 'detail')
     FROM queen.group_progress g, unnest(g.conditions) c JOIN queen._condition_kinds() k ON k.reason = c ->> 'reason'
@@ -114,20 +125,28 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 -- The groups of a queue, with the time from which their lag counts. The statistics leave out the wait for a limit or a
--- hold, but those excuse nothing in a group that is stalled or falling behind.
+-- hold, but those excuse nothing in a group that is stalled or falling behind. oldest_at includes that wait.
 --
 -- The planner inlines this. It reads one range of each table, where a join would cost a lookup for each group.
-CREATE OR REPLACE FUNCTION queen._group_lags(p_qid uuid)
-RETURNS TABLE (consumer_group text, backlog bigint, since timestamptz)
+CREATE OR REPLACE FUNCTION queen._group_waits(p_qid uuid)
+RETURNS TABLE (consumer_group text, backlog bigint, since timestamptz, oldest_at timestamptz)
 LANGUAGE sql STABLE AS $$
     SELECT u.consumer_group, max(u.backlog),
-           least(min(u.waits_oldest), CASE WHEN max(u.backlog) > 0 THEN min(u.due_since) END)
-    FROM (SELECT s.consumer_group, s.backlog, s.waits_oldest, NULL::timestamptz AS due_since
+           least(min(u.waits_oldest), CASE WHEN max(u.backlog) > 0 THEN min(u.due_since) END),
+           min(least(u.oldest_at, u.waits_oldest))
+    FROM (SELECT s.consumer_group, s.backlog, s.waits_oldest, s.oldest_at, NULL::timestamptz AS due_since
           FROM queen.group_stats s WHERE s.queue_id = p_qid
           UNION ALL
-          SELECT g.consumer_group, NULL, NULL, (g.samples[1]).due_since
+          SELECT g.consumer_group, NULL, NULL, NULL, (g.samples[1]).due_since
           FROM queen.group_progress g WHERE g.queue_id = p_qid AND g.conditions <> '{}') u
     GROUP BY u.consumer_group HAVING max(u.backlog) IS NOT NULL
+$$;
+
+-- The usual level of a condition that needs action. Critical means that due work is not done, and not by choice.
+CREATE OR REPLACE FUNCTION queen._level_of(p_reason text) RETURNS text
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN p_reason IN ('no_worker', 'no_consumer', 'jobs_unread', 'stalled', 'locked', 'staged',
+                                  'undecryptable', 'corrupt') THEN 'critical' ELSE 'warning' END
 $$;
 
 -- The conditions, worst first. Some are events that count for `lasts`.

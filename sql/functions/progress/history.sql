@@ -11,8 +11,8 @@ LANGUAGE sql STABLE AS $$
     ORDER BY m.task DESC, m.minute DESC
 $$;
 
--- When a job of a task, or with null of any task, last completed or suspended. A completion counts from the end of its
--- minute.
+-- When a job of a task, or with null of any task, last completed, suspended, saved a step or reported progress. A
+-- completion counts from the end of its minute.
 CREATE OR REPLACE FUNCTION queen._last_progress(p_qid uuid, p_task text) RETURNS timestamptz
 LANGUAGE plpgsql STABLE AS $$
 BEGIN

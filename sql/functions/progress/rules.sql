@@ -33,6 +33,9 @@ LANGUAGE sql STABLE AS $$
                     max(r.timeout)
              FROM unnest(p_running) r GROUP BY r.task
              UNION ALL
+             SELECT 'hanging', r.task, min(r.started_at), max(r.timeout)
+             FROM unnest(p_running) r WHERE r.task IS NOT NULL AND q.tolerated_wait_seconds = 0 GROUP BY r.task
+             UNION ALL
              SELECT CASE WHEN d.hold IS NULL THEN 'idle' ELSE 'hold' END, queen._only_task(q.id), idle.since, NULL
              WHERE d.hold IS NOT NULL OR d.busy IS NULL
              UNION ALL
@@ -45,6 +48,8 @@ LANGUAGE sql STABLE AS $$
     SELECT * FROM queen._failing_hooks(q, g.consumer_group, d.open) h
     WHERE q.name LIKE queen._notice_queue('%') AND h.since IS NOT NULL
     UNION ALL
+    SELECT * FROM queen._blocked_key(q, g.consumer_group, g.checked_at) WHERE q.ordering <> 'none'
+    UNION ALL
     SELECT * FROM queen._skipping_schedules(q, p_running) WHERE g.consumer_group = queen._queue_mode()
 $$;
 
@@ -54,7 +59,10 @@ LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN (g.checked_at - queen._least_tolerance(q) > ANY (g.progress_at || d.blocked_since)) IS TRUE
         OR g.postponed IS NOT NULL OR q.name LIKE queen._notice_queue('%')
-        OR EXISTS (SELECT FROM queen.log_timers t WHERE t.queue = q.name COLLATE "C" AND t.skipped_at IS NOT NULL);
+        OR EXISTS (SELECT FROM queen.log_timers t WHERE t.queue = q.name COLLATE "C" AND t.skipped_at IS NOT NULL)
+        OR EXISTS (SELECT FROM queen._first_runs(d.busy, g.consumer_group, 'leased', g.checked_at) r
+                   WHERE r.charged_at < g.checked_at - queen._least_tolerance(q))
+        OR q.ordering <> 'none' AND EXISTS (SELECT FROM queen._blocked_key(q, g.consumer_group, g.checked_at));
 END $$;
 
 -- A condition for each stalled task, with its most specific cause. Work of an unknown task counts only if it is alone.
@@ -71,7 +79,7 @@ BEGIN
         FROM queen._waiting_work(q, g, d, p_running) w, queen._usual_duration(q.id, w.task) AS u (usual),
              queen._tolerance(q, u.usual, w.timeout) AS t (tolerance)
         WHERE g.checked_at - greatest(w.since, g.excused_at) > t.tolerance
-        ORDER BY w.task, array_position('{hold,hook,schedule,postponed,running,idle}', w.cause), w.since
+        ORDER BY w.task, array_position('{hold,hook,schedule,postponed,running,idle,blocked,hanging}', w.cause), w.since
     LOOP
         EXIT WHEN (v_at.work).task IS NULL AND v_stalls <> '{}';
         v_stalls := v_stalls || queen._stalled_json(q, v_at.work, v_at.usual, v_at.tolerance, p_running, g.checked_at);

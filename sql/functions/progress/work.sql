@@ -152,3 +152,21 @@ BEGIN
       AND (s.run).first_at IS NOT NULL
     ORDER BY 3 LIMIT 20;
 END $$;
+
+-- The largest ordered key whose first job has failed at least three times, with the jobs behind that one.
+CREATE OR REPLACE FUNCTION queen._blocked_key(q queen.queues, p_group text, p_now timestamptz)
+RETURNS SETOF queen.waiting_work
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_pids uuid[] := queen._partitions_with_backlog(q.id, p_now);
+BEGIN
+    RETURN QUERY
+    SELECT 'blocked', r.task,
+           greatest(r.first_at, (SELECT s.created_at FROM queen._next_segment(p.id, c.committed + 2) s)),
+           p.last_offset - c.committed - 1, NULL::interval, jsonb_build_object('partition', p.name)
+    FROM queen._partitions_of(q.id, v_pids) p CROSS JOIN queen._cursor(p.id, p_group) c
+    LEFT JOIN LATERAL (SELECT * FROM queen._run_at(c.whole, c.committed + 1)
+                       WHERE (c.whole).unfinished > 0 OFFSET 0) r ON true
+    WHERE p.last_offset > c.committed + 1 AND coalesce(r.failures, (c.whole).batch_retry_count) >= 3
+    ORDER BY 4 DESC LIMIT 1;
+END $$;

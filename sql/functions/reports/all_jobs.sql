@@ -1,6 +1,6 @@
 -- Lists the tracked and the untracked jobs of a queue together, with their payloads.
 --
--- An untracked job has no row of its own: it is an unfinished message of queue mode, a timer or a dead letter. Each
+-- An untracked job has no row of its own: it is a message of queue mode, a timer or a dead letter. Each
 -- of these sources, and the list of tracked jobs, returns a bounded number of rows before a position, in descending
 -- order of (at, key). A source that has more marks its last row as `cut`, and the page ends at the first such row.
 -- A row whose `job` is null only holds a position.
@@ -19,15 +19,19 @@ LANGUAGE sql STABLE AS $$
                        WHERE queen._shown_job_id(j.job_id) IS NOT NULL OR j.outcome = 'cancelled')
 $$;
 
--- The offsets of a partition that queue mode has not finished, that precede a position and may have the state.
+-- The offsets of a partition that precede a position and may have the state. Only with p_finished, they include those
+-- that queue mode has finished.
 CREATE OR REPLACE FUNCTION queen._offsets_to_list(
-    p queen.log_partitions, c queen.log_consumers, p_state text, p_at timestamptz, p_key text, p_now timestamptz)
+    p queen.log_partitions, c queen.log_consumers, p_state text, p_at timestamptz, p_key text, p_now timestamptz,
+    p_finished boolean)
 RETURNS int8multirange
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_last    bigint := p.last_offset;
     v_offsets int8multirange := '{}';
+    v_ended   boolean := p_finished AND p_state IN ('finished', 'removed');
 BEGIN
+    p_state := CASE WHEN v_ended THEN NULL ELSE p_state END;
     IF starts_with(p_key, queen._untracked_key(p.id::text, '')) AND p_key ~ ' 0\d{18}$' THEN
         v_last := least(v_last, right(p_key, 19)::bigint - 1);
     ELSIF p.newest_at >= p_at THEN
@@ -45,52 +49,33 @@ BEGIN
         coalesce(c.delivered_to, c.committed, -1) + 1,
         CASE WHEN queen._selects_state(p_state, 'waiting') THEN v_last
              ELSE coalesce(c.batch_end, c.attempt_offset) END);
+    IF p_finished AND p_state IS NULL THEN
+        v_offsets := queen._span(0, v_last) - CASE WHEN v_ended THEN v_offsets ELSE '{}' END;
+    END IF;
     RETURN v_offsets * queen._span(p.log_start, v_last)
            - coalesce((SELECT f.offsets FROM queen.log_freed f WHERE f.partition_id = p.id), '{}');
-END $$;
-
-CREATE OR REPLACE FUNCTION queen._delivery_state(p_leased boolean, p_attempts integer) RETURNS text
-LANGUAGE sql IMMUTABLE AS $$
-    SELECT CASE WHEN p_leased THEN 'running' WHEN p_attempts > 0 THEN 'retrying' ELSE 'waiting' END
-$$;
-
-CREATE OR REPLACE FUNCTION queen._untracked_message_json(
-    c queen.log_consumers, p_offset bigint, p_state text, p_now timestamptz)
-RETURNS jsonb
-LANGUAGE plpgsql STABLE AS $$
-DECLARE
-    v_delivery record;
-    v_run      queen.log_runs := (SELECT r FROM queen._run_at(c, p_offset) r);
-    v_state    text;
-BEGIN
-    SELECT * INTO v_delivery FROM queen._unfinished(c, p_offset, p_offset, p_now);
-    v_state := queen._delivery_state(v_delivery.leased, v_delivery.attempts);
-    RETURN CASE WHEN queen._selects_state(p_state, v_state) THEN jsonb_build_object(
-        'state', v_state, 'held', v_state = 'running', 'attempts', coalesce(v_delivery.attempts, 0),
-        'startedAt', queen._iso_ms(v_delivery.first_at), 'lastError', v_run.error, 'errorType', v_run.error_type,
-        'runAt', CASE WHEN v_state <> 'running' THEN queen._iso_ms(v_delivery.visible_at) END) END;
 END $$;
 
 -- The partition with the n-th newest message contributes p_most / n of its messages. The work thus stays near p_most,
 -- whether the newest messages are in one partition or in many.
 CREATE OR REPLACE FUNCTION queen._untracked_messages(
-    p_qid uuid, p_state text, p_at timestamptz, p_key text, p_most integer)
+    p_qid uuid, p_state text, p_at timestamptz, p_key text, p_most integer, p_finished boolean)
 RETURNS TABLE (at timestamptz, key text, cut boolean, job jsonb)
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_now timestamptz := queen._clock();
 BEGIN
     RETURN QUERY
-    WITH unfinished AS MATERIALIZED (
-        SELECT p.id, p.name, c.whole, queen._offsets_to_list(p, c.whole, p_state, p_at, p_key, v_now) AS offsets
+    WITH wanted AS MATERIALIZED (
+        SELECT p.id, c.whole, queen._offsets_to_list(p, c.whole, p_state, p_at, p_key, v_now, p_finished) AS offsets
         FROM queen._partitions_of(p_qid, NULL) p LEFT JOIN queen._cursor(p.id, queen._queue_mode()) c ON true
-        WHERE p.last_offset >= greatest(p.log_start, c.committed + 1)),
+        WHERE p.last_offset >= greatest(p.log_start, CASE WHEN NOT p_finished THEN c.committed + 1 END)),
     ranked AS (
         SELECT u.*, row_number() OVER (ORDER BY s.created_at DESC, u.id DESC) AS n
-        FROM unfinished u, queen._hash_row(u.id, upper(u.offsets) - 1) s
+        FROM wanted u, queen._hash_row(u.id, upper(u.offsets) - 1) s
         ORDER BY n LIMIT p_most),
     newest AS (
-        SELECT r.id, r.name, r.whole, o.pos, s.created_at, s.only_group,
+        SELECT r.id, r.whole, o.pos, s.created_at, s.only_group,
                o.pos = min(o.pos) OVER (PARTITION BY r.id) AND o.pos > lower(r.offsets) AS has_more,
                row_number() OVER (ORDER BY s.created_at DESC, r.id DESC, o.pos DESC) AS n
         FROM ranked r,
@@ -101,20 +86,17 @@ BEGIN
         ORDER BY n LIMIT p_most)
     SELECT m.created_at, queen._untracked_message_key(m.id, m.pos), m.has_more OR m.n = p_most,
            CASE WHEN coalesce(m.only_group = queen._queue_mode(), true) AND queen._is_untracked(m.id, m.pos)
-                THEN queen._untracked_message_json(m.whole, m.pos, p_state, v_now) || jsonb_build_object(
-                    'partition', m.name, 'partitionId', m.id, 'offset', m.pos, 'createdAt', queen._iso_ms(m.created_at))
-           END
+                THEN (SELECT j FROM queen._untracked_message_json(m.id, m.whole, m.pos, v_now) j
+                      WHERE queen._selects_state(p_state, j ->> 'state')) END
     FROM newest m;
 END $$;
 
 CREATE OR REPLACE FUNCTION queen._untracked_timers(q queen.queues, p_at timestamptz, p_key text, p_most integer)
 RETURNS TABLE (at timestamptz, key text, cut boolean, job jsonb)
 LANGUAGE sql STABLE AS $$
-    SELECT t.created_at, t.key, row_number() OVER (ORDER BY t.created_at DESC, t.key DESC) = p_most, jsonb_build_object(
-               'state', 'scheduled', 'held', false, 'attempts', 0, 'taskName', t.task, 'partition', t.partition,
-               'timerKey', t.timer_key, 'createdAt', queen._iso_ms(t.created_at),
-               'runAt', CASE WHEN t.parked IS NULL THEN queen._iso_ms(t.deliver_at) END)
-    FROM (SELECT t.created_at, k.key, t.task, t.partition, t.timer_key, t.parked, t.deliver_at
+    SELECT t.created_at, t.key, row_number() OVER (ORDER BY t.created_at DESC, t.key DESC) = p_most,
+           (SELECT queen._untracked_timer_json(r) FROM queen.log_timers r WHERE r.ctid = t.tid)
+    FROM (SELECT t.created_at, k.key, t.ctid AS tid
           FROM queen.log_timers t, LATERAL (SELECT queen._untracked_key('timer', t.timer_key) COLLATE "C" AS key) k
           WHERE t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C" AND t.recurrence IS NULL
             AND queen._shown_job_id(t.job_id) IS NULL AND (t.created_at, k.key) < (p_at, p_key COLLATE "C")
@@ -128,12 +110,7 @@ LANGUAGE sql STABLE AS $$
     SELECT l.failed_at, queen._untracked_key('dead', l.id::text),
            row_number() OVER (ORDER BY l.failed_at DESC, l.id DESC) = p_most,
            CASE WHEN l.consumer_group = queen._queue_mode() AND queen._is_untracked(l.partition_id, l."offset")
-           THEN jsonb_build_object(
-               'state', 'dead', 'held', false, 'attempts', l.retry_count + 1, 'taskName', l.task,
-               'partition', coalesce(l.partition_name,
-                                     (SELECT k.name FROM queen.log_partition_keys k WHERE k.id = l.partition_id)),
-               'partitionId', l.partition_id, 'offset', l."offset", 'lastError', l.error, 'errorType', l.error_type,
-               'createdAt', queen._iso_ms(l.created_at), 'finishedAt', queen._iso_ms(l.failed_at)) END
+           THEN queen._untracked_dead_letter_json(l::queen.log_dlq) END
     FROM (SELECT * FROM queen.log_dlq l
           WHERE l.queue_id = p_qid AND l.failed_at <= p_at
             AND (l.failed_at < p_at OR queen._untracked_key('dead', l.id::text) < p_key COLLATE "C")
@@ -174,7 +151,7 @@ $$;
 --
 -- Only the caller can read the task of an untracked message. It must then filter by task, and apply the limit.
 CREATE OR REPLACE FUNCTION queen.list_all_jobs_v1(
-    p_tenant uuid, p_queue text, s queen.selection_v2, p_after text, p_limit integer)
+    p_tenant uuid, p_queue text, s queen.selection_v2, p_after text, p_limit integer, p_finished boolean DEFAULT false)
 RETURNS TABLE (next text, job jsonb, task text, stored bytea, encrypted boolean, compressed boolean, segment integer,
                frame integer)
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off
@@ -198,8 +175,9 @@ BEGIN
         SELECT * FROM (
             SELECT * FROM queen._tracked_jobs(v_queue, s, p_after, p_limit)
             UNION ALL
-            SELECT * FROM queen._untracked_messages(v_queue.id, s.state, v_at, v_key, c_examined)
+            SELECT * FROM queen._untracked_messages(v_queue.id, s.state, v_at, v_key, c_examined, p_finished)
             WHERE coalesce(s.state IN ('waiting', 'running', 'retrying'), true)
+               OR p_finished AND s.state IN ('finished', 'removed')
             UNION ALL
             SELECT * FROM queen._untracked_timers(v_queue, v_at, v_key, c_examined)
             WHERE queen._selects_state(s.state, 'scheduled')
@@ -232,4 +210,35 @@ BEGIN
     job := NULL;
     stored := NULL;
     RETURN NEXT;
+END $$;
+
+-- {count, atLeast, states} for the list with finished jobs; null for an unknown queue.
+CREATE OR REPLACE FUNCTION queen.count_all_jobs_v1(p_tenant uuid, p_queue text) RETURNS jsonb
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+    v_qid    uuid := (queen._queue(p_tenant, p_queue)).id;
+    v_now    timestamptz := queen._clock();
+    v_states jsonb := queen.job_counts_v1(p_tenant, p_queue) - '{queue,ready,limited}'::text[];
+BEGIN
+    SELECT v_states || jsonb_build_object(
+               'waiting', (v_states -> 'waiting')::bigint - (v_states -> 'retrying')::bigint,
+               'finished', coalesce(sum(queen._size(f.offsets) - o.known), 0),
+               'removed', (v_states -> 'removed')::bigint + coalesce(sum(o.removed), 0))
+    INTO v_states
+    FROM queen._partitions_of(v_qid, NULL) p, queen._cursor(p.id, queen._queue_mode()) c,
+         queen._offsets_to_list(p, c.whole, 'finished', 'infinity', '', v_now, true) AS f (offsets),
+         LATERAL (SELECT count(*) AS known, count(*) FILTER (WHERE k.removed) AS removed
+                  FROM (SELECT bool_and(u.removed) AS removed
+                        FROM (SELECT j."offset", false AS removed FROM queen.jobs j
+                              WHERE j.partition_id = p.id AND j."offset" >= p.log_start
+                                AND queen._shown_job_id(j.job_id) IS NOT NULL
+                              UNION ALL
+                              SELECT l."offset", false FROM queen.log_dlq l
+                              WHERE l.partition_id = p.id AND l.consumer_group = queen._queue_mode()
+                              UNION ALL
+                              SELECT w."offset", NOT w.moved FROM queen.log_withdrawn w WHERE w.partition_id = p.id) u
+                        WHERE f.offsets @> u."offset" GROUP BY u."offset") k) o
+    WHERE p.segment_count > 0;
+    RETURN (SELECT jsonb_build_object('atLeast', false, 'states', v_states, 'count', sum(s.value::bigint))
+            FROM jsonb_each(v_states) s HAVING count(*) > 0);
 END $$;

@@ -95,7 +95,7 @@ BEGIN
             SELECT q.name AS queue, g.consumer_group AS "group", sum(g.backlog) AS behind,
                    greatest(max(extract(epoch FROM coalesce(s.as_of, v_now) - g.since) - q.delayed_processing), 0)
                        AS age
-            FROM queen.queues q CROSS JOIN queen._group_lags(q.id) g
+            FROM queen.queues q CROSS JOIN queen._group_waits(q.id) g
             LEFT JOIN queen.queue_stats s ON s.queue_id = q.id AND s.as_of IS NOT NULL
             GROUP BY q.name, g.consumer_group
             ORDER BY sum(g.backlog) DESC, q.name, g.consumer_group LIMIT p_most) l),
@@ -103,6 +103,6 @@ BEGIN
                     FROM (SELECT queen._worker_state(w, v_now) AS state, count(*) FROM queen.workers w GROUP BY 1) w
                     WHERE w.state IS NOT NULL),
         'conditions', queen._condition_series(4 * p_most, v_now),
-        'suspended', queen._suspended_series(p_most, v_now),
+        'suspended', queen._suspended_series(p_most, v_now), 'oldestSnapshot', queen._oldest_snapshot_seconds(),
         'age', nullif(queen._stats_age(v_now), -1));
 END $$;

@@ -44,6 +44,42 @@ BEGIN
                    WHERE (queen._job_status(n.j)).state = 'waiting');
 END $$;
 
+-- Whether a group has a message that it could take now. One that has never popped could take the queue's oldest.
+CREATE OR REPLACE FUNCTION queen._has_due_work(q queen.queues, s queen.queue_stats, p_group text, p_now timestamptz)
+RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_since timestamptz;
+BEGIN
+    SELECT g.waits_oldest INTO v_since FROM queen.group_stats g WHERE g.queue_id = q.id AND g.consumer_group = p_group;
+    v_since := CASE WHEN FOUND THEN v_since ELSE s.waits_oldest END;
+    RETURN v_since IS NOT NULL AND NOT queen._is_stopped(q) AND NOT (queen.read_switches_v1()).pop_maintenance
+       AND (q.delayed_processing = 0 OR v_since <= p_now - make_interval(secs => q.delayed_processing));
+END $$;
+
+-- A sentence that names a worker whose jobs all fail while those of another do not; null if there is none.
+CREATE OR REPLACE FUNCTION queen._failing_worker(p_qid uuid, p_now timestamptz) RETURNS text
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT (array_agg(format(' The last %s attempts on %s (pid %s) have all failed, unlike those of another '
+                                     'worker.', r."failedInARow", w.report ->> 'host', w.report ->> 'pid')
+                              ORDER BY r."failedInARow" DESC))[1]
+            FROM queen.queues q JOIN queen.workers w ON w.tenant_id = q.tenant_id AND q.name = ANY (w.queues),
+                 jsonb_to_recordset(w.report -> 'queues') AS r (name text, "failedInARow" bigint)
+            WHERE q.id = p_qid AND r.name = q.name AND r."failedInARow" IS NOT NULL
+              AND queen._worker_state(w, p_now) = 'live'
+            HAVING max(r."failedInARow") >= 10 AND min(r."failedInARow") = 0);
+END $$;
+
+-- For how many seconds the oldest transaction has held back vacuum. Without pg_monitor, other roles' times are hidden.
+CREATE OR REPLACE FUNCTION queen._oldest_snapshot_seconds() RETURNS bigint
+LANGUAGE sql STABLE AS $$
+    SELECT queen._seconds_since(least(min(a.xact_start), (SELECT min(x.prepared) FROM pg_prepared_xacts x)), now())
+    FROM pg_stat_activity a
+    WHERE a.pid <> pg_backend_pid() AND a.usesysid IS NOT NULL
+      AND (a.backend_xid IS NOT NULL OR a.backend_xmin IS NOT NULL AND a.datname = current_database())
+$$;
+
 -- The groups of a queue that have messages outside a lease, and no consumer.
 -- The group is null if the queue has none. A fetch names no group, and counts for all.
 CREATE OR REPLACE FUNCTION queen._unread_groups(s queen.queue_stats, p_now timestamptz)
@@ -85,7 +121,8 @@ LANGUAGE sql STABLE AS $$
             ('paused', NULL::bigint, q.paused),
             ('maintenance', NULL, s.backlog > 0 AND (SELECT m.pop_maintenance FROM queen.read_switches_v1() m)),
             ('frozen', NULL, q.frozen),
-            ('no_worker', s.backlog, d.deserted),
+            ('no_worker', s.backlog, CASE WHEN d.deserted THEN
+                s.processing > 0 OR queen._has_due_work(q, s, queen._queue_mode(), p_now) END),
             ('jobs_unread', NULL, q.ack_mode = 'individual' AND queen._has_unread_jobs(q.id, p_now)),
             ('dead_letters', s.dead, s.dead > 0),
             ('leased', s.processing, s.processing > 0),
@@ -106,6 +143,7 @@ LANGUAGE sql STABLE AS $$
         UNION ALL
         SELECT 'no_consumer', g.consumer_group, g.messages, NULL FROM queen._unread_groups(s, p_now) g
         WHERE ((r.live OR d.deserted) AND coalesce(g.consumer_group = queen._queue_mode(), true)) IS NOT TRUE
+          AND queen._has_due_work(q, s, g.consumer_group, p_now)
         UNION ALL
         SELECT e.kind, nullif(e.consumer_group, ''), NULL, e.at
         FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind
@@ -120,7 +158,8 @@ LANGUAGE sql STABLE AS $$
     FROM queen._declaration_conditions(p_qids, p_now) d
     UNION ALL
     SELECT q.id, 'failing', NULL, f.failed, NULL,
-           concat(' The task ' || f.task || ' fails most' || coalesce(', usually with ' || f.error_type, '') || '.'),
+           concat(' The task ' || f.task || ' fails most' || coalesce(', usually with ' || f.error_type, '') || '.',
+                  queen._failing_worker(q.id, p_now)),
            f.task, f.error_type
     FROM unnest(p_qids) AS q (id), queen._failing_task(q.id, p_now) f
     UNION ALL
@@ -168,6 +207,7 @@ RETURNS TABLE (queue_id uuid, ord integer, needs_action boolean, shown jsonb)
 LANGUAGE sql STABLE AS $$
     SELECT c.queue_id, k.ord, k.needs_action, jsonb_build_object(
                'reason', c.reason, 'needsAction', k.needs_action, 'group', c.consumer_group, 'messages', c.messages,
+               'level', CASE WHEN k.needs_action THEN queen._level_of(c.reason) END,
                'at', queen._iso_ms(c.at), 'message', concat(k.message, c.detail),
                'nextStep', CASE WHEN c.reason = 'no_consumer' AND c.consumer_group <> queen._queue_mode()
                                 THEN queen._unused_group_advice(c.queue_id, c.consumer_group, c.messages)
@@ -179,22 +219,24 @@ LANGUAGE sql STABLE AS $$
     FROM queen._progress_conditions(p_qids) c JOIN queen._condition_kinds() k USING (reason)
 $$;
 
--- {conditions, truncated}: the first p_limit conditions of a tenant's queues that need action, from the cached
--- statistics.
+-- {conditions, truncated, oldestSnapshotSeconds}: the first p_limit conditions of a tenant's queues that need action,
+-- from the cached statistics.
 CREATE OR REPLACE FUNCTION queen.tenant_conditions_v1(p_tenant uuid, p_limit integer) RETURNS jsonb
 LANGUAGE sql STABLE SET enable_seqscan = off AS $$
     SELECT jsonb_build_object('truncated', count(*) > p_limit,
+                              'oldestSnapshotSeconds', queen._oldest_snapshot_seconds(),
                               'conditions',
                               coalesce(jsonb_agg(l.shown ORDER BY l.n) FILTER (WHERE l.n <= p_limit), '[]'))
     FROM (SELECT c.shown || jsonb_build_object('queue', q.name) AS shown,
-                 row_number() OVER (ORDER BY c.ord, (c.shown ->> 'messages')::bigint DESC NULLS LAST, q.name,
+                 row_number() OVER (ORDER BY c.shown ->> 'level' <> 'critical', c.ord,
+                                             (c.shown ->> 'messages')::bigint DESC NULLS LAST, q.name,
                                              c.shown ->> 'group', c.shown ->> 'taskName') AS n
           FROM queen._shown_conditions(queen._queue_ids(p_tenant, NULL)) c JOIN queen.queues q ON q.id = c.queue_id
           WHERE c.needs_action) l
 $$;
 
--- {queue, pending, conditions, suspended}, after a refresh of the queue's statistics. A large queue has those of the
--- last scheduled refresh, so that the cost is bounded. Null for an unknown queue.
+-- {queue, pending, conditions, suspended, backlogs}, after a refresh of the queue's statistics. A large queue has those
+-- of the last scheduled refresh, so that the cost is bounded. Null for an unknown queue.
 CREATE OR REPLACE FUNCTION queen.queue_conditions_v1(p_tenant uuid, p_queue text) RETURNS jsonb
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
@@ -208,22 +250,24 @@ BEGIN
     WHERE NOT EXISTS (SELECT FROM queen.large_queue_stats l WHERE l.queue_id = v_qids[1]);
     RETURN (SELECT jsonb_build_object(
         'queue', p_queue, 'suspended', queen._suspended_jobs(v_qids),
+        'backlogs', queen._backlog_forecasts(v_qids[1], queen._clock()),
         'pending', coalesce((SELECT s.backlog - s.processing FROM queen.queue_stats s WHERE s.queue_id = v_qids[1]), 0),
         'conditions', coalesce(jsonb_agg(c.shown ORDER BY c.ord, c.shown ->> 'group', c.shown ->> 'taskName'), '[]'))
         FROM queen._shown_conditions(v_qids) c);
 END $$;
 
--- [{queue, reason, task, errorType, tenant}] over all tenants, for the metrics. Those that need action come first.
+-- [{queue, reason, task, errorType, tenant, level}] over all tenants, for the metrics. Those that need action come
+-- first. Only a condition that is below its usual level has one.
 CREATE OR REPLACE FUNCTION queen._condition_series(p_limit integer, p_now timestamptz) RETURNS jsonb
 LANGUAGE sql STABLE SET enable_seqscan = off AS $$
     SELECT coalesce(jsonb_agg(jsonb_strip_nulls(jsonb_build_object(
-               'queue', l.name, 'reason', l.reason, 'task', l.task, 'errorType', l.error_type,
+               'queue', l.name, 'reason', l.reason, 'task', l.task, 'errorType', l.error_type, 'level', l.level,
                'tenant', nullif(l.tenant_id, '00000000-0000-0000-0000-000000000001')))), '[]')
-    FROM (SELECT DISTINCT k.ord, q.name, q.tenant_id, c.reason, c.task, c.error_type
-          FROM (SELECT c.queue_id, c.reason, c.task, c.error_type
+    FROM (SELECT DISTINCT k.ord, q.name, q.tenant_id, c.reason, c.task, c.error_type, c.level
+          FROM (SELECT c.queue_id, c.reason, c.task, c.error_type, NULL AS level
                 FROM queen._conditions(ARRAY(SELECT q.id FROM queen.queues q), p_now) c
                 UNION ALL
-                SELECT c.queue_id, c.reason, c.task, NULL
+                SELECT c.queue_id, c.reason, c.task, NULL, nullif(c.shown ->> 'level', queen._level_of(c.reason))
                 FROM queen._progress_conditions(ARRAY(SELECT q.id FROM queen.queues q)) c) c
           JOIN queen._condition_kinds() k USING (reason) JOIN queen.queues q ON q.id = c.queue_id
           ORDER BY k.ord, q.name LIMIT p_limit) l

@@ -46,6 +46,7 @@ BEGIN
         'waitsForPredecessor', j.follows IS NOT NULL AND v_open AND queen._waits_for_predecessor(j),
         'attempts', greatest(p_run.attempts, j.attempts) + coalesce(j.earlier_attempts, 0),
         'waitsFor', CASE WHEN p_state = 'scheduled' THEN j.waits_for END, 'failedStep', queen._failed_step(j),
+        'stepFailures', CASE WHEN j.waits_for IS NOT NULL THEN queen._step_failures(j) END,
         'suspended', queen._listed_state(j, p_state) = 'suspended', 'encrypted', q.encryption_enabled,
         'parent', (SELECT jsonb_build_object('queue', (SELECT k.name FROM queen.queues k WHERE k.id = p.queue_id),
                                              'jobId', queen._shown_job_id(p.job_id))

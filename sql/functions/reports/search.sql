@@ -7,19 +7,19 @@
 -- Each function reads all candidate names once and builds JSON only for the page. OFFSET 0 keeps a
 -- subquery an index lookup whatever the planner's statistics say.
 
-CREATE OR REPLACE FUNCTION queen._contains(p_name text, p_text text) RETURNS boolean
-LANGUAGE sql IMMUTABLE AS $$ SELECT p_text IS NULL OR strpos(lower(p_name), lower(p_text)) > 0 $$;
-
 -- A name without the digits at its end.
 CREATE OR REPLACE FUNCTION queen._stem(p_name text) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT rtrim(p_name, '0123456789') $$;
 
--- The lag of a queue's slowest group. Without groups, it is the age of the oldest message.
-CREATE OR REPLACE FUNCTION queen._lag_seconds(s queen.queue_stats) RETURNS TABLE (seconds bigint)
+-- The lag of a queue's slowest group, and the same with the time under limits. Without groups, both are the
+-- age of the oldest message.
+CREATE OR REPLACE FUNCTION queen._queue_lag(s queen.queue_stats) RETURNS TABLE (seconds bigint, oldest bigint)
 LANGUAGE sql STABLE AS $$
     SELECT queen._seconds_since(CASE WHEN count(*) > 0 THEN min(g.since) ELSE s.waits_oldest END,
+                                coalesce(s.as_of, queen._clock())),
+           queen._seconds_since(CASE WHEN count(*) > 0 THEN min(g.oldest_at) ELSE s.waits_oldest END,
                                 coalesce(s.as_of, queen._clock()))
-    FROM queen._group_lags(s.queue_id) g WHERE s.backlog > 0
+    FROM queen._group_waits(s.queue_id) g WHERE s.backlog > 0
 $$;
 
 -- Queues with their cached statistics.
@@ -37,7 +37,8 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
                        WHEN 'deadLetter' THEN s.dead
                        WHEN 'total' THEN s.total
                        WHEN 'retainedBytes' THEN s.bytes
-                       WHEN 'lagSeconds' THEN (SELECT * FROM queen._lag_seconds(s)) END
+                       WHEN 'lagSeconds' THEN (SELECT l.seconds FROM queen._queue_lag(s) l)
+                       WHEN 'oldestSeconds' THEN (SELECT l.oldest FROM queen._queue_lag(s) l) END
                    FROM queen.queue_stats s WHERE s.queue_id = q.id), 0) END AS rank
         FROM queen.queues q
         WHERE q.tenant_id = p_tenant AND (p_queue IS NULL OR q.name = p_queue)
@@ -50,10 +51,11 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
             'pending', coalesce(s.backlog - s.processing, 0),
             'processing', coalesce(s.processing, 0), 'deadLetter', coalesce(s.dead, 0),
             'total', coalesce(s.total, 0), 'retainedBytes', coalesce(s.bytes, 0),
-            'lagSeconds', (SELECT * FROM queen._lag_seconds(s)))
+            'lagSeconds', l.seconds, 'oldestSeconds', l.oldest)
             ORDER BY m.rank DESC, m.name), '[]'))
     FROM (SELECT * FROM matches ORDER BY rank DESC, name LIMIT p_limit OFFSET p_offset) m
     LEFT JOIN LATERAL (SELECT * FROM queen.queue_stats s WHERE s.queue_id = m.id OFFSET 0) s ON true
+    CROSS JOIN queen._queue_lag(s) l
 $$;
 
 -- The partitions of p_queue with live counts, for p_group or for the queue as a whole. Returns null
@@ -125,10 +127,11 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
     WITH matches AS MATERIALIZED (
         SELECT s.consumer_group AS name, q.name AS queue, s.backlog AS lag,
                queen._seconds_since(s.since, coalesce(l.as_of, (SELECT queen._clock())))
-                   AS "lagSeconds"
+                   AS "lagSeconds",
+               queen._seconds_since(s.oldest_at, coalesce(l.as_of, (SELECT queen._clock()))) AS "oldestSeconds"
         FROM queen.queues q
         LEFT JOIN queen.queue_stats l ON l.queue_id = q.id AND l.as_of IS NOT NULL
-        CROSS JOIN queen._group_lags(q.id) s
+        CROSS JOIN queen._group_waits(q.id) s
         WHERE q.tenant_id = p_tenant AND (p_queue IS NULL OR q.name = p_queue)
           AND (p_group IS NULL OR s.consumer_group = p_group)
           AND (queen._contains(s.consumer_group, p_text) OR queen._contains(q.name, p_text)))
@@ -137,7 +140,8 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
         'statsAge', queen._stats_age(queen._clock(), p_tenant),
         'rows', ARRAY(
             SELECT m FROM matches m
-            ORDER BY CASE p_sort WHEN 'lag' THEN m.lag WHEN 'lagSeconds' THEN m."lagSeconds" END DESC,
+            ORDER BY CASE p_sort WHEN 'lag' THEN m.lag WHEN 'lagSeconds' THEN m."lagSeconds"
+                                 WHEN 'oldestSeconds' THEN m."oldestSeconds" END DESC,
                      m.name, m.queue
             LIMIT p_limit OFFSET p_offset))
 $$;

@@ -80,6 +80,8 @@ BEGIN
             SELECT row_number() OVER (ORDER BY max(s.failed) DESC, max(s.completed) DESC, s.task) AS n,
                    jsonb_agg(s.figures) FILTER (WHERE s.at IS NULL AND s.error_type IS NULL) -> 0 || jsonb_build_object(
                        'queue', (SELECT q.name FROM queen.queues q WHERE q.id = s.queue_id), 'taskName', s.task,
+                       'lastCompletedAt', (SELECT queen._iso_ms(m.minute)
+                                           FROM queen._completed_minutes(s.queue_id, s.task, 'infinity') m LIMIT 1),
                        'errorTypes', coalesce(jsonb_agg(
                            jsonb_build_object('errorType', nullif(s.error_type, ''), 'failed', s.failed)
                            ORDER BY s.failed DESC) FILTER (WHERE s.error_type IS NOT NULL AND s.failed > 0), '[]'),

@@ -80,8 +80,15 @@ BEGIN
         p_done := greatest(p_done, p_cursor.batch_end);
     END IF;
     v_since := least(v_since, (SELECT s.created_at FROM queen._next_segment(p_pid, p_done + 1) s));
-    RETURN CASE WHEN v_since IS NULL OR p_with_limited THEN v_since ELSE greatest(v_since, p_cursor.limited_until) END;
+    RETURN CASE WHEN p_with_limited THEN v_since ELSE queen._since_limit(p_cursor, v_since, p_now) END;
 END $$;
+
+-- Takes the time under a limit of its key out of a wait that began at p_since.
+CREATE OR REPLACE FUNCTION queen._since_limit(c queen.log_consumers, p_since timestamptz, p_now timestamptz)
+RETURNS timestamptz
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN p_since IS NOT NULL AND NOT queen._is_limited(c, p_now) THEN greatest(p_since, c.limited_until) END
+$$;
 
 -- For each cursor, in how many milliseconds it can deliver: 0 if it can now, and null if it has nothing left.
 CREATE OR REPLACE FUNCTION queen.log_visible_in_v1(p_pids uuid[], p_group text) RETURNS bigint[]

@@ -129,3 +129,10 @@ BEGIN
                  EXCEPT
                  SELECT s.name FROM queen.job_steps s WHERE s.run_id = p_uid AND s.kind = 'step' ORDER BY 1);
 END $$;
+
+-- How often the step has failed whose retry a suspended job waits for; null if it waits for anything else.
+CREATE OR REPLACE FUNCTION queen._step_failures(j queen.jobs) RETURNS integer
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT s.attempts FROM queen._step(j.run_id, j.waits_for) s WHERE s.kind = 'attempt' AND j.outcome IS NULL);
+END $$;

@@ -134,7 +134,8 @@ BEGIN
         earlier_failures = coalesce(k.earlier_failures, 0) + p_run.failures
     WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id;
     PERFORM queen._leave_message(p_cursor, j."offset");
-    PERFORM queen._note_suspension(q.id, coalesce(j.task, ''), v_now - p_run.charged_at, v_now);
+    PERFORM queen._note_progress(q.id, coalesce(j.task, ''), v_now - p_run.charged_at, v_now)
+    WHERE cardinality(p_waits) > 0;  -- otherwise it waits to retry a step
     IF queen._counts_endings(q.max_running) AND queen._run_is_leased(p_run, v_now) THEN
         PERFORM queen._add_credit(q.id, p_cursor.consumer_group, 1, '{}');
     END IF;
@@ -234,14 +235,15 @@ BEGIN
     RETURN NEXT;
 END $$;
 
--- Records that a job has suspended after it ran for p_ran. It writes rarely, and waits for no other suspension.
-CREATE OR REPLACE FUNCTION queen._note_suspension(p_qid uuid, p_task text, p_ran interval, p_now timestamptz)
+-- Records that a job has made progress. p_ran is how long it ran before it suspended, or null if it runs on. This
+-- writes rarely, and waits for no other job.
+CREATE OR REPLACE FUNCTION queen._note_progress(p_qid uuid, p_task text, p_ran interval, p_now timestamptz)
 RETURNS void
-LANGUAGE plpgsql STRICT AS $$
+LANGUAGE plpgsql AS $$
 BEGIN
     IF EXISTS (SELECT FROM queen.task_suspensions s
                WHERE s.queue_id = p_qid AND s.task = p_task AND s.at BETWEEN p_now - interval '5 s' AND p_now
-                 AND p_ran <= s.longest + interval '1 s')
+                 AND (p_ran IS NULL OR p_ran <= s.longest + interval '1 s'))
        OR NOT pg_try_advisory_xact_lock(queen._lock_number('suspension'), hashtext(p_qid || p_task) & 127) THEN
         RETURN;
     END IF;
@@ -250,5 +252,5 @@ BEGIN
     ON CONFLICT (queue_id, task) DO UPDATE SET
         at = p_now, (longest, longest_at) = (
             SELECT * FROM (VALUES (p_ran, p_now), (s.longest, s.longest_at)) v (ran, at)
-            WHERE v.at > p_now - interval '2 days' ORDER BY v.ran DESC LIMIT 1);
+            WHERE v.at > p_now - interval '2 days' ORDER BY v.ran DESC NULLS LAST LIMIT 1);
 END $$;

@@ -164,7 +164,9 @@ BEGIN
             PERFORM queen._renew_job(p_cursor, v_job, v_held.o_run);
         END IF;
     END IF;
-    IF v_held.o_status IS NOT NULL THEN
+    IF v_held.o_status IS NULL AND o_status = 'saved' AND w.kind IN ('step', 'progress') THEN
+        PERFORM queen._note_progress(q.id, coalesce(v_job.task, ''), NULL, queen._clock());
+    ELSIF v_held.o_status IS NOT NULL THEN
         PERFORM queen._notify_again(q, w.partition_id, w."offset")
         WHERE o_status = 'saved' AND v_job.outcome IN ('cancelled', 'dead');
         o_records := CASE WHEN o_status <> 'rejected' THEN o_records END;
@@ -221,3 +223,10 @@ BEGIN
         END LOOP;
     END LOOP;
 END $$;
+
+-- The names under which the broker counts a failed attempt of a step.
+CREATE OR REPLACE FUNCTION queen.task_of_job_v1(p_pid uuid, p_offset bigint) RETURNS TABLE (queue text, task text)
+LANGUAGE sql STABLE SET enable_seqscan = off AS $$
+    SELECT (SELECT q.name FROM queen.queues q WHERE q.id = j.queue_id), j.task
+    FROM queen._job_at(p_pid, p_offset) j WHERE j.task IS NOT NULL
+$$;

@@ -11,13 +11,16 @@ LANGUAGE sql STABLE AS $$
         'paused', t.paused IS TRUE)
 $$;
 
--- {total, schedules}: a page of the schedules of a tenant, or of one of its queues.
-CREATE OR REPLACE FUNCTION queen.list_schedules_v1(p_tenant uuid, p_queue text, p_limit integer, p_offset integer)
+-- {total, schedules}: a page of the schedules of a tenant, or of one of its queues. p_text is a part of their keys or
+-- tasks, in either case.
+CREATE OR REPLACE FUNCTION queen.list_schedules_v1(
+    p_tenant uuid, p_queue text, p_limit integer, p_offset integer, p_text text DEFAULT NULL)
 RETURNS jsonb
 LANGUAGE sql STABLE SET enable_seqscan = off AS $$
     WITH listed AS MATERIALIZED (
         SELECT t.ctid AS tid, t.queue, t.timer_key FROM queen.log_timers t
-        WHERE t.tenant_id = p_tenant AND t.recurrence IS NOT NULL AND coalesce(t.queue = p_queue, true))
+        WHERE t.tenant_id = p_tenant AND t.recurrence IS NOT NULL AND coalesce(t.queue = p_queue, true)
+          AND (queen._contains(t.timer_key COLLATE "default", p_text) OR queen._contains(t.task, p_text)))
     SELECT jsonb_build_object('total', (SELECT count(*) FROM listed), 'schedules', ARRAY(
         SELECT (SELECT queen._schedule_json(t) FROM queen.log_timers t WHERE t.ctid = l.tid)
         FROM (SELECT * FROM listed ORDER BY queue, timer_key LIMIT p_limit OFFSET p_offset) l))

@@ -1,0 +1,35 @@
+#pragma once
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace queen {
+
+/// Selects jobs by the values in their payloads. In the call of a task, `{"task", "args"}`, only
+/// the arguments count. The test modes of both libraries have the same rules.
+class ArgumentFilter {
+public:
+    static constexpr std::size_t kMaxConditions = 16;
+
+    /// Requires a member at any depth that has this value, or an array that contains it.
+    /// @param name of the member; `order.id` also names its parent, and "" is any member
+    /// @param value equals a string with this text, or a number or literal that is written so
+    void require(std::string name, std::string value) {
+        conditions_.push_back({std::move(name), std::move(value)});
+    }
+    bool empty() const noexcept { return conditions_.empty(); }
+
+    /// @return nullopt unless the payload meets all conditions; otherwise its task, or ""
+    std::optional<std::string> match(std::string_view payload) const;
+
+private:
+    struct Condition {
+        std::string name, value;
+    };
+    class Visitor;
+
+    std::vector<Condition> conditions_;
+};
+
+} // namespace queen

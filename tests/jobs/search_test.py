@@ -1,0 +1,145 @@
+"""Finds, lists and removes jobs by task and argument, whether or not they are tracked."""
+import json
+import random
+from collections import Counter
+from typing import Any
+
+from harness import HOUR, Broker, Case, Queue, column
+
+Json = dict[str, Any]
+
+
+def setUpModule() -> None:
+    global broker
+    broker = Broker(f"encryption: {{key: '{'ab' * 32}'}}")
+
+
+def call(queue: Queue, args: Json, task: str = "t", job: str | None = None, **fields: Any) -> Json:
+    return queue.item(job, payload={"task": task, "args": args}, taskName=task, **fields)
+
+
+def pages(queue: Queue, route: str, **filters: Any) -> list[Json]:
+    found = [broker.post(f"{queue.path}/{route}", **filters)]
+    while found[-1]["next"]:
+        found.append(broker.post(f"{queue.path}/{route}", **filters, after=found[-1]["next"]))
+    return found
+
+
+def find(queue: Queue, **filters: Any) -> list[Json]:
+    return [job for page in pages(queue, "find-jobs", **filters) for job in page["jobs"]]
+
+
+def remove(queue: Queue, **filters: Any) -> list[int]:
+    done = pages(queue, "remove-matching", **filters)
+    return [sum(column(done, name)) for name in ("removed", "started", "scheduled")]
+
+
+def in_every_state(**options: Any) -> Queue:
+    """Each job's argument `is` says what a list must show."""
+    queue = Queue(broker, **options)
+
+    def add(state: str, is_tracked: bool, **fields: Any) -> None:
+        broker.post("/push", items=[call(queue, {"order": 7, "is": state}, job=is_tracked and state, **fields)])
+
+    for tracked in True, False:
+        for state, status in (("completed" if tracked else "finished", "completed"), ("dead", "dlq"),
+                              ("retrying", "failed"), ("running", None)):
+            add(state, tracked)
+            job = queue.take()
+            if status:
+                broker.ack(job, status, **({"delayMs": HOUR} if status == "failed" else {}))
+        add("scheduled", tracked, delayMs=HOUR)
+    add("suspended", True)
+    broker.wait(queue.take(), "approval")
+    for tracked in True, False:
+        add("waiting", tracked)
+    return queue
+
+
+def state_of(job: Json) -> str:
+    return "suspended" if job.get("suspended") else job["state"]
+
+
+class Search(Case):
+    def test_each_job_appears_once_with_its_state(self) -> None:
+        for queue in in_every_state(), in_every_state(encryptionEnabled=True):
+            listed = broker.get(f"/jobs/{queue.name}", finished="true")["jobs"]
+            for jobs in listed, find(queue, args={"order": 7}), find(queue, taskName="t", limit=1):
+                self.assertEqual([state_of(job) for job in jobs], [job["data"]["args"]["is"] for job in jobs])
+                self.assertEqual((len(jobs), column(jobs, "jobId").count(None)), (13, 6))
+            counts = broker.get(f"/jobs/{queue.name}", finished="true", count="true")["states"]
+            self.assertEqual(+Counter(counts), Counter(map(state_of, listed)))
+            for state in counts.keys() - {"scheduled"}:
+                self.assertEqual(len(find(queue, state=state, limit=1)), counts[state], state)
+                page = broker.get(f"/jobs/{queue.name}", finished="true", state=state)
+                self.assertEqual(len(page["jobs"]), counts[state], state)
+            self.assertEqual(len(broker.get(f"/jobs/{queue.name}", all="true")["jobs"]), 12)
+
+    def test_values_are_equal_at_any_depth_as_numbers_or_text(self) -> None:
+        queue = Queue(broker)
+        stored = [{"order": 4711}, {"order": "4711"}, {"order": 4711.0}, {"lines": [{"order": [1, 4711]}]},
+                  {"order": {"id": 4711}, "paid": True}, {"order": 47110}, {"reorder": 4711}, {"to": 'é"\n'}]
+        broker.post("/push", items=[*(call(queue, args) for args in stored), queue.item(None, payload={"order": 4711})])
+        for args, offsets in (({"order": 4711}, [8, 3, 2, 1, 0]), ({"order": "4711"}, [8, 3, 2, 1, 0]),
+                              ({"order.id": 4711, "paid": True}, [4]), ({"id": 4711, "paid": False}, []),
+                              ({"": 4711}, [8, 6, 4, 3, 2, 1, 0]), ({"to": 'é"\n'}, [7]), ({"task": "t"}, [])):
+            self.assertEqual(column(find(queue, args=args), "offset"), offsets, args)
+
+    def test_pages_and_removals_agree_with_a_plain_filter(self) -> None:
+        draw = random.Random(1)
+        for keys, options in (1, {}), (250, {"keyed": True}), (7, {"ordering": "partition", "ackMode": "individual"}):
+            queue = Queue(broker, **options)
+            tasks = [draw.choice("ab") for _ in range(1200)]
+            items = [call(queue, {"n": n}, task, draw.choice([None, f"j{n}"]), partition=f"k{draw.randrange(keys)}")
+                     for n, task in enumerate(tasks)]
+            for first in range(0, len(items), 300):
+                broker.post("/push", items=items[first:first + 300])
+            self.assertEqual(remove(queue, taskName="a"), [tasks.count("a"), 0, 0])
+            kept = [n for n, task in enumerate(tasks) if task == "b"]
+            delivered = [job for key in range(keys) for job in queue.pop(f"k{key}", batch=2000)]
+            for jobs in delivered, find(queue, state="running", limit=170):
+                self.assertCountEqual([job["data"]["args"]["n"] for job in jobs], kept)
+
+    def test_a_removal_counts_first_and_reports_what_it_leaves(self) -> None:
+        queue = in_every_state()
+        for dry_run, removed in (True, 2), (False, 2), (False, 0):
+            self.assertEqual(remove(queue, args={"order": 7}, dryRun=dry_run), [removed, 4, 3])
+        self.assertEqual((queue.state("waiting"), len(find(queue, state="removed")), queue.pop()), ("removed", 2, []))
+
+    def test_bad_requests_and_other_roles_are_rejected(self) -> None:
+        queue = in_every_state()
+        for body in ({}, {"args": {}}, {"task": "t"}, {"args": {"a": [1]}}, {"args": "order=7"},
+                     {"args": dict.fromkeys(map(str, range(17)))}, {"taskName": "t", "dryRun": "true"},
+                     {"taskName": "t", "state": "dead"}, {"taskName": "t", "after": "10:x"}):
+            self.assertEqual(broker.status("POST", queue.path + "/remove-matching", **body), 400, body)
+        for caller, statuses in ((broker.using("read-only"), [200, 403]), (broker.using("write-only"), [403, 403]),
+                                 (broker.using(queues=["other"]), [403, 403])):
+            self.assertEqual([caller.status("POST", f"{queue.path}/{route}", taskName="t")
+                              for route in ("find-jobs", "remove-matching")], statuses)
+        self.assertEqual(broker.status("POST", "/resources/queues/none/find-jobs"), 404)
+        self.assertEqual(len(find(queue, state="waiting")), 2)
+
+
+class Commands(Case):
+    def test_search_and_removal(self) -> None:
+        name = in_every_state().name
+        self.assertRegex(broker.ctl("jobs", name, "--arg", "order=7", "--arg", "is=finished").stdout,
+                         r'^.*\n.* t +finished .*"order":7.*\n$')
+        self.assertEqual(len(json.loads(broker.ctl("jobs", "list", name, "--all", "--json").stdout)["jobs"]), 13)
+        self.assertEqual(broker.ctl("jobs", name, "--arg", "order=8", "--cancel").returncode, 2)
+        self.assertEqual(broker.ctl("jobs", "remove", name, "--task", "t", "--count").stdout, "2\n")
+        self.assertIn("jobs removed: 2; left: 4 started, 3", broker.ctl("jobs", "remove", name, "--task", "t").stdout)
+        self.assertIn("queenctl jobs remove", broker.ctl("jobs", name, "--task", "t", "--cancel").stderr)
+
+    def test_a_verb_can_still_be_the_name_of_a_queue(self) -> None:
+        queue = Queue(broker, "cancel")
+        queue.configure(ordering="none")
+        queue.push()
+        self.assertIn("waiting", broker.ctl("jobs", "cancel", "--limit", "5").stdout)
+        broker.ctl("jobs", "cancel", "cancel", "j")
+        self.assertEqual(queue.state(), "cancelled")
+
+    def test_a_list_of_workers_or_tasks_gives_what_was_meant(self) -> None:
+        broker.post("/workers", id="w", host="web-1", queues=[{"name": "mail"}])
+        self.assertIn("web-1", broker.ctl("workers", "list").stdout)
+        self.assertIn("queenctl tasks stats", broker.ctl("tasks").stderr)
