@@ -13,7 +13,9 @@ add_library(queen_ctl STATIC
   groups_commands.cpp
   dlq_commands.cpp
   freeze_commands.cpp
+  help.cpp
   job_commands.cpp
+  job_search.cpp
   many_jobs_commands.cpp
   operator_commands.cpp
   safeguards.cpp

@@ -2,6 +2,7 @@
 
 #include "auth/verifier.hpp"
 #include "base/text/text_input.hpp"
+#include "queenctl/job_search.hpp"
 #include "queenctl/text_table.hpp"
 #include "settings/values.hpp"
 
@@ -111,7 +112,7 @@ std::span<const Command> commands() {
                 "show the result of the last refresh instead.",
                 kOverviewFlags, overview},
         Command{"namespaces", "", "List the namespaces in use.", "", {}, namespaces},
-        Command{"tasks", "", "List the tasks in use.", "", {}, tasks},
+        Command{"tasks", "", "List the values of the queue option task.", "", {}, tasks},
         Command{"groups",
                 "[GROUP]",
                 "List consumer groups, or show one.",
@@ -265,9 +266,15 @@ std::span<const Command> commands() {
                 "",
                 {},
                 job_children},
-        Command{"jobs", "QUEUE", "List tracked jobs, newest first, or change all that match.",
-                "A change shows its progress, and is safe to interrupt and repeat.", kJobsFlags,
-                jobs},
+        Command{
+            "jobs", "QUEUE", "List or search jobs, or change all that match.",
+            "Only --all and --arg include untracked jobs. They combine with --state and --task.\n"
+            "A change shows its progress, and is safe to interrupt and repeat.",
+            kJobsFlags, jobs},
+        Command{
+            "remove-waiting", "QUEUE", "Remove waiting jobs by task or argument, tracked or not.",
+            "It counts them first. Jobs that have started or are scheduled stay, and no hook runs.",
+            kRemoveWaitingFlags, remove_waiting},
         Command{"failures",
                 "QUEUE",
                 "Group retries and dead letters by task, error type and place.",
@@ -350,8 +357,8 @@ std::span<const Command> commands() {
                 {},
                 limits_unthrottle},
         Command{"why",
-                "QUEUE",
-                "Say why the messages of a queue are not being delivered.",
+                "[QUEUE]",
+                "Show all that needs action, or why one queue's jobs wait.",
                 "",
                 {},
                 why},

@@ -1,5 +1,5 @@
 // Supplies the words for the shell scripts in packaging/completion.
-#include "queenctl/command.hpp"
+#include "queenctl/help.hpp"
 
 #include <algorithm>
 #include <ostream>
@@ -23,11 +23,9 @@ std::set<std::string> candidates_after(std::span<const std::string> typed, bool 
                 std::ranges::find(flags, std::string_view(word).substr(2), &Flag::name);
             in_value = flag != flags.end() && !flag->value.empty();
         } else if (word != "help" || !path.empty()) {
-            for (const Command& command : commands()) {
-                if (command.name == path + word) {
-                    flags.resize(global_flags().size());
-                    flags.insert(flags.end(), command.flags.begin(), command.flags.end());
-                }
+            if (const Command* command = find_command(path + word)) {
+                flags.resize(global_flags().size());
+                flags.insert(flags.end(), command->flags.begin(), command->flags.end());
             }
             path += word + " ";
         }
@@ -47,9 +45,11 @@ std::set<std::string> candidates_after(std::span<const std::string> typed, bool 
         return found;
     }
     for (const Command& command : commands()) {
-        if (command.name.starts_with(path)) {
-            const auto rest = command.name.substr(path.size());
-            found.emplace(rest.substr(0, rest.find(' ')));
+        for (const std::string_view name : {command.name, preferred_name(command)}) {
+            if (name.starts_with(path)) {
+                const auto rest = name.substr(path.size());
+                found.emplace(rest.substr(0, rest.find(' ')));
+            }
         }
     }
     return found;

@@ -1,4 +1,5 @@
 // Commands that list or change many jobs or retrying messages, and that report on tasks.
+#include "queenctl/job_search.hpp"
 #include "queenctl/json_text.hpp"
 #include "queenctl/safeguards.hpp"
 #include "queenctl/selection.hpp"
@@ -11,6 +12,9 @@ namespace {
 
 constexpr Flag kPageSize{"limit", "N", "Page size, 1 to 1000 (default: 100)."};
 constexpr std::array kJobsOptions{
+    kArgumentFilter,
+    Flag{"all", "", "Add the untracked jobs, and the arguments."},
+    Flag{"full", "", "Do not truncate arguments."},
     Flag{"state", "STATE", "Filter by state, such as suspended, retrying or dead."},
     Flag{"parent", "QUEUE/ID", "Filter by parent."},
     Flag{"waits-for", "NAME", "Filter by a wait or signal of a suspended job."},
@@ -54,6 +58,12 @@ void print_rows(Session& session, json::Value rows, std::vector<TextTable::Colum
     }
 }
 
+std::string arguments_cell(const Session& session, json::Value data) {
+    constexpr std::size_t kArgumentColumns = 60;
+    const std::string text = to_plain(data["args"].is(json::Kind::missing) ? data : data["args"]);
+    return session.full() ? text : cut_to(text, kArgumentColumns);
+}
+
 void print_jobs(Session& session, json::Value page) {
     print_rows(session, page["jobs"],
                {{"CREATED"},
@@ -63,11 +73,18 @@ void print_jobs(Session& session, json::Value page) {
                 {"PARTITION"},
                 {"ATTEMPTS", true},
                 TextTable::if_used("ERROR TYPE"),
-                TextTable::if_used("WAITS FOR")},
-               "no job matches", [](json::Value job) {
-                   return cells_of(job, {"createdAt", "jobId", "taskName", "state", "partition",
-                                         "attempts", "errorType", "waitsFor"});
+                TextTable::if_used("WAITS FOR"),
+                TextTable::if_used("ARGUMENTS")},
+               "no job matches", [&](json::Value job) {
+                   auto cells = cells_of(job, {"createdAt", "jobId", "taskName", "state",
+                                               "partition", "attempts", "errorType", "waitsFor"});
+                   cells.push_back(arguments_cell(session, job["data"]));
+                   return cells;
                });
+    if (page["jobs"].size() == 0 && !session.arguments.has("all") &&
+        !session.arguments.has("arg")) {
+        session.terminal.err << "--all and --arg also find untracked jobs\n";
+    }
 }
 
 void print_retrying(Session& session, json::Value page) {
@@ -125,13 +142,15 @@ void print_task_stats(Session& session, json::Value report) {
                 {"P95 MS", true},
                 {"WAIT P50 MS", true},
                 {"WAIT P95 MS", true},
-                TextTable::if_used("COMMON ERROR")},
+                TextTable::if_used("COMMON ERROR"),
+                TextTable::if_used("LAST COMPLETED")},
                "no task has run in this time", [](json::Value task) {
                    auto cells =
                        cells_of(task, {"queue", "taskName", "completed", "failed", "deadLettered",
                                        "durationMs", "longestMs", "waitMs", "durationP50Ms",
                                        "durationP95Ms", "waitP50Ms", "waitP95Ms"});
                    cells.push_back(to_plain(task["errorTypes"].at(0)["errorType"]));
+                   cells.push_back(to_plain(task["lastCompletedAt"]));
                    return cells;
                });
     // A workflow that has only waited so far is not among those.
@@ -199,8 +218,17 @@ Result<Exit> jobs(Session& session) {
     const Arguments& arguments = session.arguments;
     const auto words = arguments.expect(1, 1, "QUEUE");
     const auto mode = arguments.exclusive({"limit", "count", "cancel", "retry", "delete"});
-    if (const Error* error = first_error(words, mode)) {
+    const auto scope = arguments.exclusive({"arg", "all", "count", "cancel", "retry", "delete"});
+    if (words && arguments.has("cancel")) {
+        session.terminal.err
+            << "--cancel applies to tracked jobs; queenctl jobs remove also removes "
+               "untracked waiting jobs, by --task or --arg\n";
+    }
+    if (const Error* error = first_error(words, mode, scope)) {
         return fail(*error);
+    }
+    if (arguments.has("arg")) {
+        return search_jobs(session, print_jobs);
     }
     const std::string path = "/api/v1/jobs" + segment(arguments.words()[0]);
     if (const auto confirmed =

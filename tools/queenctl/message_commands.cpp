@@ -195,9 +195,11 @@ Result<Exit> messages(Session& session) {
     for (std::size_t i = 0; i < rows.size(); ++i) {
         const json::Value row = rows.at(i);
         table.add({to_plain(row["createdAt"]), to_plain(row["partition"]), to_plain(row["offset"]),
-                   to_plain(row["status"]), to_plain(row["transactionId"]),
-                   data_of(row, session.full()), to_plain(row["partitionId"]),
-                   headers_cell(row, session.full()), deliveries_cell(row)});
+                   // A message whose dead letter was deleted also has this status.
+                   row["status"].string() == "completed" ? "finished" : to_plain(row["status"]),
+                   to_plain(row["transactionId"]), data_of(row, session.full()),
+                   to_plain(row["partitionId"]), headers_cell(row, session.full()),
+                   deliveries_cell(row)});
     }
     std::ostream& out = session.terminal.out;
     table.print(out);

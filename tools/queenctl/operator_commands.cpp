@@ -17,6 +17,18 @@ constexpr std::array kUnsetOptions{Flag{"weight", "", "Remove the weight instead
 constexpr std::array kLimitsOptions{
     Flag{"group", "NAME", "Consumer group, if not the default one."}};
 
+/// The word "list" is a verb, unless the list has entries for a queue of that name.
+std::vector<std::string> named_queues(Session& session, const std::string& path) {
+    const std::vector<std::string>& words = session.arguments.words();
+    if (words.size() == 1 && words[0] == "list") {
+        const auto reply = ask_quietly(session, "GET", path, {{"queue", "list"}, {"limit", "1"}});
+        if (reply && reply->document.root()["total"].integer() == 0) {
+            return {};
+        }
+    }
+    return words;
+}
+
 /// Prints all pages of a list, for the queue that the command line may name.
 template <class Row>
 Result<Exit> print_list(Session& session, const std::string& name,
@@ -25,10 +37,11 @@ Result<Exit> print_list(Session& session, const std::string& name,
     if (const auto words = session.arguments.expect(0, 1, ""); !words) {
         return fail(words.error());
     }
+    const auto queues = named_queues(session, "/api/v1/" + name);
     TextTable table(std::move(columns));
     for (std::int64_t offset = 0, total = 1; offset < total; offset += kPage) {
         Query query{{"limit", std::to_string(kPage)}, {"offset", std::to_string(offset)}};
-        for (const std::string& queue : session.arguments.words()) {
+        for (const std::string& queue : queues) {
             query.emplace_back("queue", queue);
         }
         const auto reply = ask(session, "GET", "/api/v1/" + name, query);

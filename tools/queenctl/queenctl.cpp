@@ -1,7 +1,7 @@
 #include "queenctl/queenctl.hpp"
 
 #include "app/version.hpp"
-#include "queenctl/command.hpp"
+#include "queenctl/help.hpp"
 #include "queenctl/text_table.hpp"
 #include "settings/values.hpp"
 
@@ -12,66 +12,31 @@
 namespace queen::ctl {
 namespace {
 
-void print_flags(std::ostream& out, std::span<const Flag> flags) {
-    std::size_t width = 0;
-    const auto left = [](const Flag& flag) {
-        return "  --" + std::string(flag.name) +
-               (flag.value.empty() ? "" : " " + std::string(flag.value));
-    };
-    for (const Flag& flag : flags) {
-        width = std::max(width, left(flag).size());
-    }
-    for (const Flag& flag : flags) {
-        const std::string start = left(flag);
-        out << start << std::string(width - start.size() + 2, ' ') << flag.meaning << "\n";
-    }
-}
-
-void print_overview(std::ostream& out) {
-    out << "Usage: queenctl [OPTIONS] COMMAND ...\n\n";
-    std::size_t width = 0;
-    const auto left = [](const Command& command) {
-        return "  " + std::string(command.name) +
-               (command.words.empty() ? "" : " " + std::string(command.words));
-    };
-    for (const Command& command : commands()) {
-        width = std::max(width, left(command).size());
-    }
-    for (const Command& command : commands()) {
-        const std::string start = left(command);
-        out << start << std::string(width - start.size() + 2, ' ') << command.summary << "\n";
-    }
-    out << "\nGlobal options:\n";
-    print_flags(out, global_flags());
-    out << "\n"
-           "Run queenctl help COMMAND for details, or queenctl --version for the version.\n"
-           "Exit status: 0 success, 1 failure, 2 usage error, 3 broker unreachable, 4 empty pop.\n";
-}
-
-void print_help(std::ostream& out, const Command& command) {
-    out << "Usage: queenctl " << command.name << (command.words.empty() ? "" : " ") << command.words
-        << (command.flags.empty() ? "" : " [OPTIONS]") << "\n\n"
-        << command.summary << "\n";
-    if (!command.details.empty()) {
-        out << "\n" << command.details << "\n";
-    }
-    if (!command.flags.empty()) {
-        out << "\nOptions:\n";
-        print_flags(out, command.flags);
-    }
-    out << "\nGlobal options:\n";
-    print_flags(out, global_flags());
-}
-
 Exit complain(Terminal& terminal, std::string_view where, const std::string& message, Exit exit) {
     terminal.err << "queenctl" << (where.empty() ? "" : " ") << where << ": " << printable(message)
                  << "\n";
     return exit;
 }
 
+Result<Arguments> parse_for(const Command& command, std::span<const std::string> words) {
+    std::vector<Flag> flags(command.flags.begin(), command.flags.end());
+    flags.insert(flags.end(), global_flags().begin(), global_flags().end());
+    return Arguments::parse(words, flags);
+}
+
+/// Whether a verb is a noun's argument instead: `jobs retry` lists the queue named "retry".
+bool is_only_word(const Command* noun, std::span<const std::string> rest) {
+    if (noun == nullptr || noun->words.empty()) {
+        return false;
+    }
+    const auto arguments = parse_for(*noun, rest);
+    return arguments && arguments->words().size() == 1;
+}
+
 /// The command's words taken off the line, wherever options stand. Options' values are skipped by
 /// the help of all tables, so a value that is a command's name is not taken for it.
-const Command* take_command(std::vector<std::string>& words, std::string& asked) {
+const Command* take_command(std::vector<std::string>& words, std::string& asked,
+                            bool runs = false) {
     const auto takes_value = [](std::string_view name) {
         const auto global = global_flags();
         return std::any_of(global.begin(), global.end(), [&](const Flag& flag) {
@@ -89,23 +54,17 @@ const Command* take_command(std::vector<std::string>& words, std::string& asked)
     }
     asked = words[at];
     std::size_t count = 1;
-    const auto find = [&](const std::string& name) -> const Command* {
-        for (const Command& command : commands()) {
-            if (command.name == name) {
-                return &command;
-            }
+    const Command* command = find_command(asked);
+    // Two words first: `groups delete` does not show a group named "delete".
+    if (at + 1 < words.size()) {
+        const std::string both = asked + " " + words[at + 1];
+        const Command* longer = find_command(both);
+        if (longer != nullptr && (longer->name == both || !runs ||
+                                  !is_only_word(command, std::span(words).subspan(at + 1)))) {
+            command = longer;
+            asked = both;
+            count = 2;
         }
-        return nullptr;
-    };
-    // Two words first: `groups delete` is no look at a group called "delete".
-    const Command* command = nullptr;
-    if (at + 1 < words.size() && !words[at + 1].starts_with('-')) {
-        command = find(asked + " " + words[at + 1]);
-        count = 2;
-    }
-    if (command == nullptr) {
-        command = find(asked);
-        count = 1;
     }
     if (command != nullptr) {
         const auto first = words.begin() + static_cast<std::ptrdiff_t>(at);
@@ -138,7 +97,7 @@ Exit help(std::vector<std::string> words, Terminal& terminal) {
     }
     std::string asked;
     if (const Command* command = take_command(words, asked)) {
-        print_help(terminal.out, *command);
+        print_help(terminal.out, *command, asked);
         return Exit::ok;
     }
     return complain(terminal, "help", unknown_command(asked), Exit::usage);
@@ -165,18 +124,16 @@ Exit run(std::span<const std::string> words, Terminal& terminal) {
         return help(std::move(rest), terminal);
     }
     std::string asked;
-    const Command* command = take_command(rest, asked);
+    const Command* command = take_command(rest, asked, true);
     if (command == nullptr) {
         return complain(terminal, "",
                         asked.empty() ? "a command is missing; see queenctl help"
                                       : unknown_command(asked),
                         Exit::usage);
     }
-    std::vector<Flag> flags(command->flags.begin(), command->flags.end());
-    flags.insert(flags.end(), global_flags().begin(), global_flags().end());
-    auto arguments = Arguments::parse(rest, flags);
+    auto arguments = parse_for(*command, rest);
     if (!arguments) {
-        return complain(terminal, command->name, arguments.error().message, Exit::usage);
+        return complain(terminal, asked, arguments.error().message, Exit::usage);
     }
     Session session{std::move(*arguments), terminal};
     const auto result = command->run(session);
@@ -185,7 +142,7 @@ Exit run(std::span<const std::string> words, Terminal& terminal) {
         return *result;
     }
     const Errc code = result.error().code;
-    return complain(terminal, command->name, result.error().message,
+    return complain(terminal, asked, result.error().message,
                     code == Errc::invalid_argument ? Exit::usage
                     : code == Errc::unavailable    ? Exit::unreachable
                                                    : Exit::failed);

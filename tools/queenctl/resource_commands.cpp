@@ -63,6 +63,10 @@ Result<Exit> labels(Session& session, const std::string& label) {
                    to_plain(row["messages"]["total"]), to_plain(row["messages"]["pending"])});
     }
     table.print(session.terminal.out);
+    if (label == "task" && table.empty()) {
+        session.terminal.err << "no queue has the option task; for the tasks that workers run, "
+                                "see queenctl tasks stats\n";
+    }
     return Exit::ok;
 }
 

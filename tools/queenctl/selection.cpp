@@ -68,6 +68,9 @@ Result<Exit> show_selected(Session& session, const std::string& path,
     const bool count = session.arguments.has("count");
     Query query = selection_of(session.arguments);
     query.emplace_back(count ? "count" : "limit", count ? "true" : std::to_string(*limit));
+    if (session.arguments.has("all")) {
+        query.insert(query.end(), {{"all", "true"}, {"finished", "true"}});
+    }
     auto page = ask_quietly(session, "GET", path, query);
     while (page && !count && is_empty_before_more(page->document.root())) {
         std::erase_if(query, [](const auto& field) { return field.first == "after"; });

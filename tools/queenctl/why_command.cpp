@@ -9,7 +9,9 @@ namespace queen::ctl {
 namespace {
 
 void print_conditions(std::ostream& out, json::Value conditions) {
-    TextTable table({{"REASON"},
+    TextTable table({TextTable::if_used("QUEUE"),
+                     TextTable::if_used("LEVEL"),
+                     {"REASON"},
                      TextTable::if_used("GROUP"),
                      {"MESSAGES"},
                      {"EXPLANATION"},
@@ -17,7 +19,9 @@ void print_conditions(std::ostream& out, json::Value conditions) {
     for (std::size_t i = 0; i < conditions.size(); ++i) {
         const json::Value condition = conditions.at(i);
         const std::string_view group = condition["group"].string();
-        table.add({to_plain(condition["reason"]),
+        const bool has_queue = condition["queue"].is(json::Kind::string);
+        table.add({to_plain(condition["queue"]), has_queue ? to_plain(condition["level"]) : "",
+                   to_plain(condition["reason"]),
                    std::string(group == kQueueModeGroup ? "" : group),
                    to_plain(condition["messages"]), to_plain(condition["message"]),
                    to_plain(condition["nextStep"])});
@@ -61,32 +65,49 @@ void print_suspended_jobs(std::ostream& out, json::Value waits) {
     }
 }
 
+void print_all_queues(Terminal& terminal, json::Value report) {
+    if (report["conditions"].size() == 0) {
+        terminal.out << "No queue needs action.\n";
+        return;
+    }
+    print_conditions(terminal.out, report["conditions"]);
+    if (report["truncated"].boolean() == true) {
+        terminal.err << "these are the worst; there are more\n";
+    }
+}
+
+void print_one_queue(Terminal& terminal, json::Value report) {
+    const json::Value conditions = report["conditions"];
+    if (conditions.size() == 0) {
+        terminal.out << (report["pending"].integer() > 0
+                             ? "Nothing holds messages back, and consumers are polling.\n"
+                             : "No message is waiting.\n");
+    } else {
+        print_conditions(terminal.out, conditions);
+    }
+    for (std::size_t i = 0; i < report["backlogs"].size(); ++i) {
+        terminal.out << "\n" << printable(report["backlogs"].at(i)["message"].string()) << "\n";
+    }
+    print_slot_holders(terminal.out, conditions);
+    print_suspended_jobs(terminal.out, report["suspended"]);
+}
+
 } // namespace
 
 Result<Exit> why(Session& session) {
-    if (const auto words = session.arguments.expect(1, 1, "QUEUE"); !words) {
+    if (const auto words = session.arguments.expect(0, 1, ""); !words) {
         return fail(words.error());
     }
-    const auto reply =
-        ask(session, "GET",
-            "/api/v1/resources/queues" + segment(session.arguments.words()[0]) + "/conditions");
-    if (!reply) {
-        return fail(reply.error());
-    }
-    if (session.json()) {
-        return Exit::ok;
-    }
-    const json::Value conditions = reply->document.root()["conditions"];
-    if (conditions.size() == 0) {
-        session.terminal.out << (reply->document.root()["pending"].integer() > 0
-                                     ? "Nothing holds messages back, and consumers are polling.\n"
-                                     : "No message is waiting.\n");
-        return Exit::ok;
-    }
-    print_conditions(session.terminal.out, conditions);
-    print_slot_holders(session.terminal.out, conditions);
-    print_suspended_jobs(session.terminal.out, reply->document.root()["suspended"]);
-    return Exit::ok;
+    const auto& words = session.arguments.words();
+    const std::string queue = words.empty() ? "" : "/queues" + segment(words[0]);
+    return ask(session, "GET", "/api/v1/resources" + queue + "/conditions")
+        .map([&](const Reply& reply) {
+            if (!session.json()) {
+                (words.empty() ? print_all_queues : print_one_queue)(session.terminal,
+                                                                     reply.document.root());
+            }
+            return Exit::ok;
+        });
 }
 
 } // namespace queen::ctl

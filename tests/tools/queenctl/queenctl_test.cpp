@@ -1,5 +1,5 @@
 #include "command_line.hpp"
-#include "queenctl/command.hpp"
+#include "queenctl/help.hpp"
 #include "queenctl/queenctl.hpp"
 
 #include <gmock/gmock.h>
@@ -15,7 +15,7 @@ TEST(Queenctl, HelpNamesEveryCommandAndOption) {
     EXPECT_EQ(command_line({"--help"}).out, overview.out);
     EXPECT_EQ(command_line({"-h"}).out, overview.out);
     for (const Command& command : commands()) {
-        EXPECT_THAT(overview.out, HasSubstr("  " + std::string(command.name) + " "));
+        EXPECT_THAT(overview.out, HasSubstr("  " + std::string(preferred_name(command)) + " "));
         EXPECT_THAT(overview.out, HasSubstr(std::string(command.summary)));
         std::vector<std::string> words{"help"};
         const std::size_t blank = command.name.find(' ');
