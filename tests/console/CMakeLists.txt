@@ -1,5 +1,5 @@
 # The web console and the routes behind it, tested from Node against a real broker.
-foreach(step packages types lint format api pages jobs tasks steps axis conditions incidents controls security million manual)
+foreach(step packages types lint format api pages jobs tasks steps axis search conditions incidents controls security million manual)
   add_test(NAME console.${step} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run" "${CMAKE_CURRENT_BINARY_DIR}/work" ${step})
   if(step STREQUAL "packages")
     set(fixture FIXTURES_SETUP)
@@ -12,6 +12,9 @@ endforeach()
 set_property(TEST console.incidents APPEND PROPERTY FIXTURES_REQUIRED clients_build)
 set_property(TEST console.incidents APPEND PROPERTY ENVIRONMENT
   "QUEENCTL=$<TARGET_FILE:queenctl>" "QUEEN_CLIENTS_WORK=${PROJECT_BINARY_DIR}/tests/clients/work")
-set_tests_properties(console.incidents console.million console.manual PROPERTIES LABELS slow TIMEOUT 600)
+add_test(NAME console.search.slow COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run" "${CMAKE_CURRENT_BINARY_DIR}/work" search)
+set_tests_properties(console.search.slow PROPERTIES FIXTURES_REQUIRED console_packages
+  ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>;JOBS=100000")
+set_tests_properties(console.search.slow console.incidents console.million console.manual PROPERTIES LABELS slow TIMEOUT 600)
 queen_label_program(queend console)
 queen_label_program(queenctl console)

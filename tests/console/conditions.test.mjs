@@ -66,7 +66,7 @@ describe('conditions in the console', () => {
     await tab.open('overview');
     await tab.sees('No queue needs action.');
     await tab.sees('1', tab.tile('Workers'));
-    await tab.sees('0 s', tab.tile('Oldest waiting'));
+    await tab.sees(/^20(\.\d+)? min/, tab.tile('Oldest waiting'));
     await tab.sees('Connected');
     assert.equal(await page.locator('main :is(.bad, .warn, .needs-action, .error)').count(), 0);
     const metrics = await (await fetch(`${api.broker.url}/metrics/prometheus`)).text();

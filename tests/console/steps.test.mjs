@@ -90,7 +90,6 @@ describe('steps in the console', () => {
     assert.equal(await page.locator('td.id').count(), 1);
     await api.push('rows', [0], { jobId: 'orphan' });
     await tab.open('jobs', { queue: 'rows', parent: 'parents/parent' });
-    await tab.button('Count by state').click();
     await page.getByRole('link', { name: 'Waiting 28' }).waitFor();
   });
 

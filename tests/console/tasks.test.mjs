@@ -138,15 +138,16 @@ describe('tasks in the console', () => {
     const queue = 'orders';
     await fill(queue, jobs(30, 'ship', completed, 'acme'), jobs(2, 'bill', dead('CardError'), 'zeta'));
     await tab.open('jobs');
-    await tab.sees('zeta-0', tab.card('Recent jobs'));
+    await tab.sees('zeta-0', tab.card('Jobs'));
     await tab.follow(queue);
-    await tab.card('Tracked jobs').waitFor();
+    await tab.button('Retry all').waitFor();
+    await tab.follow('Completed 30');
+    await tab.row('zeta-0').waitFor({ state: 'detached' });
     assert.ok(await page.getByLabel('Id starts with').isHidden());
     await page.getByText('More filters').click();
     await page.getByLabel('Id starts with').fill('acme-');
-    await page.getByLabel('State').selectOption('completed');
     await tab.button('Filter').click();
-    await tab.row('zeta-0').waitFor({ state: 'detached' });
+    await tab.card('Tracked jobs').waitFor();
     assert.match(page.url(), /#\/jobs\?queue=orders&state=completed&idPrefix=acme-$/);
     await page.reload();
     await tab.sees('Page 1');
@@ -160,7 +161,7 @@ describe('tasks in the console', () => {
         .sort(),
     );
     await tab.open('jobs', { queue, errorType: 'CardError', to: '2001-01-01T00:00' });
-    await tab.sees('No tracked jobs match.');
+    await tab.sees('No jobs match.');
   });
 
   it('counts, and then retries, cancels and deletes the jobs that match', async () => {
@@ -172,13 +173,13 @@ describe('tasks in the console', () => {
     await tab.button('Retry all', tab.dialog).click();
     await tab.sees('Retried 130 jobs.');
     await tab.button('Cancel all').click();
-    await tab.sees('The filter matches 130 jobs.', tab.dialog);
+    await tab.sees('The filter matches 130 tracked jobs.', tab.dialog);
     await tab.button('Close').click();
     await tab.act('Cancel all', { 'to confirm': queue });
     await tab.sees('Cancelled 130 jobs.');
     await tab.act('Delete all', { 'to confirm': queue });
     await tab.sees('Deleted 130 jobs.');
-    await tab.sees('No tracked jobs match.');
+    await tab.row('a-129').waitFor({ state: 'detached' });
     const left = (await api.get(`jobs/${queue}`)).jobs.map(({ jobId, state }) => `${jobId} ${state}`);
     assert.deepEqual(left.sort(), ['b-0 retrying', 'b-1 retrying']);
   });
@@ -190,7 +191,6 @@ describe('tasks in the console', () => {
     await tab.open('jobs', { queue });
     await tab.act('Retry all', { 'Dead jobs (3)': true });
     await tab.sees('Retried 3 jobs.');
-    await tab.button('Count by state').click();
     await tab.follow('Scheduled 40');
     await tab.row('dead-0').waitFor({ state: 'detached' });
     await tab.act('Retry all', { 'before their time (40)': true });
@@ -204,12 +204,13 @@ describe('tasks in the console', () => {
     await api.push(queue, [...calls('resize', 3), ...calls(MARKUP, 1)]);
     await api.pop(queue, { batch: 1 });
     await tab.open('jobs', { queue });
-    await tab.row(MARKUP).waitFor();
-    assert.deepEqual(await cells(tab.row('resize')), ['2', '0', '1', '2', '4']);
-    assert.deepEqual(await cells(tab.row(MARKUP)), ['1', '0', '0', '0', '0']);
-    await tab.button('View', tab.row('resize')).click();
-    await tab.sees('{"id":0}', tab.row('Running').last());
-    await tab.button('Close').click();
+    const byTask = (name) => tab.card('By task').getByRole('row').filter({ hasText: name });
+    await byTask(MARKUP).waitFor();
+    assert.deepEqual(await cells(byTask('resize')), ['2', '0', '1', '2', '4']);
+    assert.deepEqual(await cells(byTask(MARKUP)), ['1', '0', '0', '0', '0']);
+    await tab.follow('Finished 4');
+    await tab.follow('Running 1');
+    await tab.sees('{"id":0}', tab.card('Jobs'));
   });
 
   it('reports how far a bulk command came before an error', async () => {
@@ -256,7 +257,7 @@ describe('tasks in the console', () => {
       ['tasks', { queue }, 'Most failures first', 'Most failures first', [name]],
       ['task', { queue, taskName: name }, 'Failures', 'Failures', [name, text]],
       ['queue', { queue }, 'Retrying', 'Why messages are not delivered', [name, text]],
-      ['jobs', { queue, taskName: name }, 'Tracked jobs', 'Tracked jobs', [name, text]],
+      ['jobs', { queue, taskName: name }, 'Jobs', 'Jobs', [name, text]],
       ['job', { queue, jobId: `${MARKUP}-0` }, 'Errors', 'Errors', [text]],
       ['dead-letters', { queue, errorType: name }, 'Newest first', 'Newest first', [name, text]],
     ]) {

@@ -6,7 +6,7 @@ import { Store, useStore } from './store';
 export const interval = new Store(Number(localStorage.getItem('queen.interval') ?? 2000));
 interval.addEventListener('change', () => localStorage.setItem('queen.interval', String(interval.value)));
 
-const refreshes = new Store(0);
+export const refreshes = new Store(0);
 export const refresh = () => refreshes.set(refreshes.value + 1);
 document.addEventListener('visibilitychange', () => {
   if (!document.hidden && interval.value > 0) refresh();

@@ -10,6 +10,7 @@ import { SuspendedJobs, type Wait } from './suspended';
 interface Condition {
   reason: string;
   needsAction: boolean;
+  level: 'critical' | 'warning' | null;
   group: string | null;
   messages: number | null;
   at: string | null;
@@ -66,23 +67,28 @@ const PAGES: Record<string, [page: string, text: string]> = {
   scheduled: ['timers', 'Show timers'],
 };
 
-export const ReasonBadge = ({ reason, needsAction }: Condition) => (
-  <Badge tone={needsAction ? 'bad' : undefined}>{LABELS[reason] ?? reason}</Badge>
+const TONES = { critical: 'bad', warning: 'warn' } as const;
+
+export const ReasonBadge = ({ reason, level }: Condition) => (
+  <Badge tone={level ? TONES[level] : undefined}>{LABELS[reason] ?? reason}</Badge>
 );
 
 function Row({ queue, condition, namesQueue }: { queue: string; condition: Condition; namesQueue?: boolean }) {
-  const { reason, needsAction, group, messages, at, message, nextStep, taskName, evidence } = condition;
+  const { reason, level, group, messages, at, message, nextStep, taskName, evidence } = condition;
   const [page, text] = PAGES[reason] ?? [];
   const details: ComponentChildren[] = [
+    namesQueue && (level === 'critical' ? 'Critical' : 'Warning'),
     taskName && <TaskLink queue={queue} taskName={taskName} />,
-    namesQueue && ['Queue ', <QueueLink queue={queue} />],
     group !== null && group !== QUEUE_MODE && <GroupLink group={group} queue={queue} />,
     messages !== null && plural(messages, ['failing', 'crashing'].includes(reason) ? 'failure' : 'message'),
     at !== null && `Last at ${time(at)}`,
   ].filter(Boolean);
   return (
-    <li class={needsAction ? 'needs-action' : undefined}>
-      <ReasonBadge {...condition} />
+    <li class={level ? 'needs-action' : undefined} data-level={level}>
+      <div class="subject">
+        {namesQueue && <QueueLink queue={queue} />}
+        <ReasonBadge {...condition} />
+      </div>
       <div>
         <p>{message}</p>
         {evidence && <Evidence queue={queue} findings={evidence} />}
@@ -95,20 +101,25 @@ function Row({ queue, condition, namesQueue }: { queue: string; condition: Condi
   );
 }
 
+function describeLevels(conditions: Condition[]) {
+  const critical = conditions.filter(({ level }) => level === 'critical').length;
+  return `${critical} critical, ${plural(conditions.length - critical, 'warning')}`;
+}
+
 /** The conditions of all queues that need action, worst first. */
 export function useUrgentConditions() {
-  type Report = { conditions: (Condition & { queue: string })[]; truncated: boolean };
+  type Report = { conditions: (Condition & { queue: string })[]; truncated: boolean; oldestSnapshotSeconds: number };
   return usePoll<Report>(v1`resources/conditions`, { atLeast: 4000 });
 }
 
-export function UrgentConditions() {
+export function UrgentConditions({ report }: { report: ReturnType<typeof useUrgentConditions> }) {
   return (
-    <Loaded from={useUrgentConditions()}>
+    <Loaded from={report}>
       {({ conditions, truncated }) =>
         conditions.length === 0 ? (
           <p class="muted">No queue needs action.</p>
         ) : (
-          <Card title="Needs action" note={`${truncated ? 'The worst ' : ''}${plural(conditions.length, 'condition')}`}>
+          <Card title="Needs action" note={`${truncated ? 'The worst ' : ''}${describeLevels(conditions)}`}>
             <ul class="conditions">
               {conditions.map((condition) => (
                 <Row queue={condition.queue} condition={condition} namesQueue />
@@ -123,14 +134,16 @@ export function UrgentConditions() {
 
 /** Why the messages of a queue are not being delivered. The broker lists those that need action first. */
 export function Conditions({ queue }: { queue: string }) {
-  const report = usePoll<{ conditions: Condition[]; suspended?: Wait[] }>(v1`resources/queues/${queue}/conditions`, {
+  type Report = { conditions: Condition[]; suspended?: Wait[]; backlogs: { message: string }[] };
+  const report = usePoll<Report>(v1`resources/queues/${queue}/conditions`, {
     atLeast: 10_000,
   });
   if (!report.data && !report.error) return <p class="muted">Checking delivery…</p>;
   return (
     <Loaded from={report}>
-      {({ conditions, suspended }) => {
-        if (conditions.length === 0) return <p class="muted">Nothing is holding messages back.</p>;
+      {({ conditions, suspended, backlogs }) => {
+        const forecast = backlogs.map(({ message }) => message).join(' ');
+        if (conditions.length === 0) return <p class="muted">{forecast || 'Nothing is holding messages back.'}</p>;
         const urgent = conditions.filter(({ needsAction }) => needsAction).length;
         const note = urgent > 0 ? `${plural(urgent, 'condition')} to act on` : 'No action is needed';
         return (
@@ -142,6 +155,7 @@ export function Conditions({ queue }: { queue: string }) {
                 ))}
               </ul>
             </Card>
+            {forecast && <p class="muted">{forecast}</p>}
             <SuspendedJobs waits={suspended} />
           </>
         );

@@ -16,14 +16,14 @@ export interface GroupRow {
   name: string;
   queue: string;
   lag: number;
-  lagSeconds: number;
+  oldestSeconds: number;
 }
 
 export const groupColumns: Column<GroupRow>[] = [
   { title: 'Group', sort: 'name', cell: (row) => <GroupLink group={row.name} queue={row.queue} /> },
   { title: 'Queue', cell: (row) => <QueueLink queue={row.queue} /> },
   numeric('Unconsumed', 'lag'),
-  numeric('Oldest waiting', 'lagSeconds', seconds),
+  numeric('Oldest waiting', 'oldestSeconds', seconds),
 ];
 
 export function GroupTable({ queue }: { queue?: string }) {

@@ -1,5 +1,5 @@
 import { useRole } from '../lib/api';
-import { plural } from '../lib/format';
+import { plural, seconds } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { v1 } from '../lib/url';
 import { Badge, Card, Facts, Loaded } from '../ui/layout';
@@ -52,7 +52,10 @@ function Delivery() {
   return data && (data.popMaintenanceMode ? <Badge tone="warn">Paused</Badge> : <Badge tone="good">Running</Badge>);
 }
 
-export function Health() {
+/** The threshold of the alert QueenOldSnapshot. */
+const OLD_SNAPSHOT_SECONDS = 300;
+
+export function Health({ snapshotSeconds = 0 }: { snapshotSeconds?: number }) {
   const admin = useRole('admin');
   const ready = usePoll<object>('health/ready');
   const spool = usePoll<Spool>(v1`status/buffers`).data;
@@ -67,6 +70,12 @@ export function Health() {
               ) : (
                 ready.data && <Badge tone="good">Connected</Badge>
               ),
+              Vacuum:
+                snapshotSeconds > OLD_SNAPSHOT_SECONDS ? (
+                  <Badge tone="warn">Held back for {seconds(snapshotSeconds)}</Badge>
+                ) : (
+                  <Badge tone="good">Not held back</Badge>
+                ),
               ...(admin && { Delivery: <Delivery /> }),
               Plugins: pluginsState(plugins),
               Timers: timers.firing ? <Badge tone="good">Firing</Badge> : <Badge tone="warn">Not firing</Badge>,

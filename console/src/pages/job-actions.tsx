@@ -62,8 +62,9 @@ export function SendSignal({ job }: { job: JobName & { state: State } }) {
 
 function Retry({ job }: { job: JobDetail }) {
   const { queue, jobId, children, compensation } = job;
-  const state = stateOf(job);
-  const undoing = compensation === 'compensating' ? 'A failure hook is undoing its steps' : undefined;
+  const state = job.stepFailures ? 'retrying' : stateOf(job);
+  const undoing =
+    compensation === 'compensating' && job.hookState !== 'dead' ? 'A failure hook is undoing its steps' : undefined;
   async function run(values: Values) {
     const forget = Object.entries(values).flatMap(([field, name]) => (field.startsWith('forget') ? [name] : []));
     const flags = ['children', 'restart', 'force'].filter((name) => values[name]);

@@ -36,6 +36,7 @@ export const STATES = {
   running: { label: 'Running', tone: 'info' },
   retrying: { label: 'Retrying', tone: 'warn' },
   completed: { label: 'Completed', tone: 'good' },
+  finished: { label: 'Finished' },
   dead: { label: 'Dead', tone: 'bad' },
   cancelled: { label: 'Cancelled' },
   removed: { label: 'Removed', tone: 'warn' },
@@ -66,6 +67,8 @@ export interface JobStatus extends JobName, Record<'createdAt' | 'runAt' | 'star
   /** The step for which the job is suspended until `runAt`. */
   waitsFor?: string | null;
   suspended?: boolean;
+  /** How often the step has failed whose retry the job waits for. */
+  stepFailures?: number | null;
   /** Oldest first. Lists omit them. */
   errors?: Failure[] | null;
 }
@@ -167,7 +170,7 @@ function Properties({ job }: { job: JobDetail }) {
           Partition: partition && <a href={href('messages', { queue, partition })}>{partition}</a>,
           Message: stored ? <MessageLink to={{ partitionId, transactionId, offset }} /> : transactionId,
           Priority: count(job.priority),
-          Attempts: count(job.attempts),
+          Attempts: job.stepFailures ? `${count(job.stepFailures)} of the step ${job.waitsFor}` : count(job.attempts),
           Created: time(job.createdAt),
           ...(!waitsFor && { Due: time(job.runAt) }),
           Started: time(job.startedAt),

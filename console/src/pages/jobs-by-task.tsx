@@ -4,12 +4,11 @@ import { usePoll } from '../lib/poll';
 import { href } from '../lib/router';
 import { bounded } from '../lib/selection';
 import { query, v1 } from '../lib/url';
-import { Action } from '../ui/dialog';
-import { Card, Loaded, MessageLink, Preview, TaskLink } from '../ui/layout';
+import { Card, Loaded, TaskLink } from '../ui/layout';
 import { Table, type Column } from '../ui/table';
 import { useFailures } from './failures';
 import { taskCall } from './job';
-import { BROWSING, type MessageList, type StoredMessage } from './messages';
+import { BROWSING, type MessageList } from './messages';
 import { useReport } from './tasks';
 
 /** Only a payload names the task of a waiting job, so the newest messages are read. */
@@ -26,12 +25,6 @@ function useMessages(queue: string, status: string) {
     atLeast: !!pagination?.next || messages.some(({ payloadAvailable }) => !payloadAvailable),
   };
 }
-
-const messageColumns: Column<StoredMessage>[] = [
-  { title: 'Message', kind: 'id', cell: (row) => <MessageLink to={row} /> },
-  { title: 'Status', cell: (row) => (row.status === 'processing' ? 'Running' : 'Waiting') },
-  { title: 'Arguments', kind: 'fill', cell: (row) => <Preview value={taskCall(row.data)?.args} /> },
-];
 
 export function JobsByTask({ queue }: { queue: string }) {
   const waiting = useMessages(queue, 'pending');
@@ -62,11 +55,7 @@ export function JobsByTask({ queue }: { queue: string }) {
     {
       title: '',
       kind: 'controls',
-      cell: (task) => (
-        <Action label="View" title={`Newest unfinished jobs of ${task}`} wide>
-          <Table rows={[...running.of(task), ...waiting.of(task)]} columns={messageColumns} empty="None was found." />
-        </Action>
-      ),
+      cell: (taskName) => <a href={href('jobs', { queue, taskName })}>Show jobs</a>,
     },
   ];
   const parts = [waiting, running, failures, report];

@@ -1,191 +1,198 @@
-// The tracked jobs of a queue, and commands on all that match a filter.
-import type { ComponentChildren } from 'preact';
-import { useState } from 'preact/hooks';
-import { request } from '../lib/api';
+// One list of tracked and untracked jobs, for a queue or for the most recently used ones.
+import { useCallback } from 'preact/hooks';
 import { count, NONE, plural, time, toIso } from '../lib/format';
-import { usePoll } from '../lib/poll';
+import {
+  fillPage,
+  holdsJobs,
+  MAX_MATCHES,
+  newestFirst,
+  read,
+  useJobSearch,
+  type JobPage,
+  type ListedJob,
+} from '../lib/job-search';
+import { refreshes, usePoll } from '../lib/poll';
 import { href, useParams } from '../lib/router';
-import { runBulk, select, selectionQuery, type Selection } from '../lib/selection';
-import { v1 } from '../lib/url';
-import { Action, type Progress } from '../ui/dialog';
-import { ErrorSummary, FailureFields, HookWarning } from '../ui/failure';
-import { Check, Choice, Field, Filters, type Values } from '../ui/form';
-import { Card, JobLink, Loaded, Page, TaskLink } from '../ui/layout';
+import { select, selectionQuery, type Selection } from '../lib/selection';
+import { useStore } from '../lib/store';
+import { query, v1 } from '../lib/url';
+import { ErrorSummary, FailureFields } from '../ui/failure';
+import { Field, Filters } from '../ui/form';
+import { Card, JobLink, Loaded, MessageLink, Page, Preview, TaskLink } from '../ui/layout';
 import { SearchTable } from '../ui/search-table';
 import { numeric, PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
-import { StateBadge, STATES, type JobStatus, type State } from './job';
+import { argumentsOf, StateBadge, STATES, taskCall, type State } from './job';
 import { SendSignal } from './job-actions';
+import { BulkActions, RemoveWaiting, type Counts } from './jobs-bulk';
 import { JobsByTask } from './jobs-by-task';
-import { RecentJobs } from './recent-jobs';
+import type { MessageList } from './messages';
 
-interface JobPage {
-  jobs: JobStatus[];
-  next: string | null;
+/** Without a chosen queue, the page lists and counts the jobs of this many. A guess. */
+const MAX_QUEUES = 10;
+
+/** Those with the newest messages, and then the largest. */
+async function loadRecentQueues(url: string, init: RequestInit) {
+  const { messages } = await read<MessageList>(
+    v1`messages` + query({ from: new Date(0).toISOString(), limit: 100 }),
+    init,
+  );
+  const { rows } = await read<{ rows: { name: string }[] }>(url, init);
+  const names = new Set([...messages.map(({ queue }) => queue), ...rows.map(({ name }) => name)]);
+  return [...names].filter(holdsJobs).slice(0, MAX_QUEUES);
 }
 
-/** One request examines up to 10,000 jobs, so a page of a rare filter takes several, for at most this long. */
-const MAX_SEARCH_MS = 5000;
-
-async function fillPage(url: string, init: RequestInit): Promise<JobPage> {
-  const [path, search] = url.split('?');
-  const params = new URLSearchParams(search);
-  const deadline = performance.now() + MAX_SEARCH_MS;
-  const jobs: JobStatus[] = [];
-  for (;;) {
-    params.set('limit', String(PAGE_SIZE - jobs.length));
-    const page = JSON.parse(await request(`${path}?${params.toString()}`, init)) as JobPage;
-    jobs.push(...page.jobs);
-    if (!page.next || jobs.length === PAGE_SIZE || performance.now() > deadline) return { jobs, next: page.next };
-    params.set('after', page.next);
-  }
+/** Requests the jobs of each queue with the same query. */
+function useEachQueue<T>(queues: string[], search: string, loadOne: (url: string, init: RequestInit) => Promise<T>) {
+  const load = useCallback(
+    (urls: string, init: RequestInit) => Promise.all((JSON.parse(urls) as string[]).map((url) => loadOne(url, init))),
+    [loadOne],
+  );
+  return usePoll<T[]>(JSON.stringify(queues.map((queue) => v1`jobs/${queue}` + search)), { load, atLeast: Infinity });
 }
 
-interface Selected {
-  queue: string;
+interface View {
+  queues: string[];
   selection: Selection;
+  /** Some filters need what only a tracked job has. */
+  onlyTracked: boolean;
 }
 
-/** `states` covers the jobs that match the other filters. */
-interface Counts {
-  count: number;
-  states: Partial<Record<State, number>>;
-}
-
-function Counted({ queue, selection, children }: Selected & { children: (counts: Counts) => ComponentChildren }) {
-  const url = v1`jobs/${queue}` + selectionQuery(selection, { count: 'true' });
-  return <Loaded from={usePoll<Counts>(url, { atLeast: Infinity })}>{children}</Loaded>;
-}
-
-/** A count reads every job of the queue, so it waits until the user asks for it. */
-function StateCounts(selected: Selected) {
-  const [asked, setAsked] = useState(false);
+/** The broker cannot count untracked jobs by task or argument, so the tabs then have no numbers. */
+function StateTabs({ queues, selection, onlyTracked }: View) {
   const params = useParams();
-  if (!asked) return <button onClick={() => setAsked(true)}>Count by state</button>;
+  const isCounted = onlyTracked || !(params.taskName || params.args);
+  const search = selectionQuery(onlyTracked ? selection : { finished: 'true' }, { count: 'true' });
+  const { data } = useEachQueue(isCounted ? queues : [], search, read<Counts>);
+  const tab = (state: string, label: string) => {
+    const states = (state ? [state] : Object.keys(STATES)) as State[];
+    const total = data?.flatMap((each) => states.map((name) => each.states[name] ?? 0)).reduce((a, b) => a + b, 0);
+    return (
+      <a href={href('jobs', { ...params, state })} aria-current={state === (params.state ?? '')}>
+        {label} {isCounted && <b class={total ? undefined : 'muted'}>{count(total)}</b>}
+      </a>
+    );
+  };
   return (
-    <Counted {...selected}>
-      {({ states }) =>
-        Object.entries(STATES).map(([state, { label }]) => (
-          <a class="button" href={href('jobs', { ...params, state })}>
-            {label} <b>{count(states[state as State] ?? 0)}</b>
-          </a>
-        ))
-      }
-    </Counted>
+    <div class="tabs" role="group" aria-label="States">
+      {tab('', 'All')}
+      {Object.entries(STATES).map(([state, { label }]) => tab(state, label))}
+    </div>
   );
 }
 
-/** Retrying jobs come first, so that a dead job that fails again is not retried twice. */
-const RETRIABLE = Object.entries({
-  retrying: 'Retrying jobs',
-  dead: 'Dead jobs',
-  scheduled: 'Scheduled jobs, which then run before their time',
-});
-
-function RetryAll({ queue, selection }: Selected) {
-  const offered = RETRIABLE.filter(([state]) => state === (selection.state ?? state));
-  function run(chosen: Values, progress: Progress) {
-    const bodies = Object.keys(chosen).map((state) => ({ ...selection, state, action: 'retry' }));
-    if (bodies.length === 0) throw new Error('Choose at least one state.');
-    const commands = bodies.map((body) => ({ url: v1`jobs/${queue}`, body }));
-    return runBulk(commands, (n) => `Retried ${plural(n, 'job')}`, progress);
-  }
-  return (
-    <Action label="Retry all" unavailable={offered[0] ? undefined : `These jobs are ${selection.state}`} run={run}>
-      <p>The chosen jobs that match the filter become due now, under the same ids. Suspended jobs go on waiting.</p>
-      <Counted queue={queue} selection={selection}>
-        {({ states }) => (
-          <>
-            {offered.map(([state, label]) => (
-              <Check name={state} defaultChecked={state !== 'scheduled' || !!selection.state}>
-                {label} ({count(states[state as State] ?? 0)})
-              </Check>
-            ))}
-            {!!states.dead && (selection.state ?? 'dead') === 'dead' && <HookWarning queue={queue} />}
-          </>
-        )}
-      </Counted>
-    </Action>
-  );
+/** An untracked job has no page, so its message or timer stands for it. */
+function JobName({ queue, jobId, partitionId, transactionId, offset }: ListedJob) {
+  if (jobId) return <JobLink queue={queue} jobId={jobId} />;
+  if (!partitionId || !transactionId) return <a href={href('timers', { queue })}>Timer</a>;
+  return <MessageLink to={{ partitionId, transactionId, offset: offset ?? undefined }} />;
 }
 
-function BulkActions({ queue, selection }: Selected) {
-  const url = v1`jobs/${queue}`;
-  const matches = (
-    <Counted queue={queue} selection={selection}>
-      {(found) => (
-        <p>
-          The filter matches <b>{plural(found.count, 'job')}</b>.
-        </p>
-      )}
-    </Counted>
+function JobTable({ jobs, empty }: { jobs: ListedJob[]; empty: string }) {
+  const namesQueue = !useParams().queue;
+  const columns: Column<ListedJob>[] = [
+    { title: 'Job', kind: 'id', cell: (row) => <JobName {...row} /> },
+    {
+      title: 'State',
+      kind: 'name',
+      cell: (row) => (
+        <>
+          <StateBadge job={row} />
+          <div class="lines">{row.waitsFor && <small>for {row.waitsFor}</small>}</div>
+        </>
+      ),
+    },
+    {
+      title: 'Task',
+      kind: 'name',
+      cell: ({ queue, taskName, data }) => {
+        const name = taskName ?? taskCall(data)?.task;
+        return (
+          <div class="lines">
+            {name ? <TaskLink queue={queue} taskName={name} /> : NONE}
+            {namesQueue && (
+              <small>
+                Queue <a href={href('jobs', { queue })}>{queue}</a>
+              </small>
+            )}
+          </div>
+        );
+      },
+    },
+    {
+      title: 'Arguments and last error',
+      kind: 'fill',
+      cell: ({ data, lastError }) => (
+        <div class="lines">
+          {data !== undefined && <Preview value={argumentsOf(data)} />}
+          {lastError && <ErrorSummary error={lastError} />}
+        </div>
+      ),
+    },
+    { title: 'Attempts', kind: 'number', cell: (row) => count(row.stepFailures ?? row.attempts) },
+    { title: 'Created', cell: (row) => time(row.createdAt) },
+    {
+      title: '',
+      kind: 'controls',
+      cell: ({ jobId, ...row }) => jobId && row.suspended && <SendSignal job={{ ...row, jobId }} />,
+    },
+  ];
+  return <Table rows={jobs} columns={columns} empty={empty} />;
+}
+
+function JobList({ queues, selection, onlyTracked }: View) {
+  const { queue } = useParams();
+  const { after, pager } = useCursor(queues.join() + selectionQuery(selection));
+  const pages = useEachQueue<JobPage>(
+    queues,
+    selectionQuery(selection, { after, finished: onlyTracked ? null : 'true' }),
+    fillPage,
   );
-  const command = (action: string, verb: string) => (_: unknown, progress: Progress) =>
-    runBulk([{ url, body: { ...selection, action } }], (n) => `${verb} ${plural(n, 'job')}`, progress);
-  return (
+  const actions = queue && pages.data && (
     <>
-      <RetryAll queue={queue} selection={selection} />
-      <Action label="Cancel all" danger confirm={queue} run={command('cancel', 'Cancelled')}>
-        {matches}
-        <p>Those that have not finished will not start again. A worker may still complete one that it is running.</p>
-      </Action>
-      <Action label="Delete all" danger confirm={queue} run={command('delete', 'Deleted')}>
-        {matches}
-        <p>Those that have finished are permanently deleted, with their results and dead letters.</p>
-      </Action>
+      <BulkActions queue={queue} selection={selection} />
+      <RemoveWaiting queue={queue} selection={selection} />
     </>
   );
-}
-
-const columns: Column<JobStatus>[] = [
-  { title: 'Job', kind: 'id', cell: (row) => <JobLink {...row} /> },
-  {
-    title: 'State',
-    kind: 'name',
-    cell: (row) => (
-      <>
-        <StateBadge job={row} />
-        <div class="lines">{row.waitsFor && <small>for {row.waitsFor}</small>}</div>
-      </>
-    ),
-  },
-  {
-    title: 'Task',
-    kind: 'name',
-    cell: ({ queue, taskName }) => (taskName ? <TaskLink queue={queue} taskName={taskName} /> : NONE),
-  },
-  { title: 'Last error', kind: 'fill', cell: (row) => <ErrorSummary error={row.lastError} /> },
-  { title: 'Attempts', kind: 'number', cell: (row) => count(row.attempts) },
-  { title: 'Created', cell: (row) => time(row.createdAt) },
-  { title: '', kind: 'controls', cell: (row) => row.suspended && <SendSignal job={row} /> },
-];
-
-function JobList({ queue, selection }: Selected) {
-  const url = v1`jobs/${queue}`;
-  const { after, pager } = useCursor(url + selectionQuery(selection));
-  const page = usePoll<JobPage>(url + selectionQuery(selection, { after }), { load: fillPage, atLeast: Infinity });
+  const note = queue ? 'Newest first' : `The newest of ${plural(queues.length, 'queue')}`;
   return (
-    <Card
-      title="Tracked jobs"
-      note="Newest first"
-      actions={page.data && <BulkActions queue={queue} selection={selection} />}
-    >
-      <Loaded from={page}>
-        {({ jobs, next }) => (
-          <>
-            <Table
-              rows={jobs}
-              columns={columns}
-              empty={next ? 'No match so far. The next page continues the search.' : 'No tracked jobs match.'}
-            />
-            {pager(next)}
-          </>
-        )}
+    <Card title={onlyTracked ? 'Tracked jobs' : 'Jobs'} note={note} actions={actions}>
+      <Loaded from={pages}>
+        {(lists) => {
+          const jobs = lists.flatMap((list) => list.jobs);
+          const next = lists.find((list) => list.next)?.next ?? null;
+          const more = queue ? 'The next page continues the search.' : 'Choose a queue to search further.';
+          return (
+            <>
+              <JobTable
+                jobs={queue ? jobs : newestFirst(jobs).slice(0, PAGE_SIZE)}
+                empty={next ? `No match so far. ${more}` : 'No jobs match.'}
+              />
+              {queue && pager(next)}
+            </>
+          );
+        }}
       </Loaded>
     </Card>
   );
 }
 
-const STATE_OPTIONS = [['', 'Any'], ...Object.entries(STATES).map(([value, { label }]) => [value, label])];
+function SearchResults({ selection, args }: { selection: Selection; args: string }) {
+  const { queue } = useParams();
+  const { jobs, examined, unreadable, done, error } = useJobSearch(queue, selection, args, useStore(refreshes));
+  const note = [
+    `Searched ${plural(examined, 'job')}${done ? '' : ' so far'}`,
+    unreadable > 0 && `${count(unreadable)} could not be read`,
+    jobs.length >= MAX_MATCHES && `stopped at ${count(jobs.length)} matches`,
+  ];
+  const actions = queue && <RemoveWaiting queue={queue} selection={selection} args={args} />;
+  return (
+    <Card title="Jobs" note={note.filter(Boolean).join('; ')} actions={actions}>
+      <Loaded from={{ data: jobs, error }}>
+        {() => <JobTable jobs={jobs} empty={done ? 'No stored job matches.' : 'Searching…'} />}
+      </Loaded>
+    </Card>
+  );
+}
 
 const queueColumns: Column<{ name: string } & Record<'pending' | 'processing' | 'deadLetter', number>>[] = [
   { title: 'Name', sort: 'name', cell: ({ name }) => <a href={href('jobs', { queue: name })}>{name}</a> },
@@ -210,40 +217,32 @@ function RareFields() {
 }
 
 export function Jobs() {
-  const { queue, state = '', taskName, ...params } = useParams();
+  const { queue, state, taskName, args, ...params } = useParams();
   const { errorType, errorPlace, error, partition, idPrefix, parent, waitsFor, from, to } = params;
-  const rare = select({
-    errorType,
-    errorPlace,
-    error,
-    partition,
-    idPrefix,
-    parent,
-    waitsFor,
-    from: toIso(from),
-    to: toIso(to),
-  });
-  const selection = { ...select({ state, taskName }), ...rare };
+  const fields = { errorType, errorPlace, error, partition, idPrefix, parent, waitsFor };
+  const rare = args ? {} : select({ ...fields, from: toIso(from), to: toIso(to) });
+  const view = { selection: { ...select({ state, taskName }), ...rare }, onlyTracked: Object.keys(rare).length > 0 };
+  const largest = v1`resources/search/queues` + query({ sort: 'total', limit: 2 * MAX_QUEUES });
+  const recent = usePoll<string[]>(queue ? null : largest, { load: loadRecentQueues, atLeast: Infinity });
   return (
-    <Page title="Jobs" note="A tracked job has an id, and a page of its own.">
+    <Page title="Jobs" note="An untracked job is listed for as long as its message is kept.">
+      <Filters more={args ? undefined : <RareFields />} usesMore={view.onlyTracked}>
+        <Field label="Arguments" name="args" defaultValue={args} placeholder="order=4711" />
+        <Field label="Task" name="taskName" defaultValue={taskName} />
+        <Field label="Queue" name="queue" defaultValue={queue} />
+      </Filters>
+      <Loaded from={queue ? { data: [queue] } : recent}>
+        {(queues) => (
+          <>
+            <StateTabs queues={queues} {...view} />
+            {args ? <SearchResults selection={view.selection} args={args} /> : <JobList queues={queues} {...view} />}
+          </>
+        )}
+      </Loaded>
       {queue ? (
-        <>
-          <Filters more={<RareFields />} usesMore={Object.keys(rare).length > 0}>
-            <Field label="Queue" name="queue" defaultValue={queue} />
-            <Choice label="State" name="state" options={STATE_OPTIONS} initial={state} />
-            <Field label="Task" name="taskName" defaultValue={taskName} />
-          </Filters>
-          <div class="actions">
-            <StateCounts key={queue} queue={queue} selection={selection} />
-          </div>
-          <JobList queue={queue} selection={selection} />
-          <JobsByTask queue={queue} />
-        </>
+        <JobsByTask queue={queue} />
       ) : (
-        <>
-          <RecentJobs />
-          <SearchTable title="Choose a queue" list="queues" columns={queueColumns} empty="There are no queues yet." />
-        </>
+        <SearchTable title="Choose a queue" list="queues" columns={queueColumns} empty="There are no queues yet." />
       )}
     </Page>
   );

@@ -15,13 +15,13 @@ import { TraceEvents } from './traces';
 const STATUSES: Record<string, [label: string, tone?: Tone]> = {
   pending: ['Pending'],
   processing: ['Processing', 'info'],
-  completed: ['Completed', 'good'],
+  completed: ['Finished'], // also a message whose dead letter was deleted
   dropped: ['Dropped', 'warn'],
   dead_letter: ['Dead letter', 'bad'],
 };
 const STATUS_OPTIONS = [['', 'Any'], ...Object.entries(STATUSES).map(([value, [label]]) => [value, label])];
 
-export function StatusBadge({ message: { status, deliveries } }: { message: StoredMessage }) {
+function StatusBadge({ message: { status, deliveries } }: { message: StoredMessage }) {
   if (status === 'pending' && deliveries?.some(isDelayed)) return <Badge tone="warn">Delayed</Badge>;
   const [label, tone] = STATUSES[status] ?? [status];
   return <Badge tone={tone}>{label}</Badge>;

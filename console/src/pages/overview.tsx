@@ -5,7 +5,7 @@ import { v1 } from '../lib/url';
 import { Badge, Card, Loaded, Page, Tiles } from '../ui/layout';
 import { describeAge, type SearchResult } from '../ui/search-table';
 import { Table } from '../ui/table';
-import { UrgentConditions } from './conditions';
+import { UrgentConditions, useUrgentConditions } from './conditions';
 import { groupColumns, type GroupRow } from './groups';
 import { Health } from './health';
 import { PushMessage } from './queue-actions';
@@ -35,13 +35,13 @@ const backlogColumns = groupColumns.map((column) =>
 
 export function Overview() {
   const totals = usePoll<Totals>(v1`resources/overview?stats=cached`);
-  // Unlike that of a group, the lag of a queue counts messages that run or are held by a limit.
-  const oldest = usePoll<SearchResult<GroupRow>>(v1`resources/search/groups?sort=lagSeconds&limit=1`);
+  const urgent = useUrgentConditions();
+  const oldest = usePoll<SearchResult<GroupRow>>(v1`resources/search/groups?sort=oldestSeconds&limit=1`);
   const groups = usePoll<SearchResult<GroupRow>>(v1`resources/search/groups?sort=lag&limit=5`);
   const suspended = useReport(1).data?.suspended;
   return (
     <Page title="Overview" note={describeAge(totals.data?.statsAge)} actions={<PushMessage />}>
-      <UrgentConditions />
+      <UrgentConditions report={urgent} />
       <Loaded from={totals}>
         {({ queues, messages }) => (
           <Tiles
@@ -50,7 +50,7 @@ export function Overview() {
               Queues: <a href={href('queues')}>{count(queues)}</a>,
               Pending: <a href={href('queues', { 'queues.sort': 'pending' })}>{count(messages.pending)}</a>,
               Processing: count(messages.processing),
-              'Oldest waiting': seconds(oldest.data && (oldest.data.rows[0]?.lagSeconds ?? 0)),
+              'Oldest waiting': seconds(oldest.data && (oldest.data.rows[0]?.oldestSeconds ?? 0)),
               'Dead letters': <a href={href('dead-letters')}>{count(messages.deadLetter)}</a>,
             }}
           />
@@ -59,14 +59,14 @@ export function Overview() {
       <SuspendedJobs waits={suspended} limit={8} />
       <Traffic />
       <div class="columns wide-first">
-        <Card title="Largest backlogs" note="Time under a limit counts only if the queue stalls or falls behind">
+        <Card title="Largest backlogs">
           <Loaded from={groups}>
             {({ rows }) => (
               <Table rows={rows} columns={backlogColumns} empty="Nothing has consumed from a queue yet." />
             )}
           </Loaded>
         </Card>
-        <Health />
+        <Health snapshotSeconds={urgent.data?.oldestSnapshotSeconds} />
       </div>
     </Page>
   );

@@ -6,7 +6,7 @@ import { numeric, type Column } from '../ui/table';
 import { ReasonBadge, useUrgentConditions } from './conditions';
 import { CreateQueue } from './queue-actions';
 
-type Count = 'partitions' | 'pending' | 'processing' | 'deadLetter' | 'total' | 'retainedBytes' | 'lagSeconds';
+type Count = 'partitions' | 'pending' | 'processing' | 'deadLetter' | 'total' | 'retainedBytes' | 'oldestSeconds';
 
 type Row = { name: string; paused: boolean; keyed: boolean } & Record<Count, number>;
 
@@ -14,7 +14,7 @@ const counts: Column<Row>[] = [
   numeric('Partitions', 'partitions'),
   numeric('Pending', 'pending'),
   numeric('Processing', 'processing'),
-  numeric('Oldest waiting', 'lagSeconds', seconds),
+  numeric('Oldest waiting', 'oldestSeconds', seconds),
   numeric('Dead letters', 'deadLetter'),
   numeric('Stored', 'total'),
   numeric('Size', 'retainedBytes', bytes),

@@ -92,14 +92,15 @@ const columns: Column<Schedule>[] = [
 ];
 
 export function Schedules() {
-  const { queue, offset: first } = useParams();
+  const { queue, search, offset: first } = useParams();
   const offset = Number(first) || 0;
   type List = { total: number; schedules: Schedule[] };
-  const list = usePoll<List>(v1`schedules` + query({ queue, offset, limit: PAGE_SIZE }));
+  const list = usePoll<List>(v1`schedules` + query({ queue, search, offset, limit: PAGE_SIZE }));
   return (
     <Page title="Schedules" note="A schedule with a job id skips an occurrence while the previous one is unfinished.">
       <Filters>
         <Field label="Queue" name="queue" defaultValue={queue} />
+        <Field label="Name or task" name="search" defaultValue={search} />
       </Filters>
       <Card title="Schedules">
         <Loaded from={list}>

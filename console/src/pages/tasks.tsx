@@ -1,5 +1,5 @@
 // What each task has done lately, according to the acks of its workers.
-import { count, duration, percent, perSecond } from '../lib/format';
+import { count, duration, percent, perSecond, time } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href, setParams, useParams } from '../lib/router';
 import { query, v1 } from '../lib/url';
@@ -17,6 +17,8 @@ type Metrics = Record<'completed' | 'failed' | 'deadLettered', number> &
 interface TaskRow extends Metrics, Record<`${'duration' | 'wait'}P${50 | 95}Ms`, number | null> {
   queue: string;
   taskName: string;
+  /** The start of the minute. */
+  lastCompletedAt?: string | null;
   /** Most common first. */
   errorTypes: { errorType: string | null }[];
   /** Steps without an attempt are left out. */
@@ -143,6 +145,7 @@ const columns: Column<TaskRow>[] = [
   numeric('p95 run', 'durationP95Ms', duration),
   numeric('Median wait', 'waitP50Ms', duration),
   numeric('p95 wait', 'waitP95Ms', duration),
+  { title: 'Last completed', cell: (row) => time(row.lastCompletedAt).replace(/^\d+-(.*):00$/, '$1') },
 ];
 
 export function Tasks() {
