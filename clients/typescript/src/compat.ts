@@ -17,6 +17,7 @@ const FEATURES = {
   declarations: [],
   groups: [],
   jobCounts: [],
+  jobSearch: [],
   limits: ['keyed', 'maxRunning', 'rate', 'rateBurst', 'partitionRate', 'partitionRateBurst'],
   liveWorkers: [],
   notices: [],
@@ -26,6 +27,7 @@ const FEATURES = {
   stoppedChildren: [],
   weights: ['weights'],
   workerDetails: [],
+  workerHealth: [],
   workers: [],
   workflows: [],
 };
@@ -125,8 +127,10 @@ export function ackFields(known: Features, { oldBroker }: QueueSettings, hasTask
 /** Returns `undefined` if the broker has no list of workers. */
 export function supportedDescription(known: Features, description: Description): Description | undefined {
   if (!known.includes('workers')) return undefined;
-  if (known.includes('workerDetails')) return description;
-  return { ...description, queues: description.queues.map(({ name, tasks }) => ({ name, tasks })) };
+  if (known.includes('workerHealth')) return description;
+  const hasSlots = known.includes('workerDetails');
+  const queues = description.queues.map(({ name, tasks, slots }) => ({ name, tasks, ...(hasSlots && { slots }) }));
+  return { app: description.app, slots: description.slots, queues };
 }
 
 /** A broker that does not take a queue's slots takes neither its running jobs nor their timeouts. */

@@ -45,7 +45,20 @@ export {
 export type { Logger } from './logger.js';
 export type { Debounce, OutgoingJob, PushOptions, Receipt } from './message.js';
 export type { EnqueueMiddleware, RunMiddleware } from './middleware.js';
-export type { JobFilter, JobQuery, JobWithArgs, ListedJob, Queue, QueueCounts, WorkerInfo } from './queue.js';
+export type {
+  FindOptions,
+  FoundJob,
+  JobFilter,
+  JobQuery,
+  JobSearch,
+  JobWithArgs,
+  ListedJob,
+  Queue,
+  QueueCounts,
+  Removal,
+  RemoveOptions,
+  WorkerInfo,
+} from './queue.js';
 export type { Limit, QueueOptions } from './queues.js';
 export type { ScheduleOptions } from './schedules.js';
 export type { SqlConnection, SqlFunction } from './sql.js';

@@ -5,7 +5,7 @@ import type { ResultOptions, RetryOptions, SendOptions } from './handle.js';
 import type { Batch, EmitOptions, HandlerOptions } from './job.js';
 import type { Debounce, PushOptions } from './message.js';
 import type { Table } from './options.js';
-import type { JobQuery } from './queue.js';
+import type { FindOptions, JobQuery, JobSearch, RemoveOptions } from './queue.js';
 import type { Limit } from './queues.js';
 import type { ScheduleOptions } from './schedules.js';
 import type { JoinOptions, ProgressOptions, StepOptions, WaitOptions } from './steps/api.js';
@@ -122,6 +122,10 @@ export const HOOK: Table<HookOptions> = { compensates: 'boolean' };
 export const FAILED_FILTER: Table<Pick<JobQuery, 'task'>> = { task: 'string' };
 
 export const JOB_FILTER: Table<JobQuery> = { ...FAILED_FILTER, state: 'string', limit: 'number', withArgs: 'boolean' };
+
+const SEARCH: Table<JobSearch> = { args: 'object', task: 'string', progress: 'function' };
+export const FIND: Table<FindOptions> = { ...SEARCH, state: 'string', limit: 'number' };
+export const REMOVE: Table<RemoveOptions> = { ...SEARCH, dryRun: 'boolean' };
 
 export const STEP: Table<StepOptions> = { retries: 'number', backoffMs: 'msPair', timeoutMs: 'ms' };
 

@@ -6,7 +6,18 @@ import { objectWith } from './http/shapes.js';
 import type { Internals } from './internals.js';
 import type { Logger } from './logger.js';
 import type { Producer } from './producer.js';
-import type { JobQuery, JobWithArgs, QueueBackend, QueueCounts, WorkerInfo } from './queue.js';
+import type {
+  FindOptions,
+  FoundJob,
+  JobQuery,
+  JobSearch,
+  JobWithArgs,
+  QueueBackend,
+  QueueCounts,
+  Removal,
+  RemoveOptions,
+  WorkerInfo,
+} from './queue.js';
 import { queuePath } from './queues.js';
 import type { Registry } from './registry.js';
 import { isEnvelope } from './task-queue.js';
@@ -39,6 +50,8 @@ const UNUSED = {
   deleted: 0,
   changed: 0,
   lagSeconds: 0,
+  examined: 0,
+  started: 0,
 };
 
 type StoredJob = JobReport & { jobId: string | null; taskName?: string | null; data?: unknown };
@@ -108,6 +121,24 @@ export class QueueRequests implements QueueBackend {
     return (await this.#request<{ removed: number }>(`${this.#path}/remove-waiting`, 'removed', {})).removed;
   }
 
+  async removeMatching({ dryRun, ...search }: RemoveOptions): Promise<Removal> {
+    const total = { removed: 0, started: 0, scheduled: 0 };
+    for await (const page of this.#scan<Removal>('remove-matching', search, { dryRun })) {
+      for (const name of ['removed', 'started', 'scheduled'] as const) total[name] += page[name];
+    }
+    return total;
+  }
+
+  async find({ state, ...search }: FindOptions, limit: number): Promise<FoundJob[]> {
+    const found: StoredJob[] = [];
+    const fields = { state, limit: Math.min(limit, MAX_PAGE) };
+    for await (const { jobs } of this.#scan<{ jobs: StoredJob[] }>('find-jobs', search, fields)) {
+      if (found.push(...jobs) >= limit) break;
+    }
+    const jobs = found.map((job) => toListed({ ...job, attempts: job.attempts ?? 0 }));
+    return jobs.sort((a, b) => Number(b.createdAt) - Number(a.createdAt)).slice(0, limit);
+  }
+
   async counts(): Promise<QueueCounts> {
     await this.#pointToGroups();
     const counts = { ...(await readCounts((suffix, field) => this.#request(this.#path + suffix, field))) };
@@ -153,6 +184,30 @@ export class QueueRequests implements QueueBackend {
     const count = await this.#changeAll('dlq/delete', 'deleted', filter);
     await this.#changeAll(this.#jobsPath, 'changed', { action: 'delete', state: 'dead', taskName });
     return count;
+  }
+
+  async *#scan<Found>(route: string, { args, task: taskName, progress }: JobSearch, fields: object) {
+    type Page = Found & { examined: number; unreadable?: number; next?: string | null };
+    await this.#require('jobSearch', 'searching jobs');
+    let examined = 0;
+    let after: string | null | undefined;
+    do {
+      const page: Page = await this.#request(`${this.#path}/${route}`, 'examined', {
+        ...fields,
+        args,
+        taskName,
+        after,
+      });
+      if (page.unreadable) {
+        this.#log.warn(
+          `the broker cannot read ${page.unreadable} jobs of queue ${this.#name}, so the search skips them`,
+        );
+      }
+      examined += page.examined;
+      progress?.(examined);
+      yield page;
+      after = page.next;
+    } while (after);
   }
 
   async #countsOf(group: string): Promise<GroupCounts> {

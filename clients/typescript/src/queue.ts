@@ -3,7 +3,7 @@ import { Group, type Eventually, type GroupBackend } from './group.js';
 import type { JobState, JobStatus } from './handle.js';
 import type { Internals } from './internals.js';
 import { checkName } from './message.js';
-import { FAILED_FILTER, JOB_FILTER } from './option-tables.js';
+import { FAILED_FILTER, FIND, JOB_FILTER, REMOVE } from './option-tables.js';
 import { checkOptions } from './options.js';
 import { QueueRequests } from './queue-requests.js';
 
@@ -54,6 +54,38 @@ export interface JobQuery extends JobFilter {
   withArgs?: boolean;
 }
 
+/** Selects jobs by their payloads, whether or not they are tracked. */
+export interface JobSearch {
+  /** Names, each with the value that it must have at any depth of a job's arguments. */
+  args?: Readonly<Record<string, string | number | boolean | null>>;
+  task?: string;
+  /** Receives the number of jobs searched so far. */
+  progress?: (examined: number) => void;
+}
+
+/** The options of `Queue.find`. */
+export interface FindOptions extends JobSearch, Pick<JobFilter, 'limit'> {
+  state?: JobFilter['state'] | 'finished';
+}
+
+/** A job in the result of `Queue.find`. An untracked one is `finished` if nothing records how it has ended. */
+export type FoundJob = Omit<JobWithArgs, 'state'> & { readonly state: JobState | 'finished' };
+
+/** The options of `Queue.removeMatching`. */
+export interface RemoveOptions extends JobSearch {
+  /** Only counts the jobs. */
+  dryRun?: boolean;
+}
+
+/** The result of `Queue.removeMatching`. */
+export interface Removal {
+  removed: number;
+  /** The matching jobs that stay because they have started. */
+  started: number;
+  /** Those that stay because they are scheduled or suspended. */
+  scheduled: number;
+}
+
 /** From a worker's last report. `slots` and `running` cover all its queues. */
 export interface WorkerInfo {
   readonly id: string;
@@ -74,6 +106,8 @@ export interface QueueBackend {
   isPaused(): Eventually<boolean>;
   purge(): Eventually<void>;
   removeWaiting(): Eventually<number>;
+  removeMatching(options: RemoveOptions): Eventually<Removal>;
+  find(options: FindOptions, limit: number): Promise<FoundJob[]>;
   counts(): Eventually<QueueCounts>;
   jobs(filter: JobQuery, limit: number): Promise<JobWithArgs[]>;
   workers(): Eventually<WorkerInfo[]>;
@@ -127,6 +161,23 @@ export class Queue {
     return this.#backend.removeWaiting();
   }
 
+  /** Like `removeWaiting`, for the jobs that `find` selects. */
+  async removeMatching(options: RemoveOptions): Promise<Removal> {
+    checkOptions('removeMatching', options, REMOVE, reject);
+    checkSearch(options);
+    if (options.task === undefined && Object.keys(options.args ?? {}).length === 0)
+      reject('a removal needs a task or args');
+    return this.#backend.removeMatching(options);
+  }
+
+  /** Searches all stored jobs, tracked or not, until it has `limit`. */
+  async find(options: FindOptions = {}): Promise<FoundJob[]> {
+    const { limit = 100 } = checkOptions('find', options, FIND, reject);
+    checkInteger('limit', limit, 1);
+    checkSearch(options);
+    return this.#backend.find(options, limit);
+  }
+
   /** Returns the number of jobs in each state. */
   async counts(): Promise<QueueCounts> {
     return this.#backend.counts();
@@ -158,13 +209,21 @@ export class Queue {
 
   /** Deletes the dead jobs, tracked or not, and returns their number. */
   async clearFailed(filter: Pick<JobFilter, 'task'> = {}): Promise<number> {
-    const { task } = checkOptions('clearFailed', filter, FAILED_FILTER, (mistake) => {
-      throw new TypeError(mistake); // a misspelled filter would delete them all
-    });
+    const { task } = checkOptions('clearFailed', filter, FAILED_FILTER, reject);
     return this.#backend.clearFailed(task);
   }
 
   get #backend(): QueueBackend {
     return this.#app.producer.interceptor?.queue(this.name) ?? new QueueRequests(this.#app, this.name);
   }
+}
+
+/** A misspelled filter would select every job. */
+function reject(mistake: string): never {
+  throw new TypeError(mistake);
+}
+
+/** JSON would leave such a condition out. */
+function checkSearch({ args = {} }: JobSearch): void {
+  for (const [name, value] of Object.entries(args)) if (value === undefined) reject(`args.${name} is undefined`);
 }

@@ -2,7 +2,19 @@
 import type { GroupBackend } from './group.js';
 import { toStatus, type JobReport } from './handle.js';
 import { NO_JOBS } from './queue-requests.js';
-import type { JobFilter, JobQuery, JobWithArgs, QueueBackend, QueueCounts, WorkerInfo } from './queue.js';
+import type {
+  FindOptions,
+  FoundJob,
+  JobFilter,
+  JobQuery,
+  JobSearch,
+  JobWithArgs,
+  QueueBackend,
+  QueueCounts,
+  Removal,
+  RemoveOptions,
+  WorkerInfo,
+} from './queue.js';
 import type { CapturedGroups } from './testing-groups.js';
 import type { CapturedJob } from './testing.js';
 
@@ -45,7 +57,33 @@ export class CapturedQueue implements QueueBackend {
   }
 
   removeWaiting(): number {
-    return remove(this.#select('waiting').filter((job) => !this.#capture.hasRun(job)));
+    return this.removeMatching({}).removed;
+  }
+
+  removeMatching({ dryRun, ...search }: RemoveOptions): Removal {
+    const due = [...this.#search(search, 'waiting'), ...this.#search(search, 'running')];
+    const waiting = due.filter((job) => !this.#capture.hasRun(job));
+    if (!dryRun) remove(waiting);
+    return {
+      removed: waiting.length,
+      started: due.length - waiting.length,
+      scheduled: this.#search(search, 'scheduled').length,
+    };
+  }
+
+  async find({ state, ...search }: FindOptions, limit: number): Promise<FoundJob[]> {
+    const isEnd = state === 'finished' || state === 'completed';
+    const jobs = await Promise.all(
+      this.#search(search, isEnd ? 'completed' : state)
+        .reverse()
+        .map((job) => this.#listed(job, true)),
+    );
+    return jobs
+      .map((job): FoundJob =>
+        job.state === 'completed' && job.jobId === undefined ? { ...job, state: 'finished' } : job,
+      )
+      .filter((job) => !isEnd || job.state === state)
+      .slice(0, limit);
   }
 
   counts(): QueueCounts {
@@ -56,16 +94,10 @@ export class CapturedQueue implements QueueBackend {
 
   async jobs({ state, task, withArgs }: JobQuery, limit: number): Promise<JobWithArgs[]> {
     const newest = new Map(this.#select().map((job) => [job.jobId, job]));
-    const listed: JobWithArgs[] = [];
-    for (const job of this.#select(state, task).reverse()) {
-      const { jobId, args, attempts, errors } = job;
-      if (jobId === undefined ? !(withArgs && isKept(job)) : newest.get(jobId) !== job) continue;
-      const report = jobId === undefined ? undefined : await this.#capture.report(jobId);
-      const status = toStatus(report ?? { state: job.state, attempts, lastError: errors.at(-1) });
-      const shown = this.#stateOf(job) === 'scheduled' ? 'scheduled' : status.state;
-      if (listed.push({ ...status, state: shown, jobId, task: job.task, ...(withArgs && { args }) }) === limit) break;
-    }
-    return listed;
+    const isListed = (job: CapturedJob) =>
+      job.jobId === undefined ? withArgs && isKept(job) : newest.get(job.jobId) === job;
+    const jobs = this.#select(state, task).filter(isListed).reverse();
+    return Promise.all(jobs.slice(0, limit).map((job) => this.#listed(job, withArgs)));
   }
 
   workers(): WorkerInfo[] {
@@ -85,6 +117,20 @@ export class CapturedQueue implements QueueBackend {
     return dead.length;
   }
 
+  async #listed(job: CapturedJob, withArgs?: boolean): Promise<JobWithArgs> {
+    const { jobId, task, args, attempts, errors } = job;
+    const report = jobId === undefined ? undefined : await this.#capture.report(jobId);
+    const status = toStatus(report ?? { state: job.state, attempts, lastError: errors.at(-1) });
+    const state = this.#stateOf(job) === 'scheduled' ? 'scheduled' : status.state;
+    return { ...status, state, jobId, task, ...(withArgs && { args }) };
+  }
+
+  #search({ args = {}, task }: JobSearch, state?: JobFilter['state']): CapturedJob[] {
+    return this.#select(state, task).filter((job) =>
+      Object.entries(args).every(([name, value]) => has(job.args ?? job.payload, name, value)),
+    );
+  }
+
   #select(state?: JobFilter['state'], task?: string): CapturedJob[] {
     const states: JobFilter['state'][] = state === 'scheduled' ? [state, 'suspended'] : [state];
     return this.#capture.enqueued
@@ -97,6 +143,15 @@ export class CapturedQueue implements QueueBackend {
     if (job.state === 'scheduled') return 'suspended';
     return job.state === 'waiting' && job.delayMs > 0 && !this.#capture.hasRun(job) ? 'scheduled' : job.state;
   }
+}
+
+/** The broker's rule for a search by argument. */
+function has(stored: unknown, name: string, value: unknown, path = ''): boolean {
+  if (typeof stored !== 'object' || stored === null)
+    return (!name || path.endsWith(`.${name}`)) && String(stored) === String(value);
+  return Object.entries(stored).some(([key, each]) =>
+    has(each, name, value, Array.isArray(stored) ? path : `${path}.${key}`),
+  );
 }
 
 function isKept({ jobId, state }: CapturedJob): boolean {

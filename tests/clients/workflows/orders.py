@@ -29,8 +29,8 @@ class Order:
         self.hook = self._random.choice(["works", "works", "dies", "is mended"])
         self.is_late = self.fate != "completes" or self._random.random() < 0.5
         ending = bug("dies", fatal=True) if self.fate == "dies" else step("ship")
-        self.program = [*self._lost_receive(), nap(), receive("vote", "vote", 0), *self._payment(),
-                        ending]
+        self.program = [*self._lost_receive(), nap(), attempt([receive("vote", "vote", 0)]),
+                        *self._payment(), ending]
 
     def _lost_receive(self) -> Program:
         loser = [receive("early", "vote")]
@@ -121,7 +121,6 @@ class Orders(FlowScenario):
 
     def verify(self, order: Order) -> None:
         status = order.flow.status()
-        self.assertEqual(order.flow.find("saw", name="vote", error="StepTimeoutError"), [])
         self.assertEqual(status["state"] == "completed", order.fate in ("completes", "falls back"))
         self.assertLessEqual(order.flow.effects().count("charge"), 1)
         if status["state"] == "completed" or order.hook != "dies":
@@ -129,6 +128,7 @@ class Orders(FlowScenario):
         else:
             self.assertEqual(status.get("hookState"), "dead")
             self.assertNotEqual(status.get("compensation"), "compensated")
+        self.assertEqual(order.flow.find("saw", name="vote", error="StepTimeoutError"), [])
 
     def test_an_order_pays_once_or_is_refunded(self) -> None:
         self.check(range(15))

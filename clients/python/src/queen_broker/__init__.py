@@ -29,19 +29,20 @@ from .job import Interruption, Job, ReceivedMessage, Signal, current_job
 from .limits import Limit
 from .message import Call, Debounce, NewJob, Receipt
 from .notices import FailedJob, InvokedChild
+from .queue_state import FoundJob, ListedJob, QueueCounts, Removal, WorkerInfo
 from .races import Winner
-from .queue_state import ListedJob, QueueCounts, WorkerInfo
 from .task import Task
 from .version import __version__
 from .worker import Worker
 
 __all__ = [
     "App", "ArgumentError", "Batch", "BrokerError", "BufferFullError", "Call", "ChildCounts",
-    "ChildFailedError", "ChildOutcome", "Children", "DeadLetter", "Debounce", "FailedJob", "Group",
-    "GroupCounts", "Interrupted", "Interruption", "InvokedChild", "Job", "JobFailedError",
-    "JobHandle", "JobNotFoundError", "JobState", "JobStatus", "Limit", "ListedJob", "NewJob",
-    "PermanentError", "Postpone", "QueenError", "Queue", "QueueCounts", "Receipt",
-    "ReceivedMessage", "Retry", "Signal", "StepError", "StepOverrunError", "StepTimeoutError",
-    "Task", "TaskDefaults", "Throttled", "UnavailableError", "UnreadMessage", "ValidationError",
-    "WaitTimeoutError", "Winner", "Worker", "WorkerInfo", "__version__", "current_job",
+    "ChildFailedError", "ChildOutcome", "Children", "DeadLetter", "Debounce", "FailedJob",
+    "FoundJob", "Group", "GroupCounts", "Interrupted", "Interruption", "InvokedChild", "Job",
+    "JobFailedError", "JobHandle", "JobNotFoundError", "JobState", "JobStatus", "Limit",
+    "ListedJob", "NewJob", "PermanentError", "Postpone", "QueenError", "Queue", "QueueCounts",
+    "Receipt", "ReceivedMessage", "Removal", "Retry", "Signal", "StepError", "StepOverrunError",
+    "StepTimeoutError", "Task", "TaskDefaults", "Throttled", "UnavailableError", "UnreadMessage",
+    "ValidationError", "WaitTimeoutError", "Winner", "Worker", "WorkerInfo", "__version__",
+    "current_job",
 ]

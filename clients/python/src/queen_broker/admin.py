@@ -1,6 +1,6 @@
 """Controls and inspects a queue and its consumer groups."""
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import Future
 from typing import TypeVar
 
@@ -10,7 +10,18 @@ from .message import check_name
 from .options import checked
 from .producer import Producer
 from .queue_requests import QueueRequests
-from .queue_state import ListedJob, QueueBackend, QueueCounts, State, WorkerInfo
+from .queue_state import (
+    FoundJob,
+    FoundState,
+    ListedJob,
+    Progress,
+    QueueBackend,
+    QueueCounts,
+    Removal,
+    Search,
+    State,
+    WorkerInfo,
+)
 from .registry import Registry
 
 T = TypeVar("T")
@@ -74,6 +85,39 @@ class Queue:
     async def remove_waiting_async(self) -> int:
         return await self._run_async(lambda queue: queue.remove_waiting())
 
+    def remove_matching(
+        self, *, args: Mapping[str, object] | None = None, task: str | None = None,
+        dry_run: bool = False, progress: Progress | None = None,
+    ) -> Removal:
+        """Like `remove_waiting`, for the jobs that `find` selects. `dry_run` only counts them."""
+        search = _to_removal(args, task, progress)
+        return self._run(lambda queue: queue.remove_matching(search, dry_run))
+
+    async def remove_matching_async(
+        self, *, args: Mapping[str, object] | None = None, task: str | None = None,
+        dry_run: bool = False, progress: Progress | None = None,
+    ) -> Removal:
+        search = _to_removal(args, task, progress)
+        return await self._run_async(lambda queue: queue.remove_matching(search, dry_run))
+
+    def find(
+        self, *, args: Mapping[str, object] | None = None, task: str | None = None,
+        state: FoundState | None = None, limit: int = 100, progress: Progress | None = None,
+    ) -> list[FoundJob]:
+        """Searches all stored jobs, tracked or not, until it has `limit`.
+
+        args: Names, each with the value that it must have at any depth of a job's arguments.
+        progress: Receives the number of jobs searched so far, in another thread. It must not block.
+        """
+        return self._run(lambda queue: queue.find(Search(args, task, progress), state, limit))
+
+    async def find_async(
+        self, *, args: Mapping[str, object] | None = None, task: str | None = None,
+        state: FoundState | None = None, limit: int = 100, progress: Progress | None = None,
+    ) -> list[FoundJob]:
+        search = Search(args, task, progress)
+        return await self._run_async(lambda queue: queue.find(search, state, limit))
+
     def counts(self) -> QueueCounts:
         """Returns the number of jobs in each state."""
         return self._run(lambda queue: queue.counts())
@@ -132,6 +176,14 @@ class Queue:
         declared = self._registry.queues.get(self.name)
         return self._producer.call(lambda transport: operation(
             QueueRequests(transport, self._producer.timeout, self.name, declared, self._mistakes)))
+
+
+def _to_removal(
+    args: Mapping[str, object] | None, task: str | None, progress: Progress | None
+) -> Search:
+    if not args and task is None:
+        raise ValueError("a removal needs a task or args")
+    return Search(args, task, progress)
 
 
 @checked

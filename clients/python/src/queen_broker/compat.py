@@ -28,6 +28,7 @@ ALL_FEATURES: Features = frozenset([
     "declarations",
     "groups",
     "jobCounts",
+    "jobSearch",
     "limits",
     "liveWorkers",
     "notices",
@@ -37,6 +38,7 @@ ALL_FEATURES: Features = frozenset([
     "stoppedChildren",
     "weights",
     "workerDetails",
+    "workerHealth",
     "workers",
     "workflows",
 ])
@@ -146,6 +148,9 @@ async def report_worker(
     """Returns None if the broker has no list of workers."""
     if "workers" not in known:
         return None
+    if "workerHealth" not in known:
+        report = {**_without(report, "sharesSlots"),
+                  "queues": [_without(queue, "failedInARow") for queue in report["queues"]]}
     if "workerDetails" not in known:
         report = {**report, "jobs": [_without(job, "timeoutMs") for job in report["jobs"]],
                   "queues": [_without(queue, "slots", "running") for queue in report["queues"]]}

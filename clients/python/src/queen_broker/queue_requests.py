@@ -13,7 +13,17 @@ from .groups import DeadLetter, GroupCounts
 from .handle import to_status
 from .iso import parse_time
 from .options import Mistakes
-from .queue_state import NO_JOBS, ListedJob, QueueCounts, State, WorkerInfo, to_counts
+from .queue_state import (
+    NO_JOBS,
+    FoundJob,
+    ListedJob,
+    QueueCounts,
+    Removal,
+    Search,
+    State,
+    WorkerInfo,
+    to_counts,
+)
 from .queues import Declaration, load_settings, queue_path
 from .transport import Transport
 
@@ -22,7 +32,7 @@ log = logging.getLogger(__name__)
 _MAX_PAGE = 1000  # the broker's limit
 # Stands in for every response about a declared queue that does not exist yet.
 _UNUSED = {**NO_JOBS, "pending": 0, "processing": 0, "paused": False, "jobs": [], "replayed": 0,
-           "deleted": 0, "changed": 0, "lagSeconds": 0}
+           "deleted": 0, "changed": 0, "lagSeconds": 0, "examined": 0, "started": 0}
 
 
 class QueueRequests:
@@ -58,6 +68,19 @@ class QueueRequests:
     async def remove_waiting(self) -> int:
         await self._require("jobCounts", "removing waiting jobs")
         return int((await self._request(f"{self._path}/remove-waiting", "removed", ""))["removed"])
+
+    async def remove_matching(self, search: Search, dry_run: bool) -> Removal:
+        pages = [page async for page in self._scan("remove-matching", search, dryRun=dry_run)]
+        return Removal(*(sum(page[name] for page in pages) for name in Removal._fields))
+
+    async def find(self, search: Search, state: str | None, limit: int) -> list[FoundJob]:
+        jobs: list[Any] = []
+        async for page in self._scan("find-jobs", search, state=state, limit=min(limit, _MAX_PAGE)):
+            jobs += page["jobs"]
+            if len(jobs) >= limit:
+                break
+        jobs.sort(key=lambda job: job["createdAt"] or "", reverse=True)
+        return [FoundJob(**vars(_to_listed({"attempts": 0, **job}))) for job in jobs[:limit]]
 
     async def counts(self) -> QueueCounts:
         await self._point_to_groups()
@@ -99,6 +122,20 @@ class QueueRequests:
         await self._change_all(self._jobs_path, "changed", action="delete", state="dead",
                                taskName=task)
         return count
+
+    async def _scan(self, route: str, search: Search, **fields: object) -> AsyncIterator[Any]:
+        await self._require("jobSearch", "searching jobs")
+        examined = 0
+        async for page in _pages(
+                lambda body: self._request(f"{self._path}/{route}", "examined", to_json(body)),
+                args=search.args, taskName=search.task, **fields):
+            examined += page["examined"]
+            if page.get("unreadable"):
+                log.warning("the broker cannot read %d jobs of queue %s, so the search skips them",
+                            page["unreadable"], self._name)
+            if search.progress:
+                search.progress(examined)
+            yield page
 
     async def _point_to_groups(self) -> None:
         if self._declared and self._declared.defaults:  # it has tasks

@@ -1,5 +1,5 @@
 """The results of a Queue's methods, and what a broker or the test mode does for them."""
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Literal, NamedTuple, Protocol
@@ -8,6 +8,8 @@ from .groups import GroupBackend
 from .handle import JobState, JobStatus
 
 State = JobState | Literal["suspended"]
+FoundState = State | Literal["finished"]
+Progress = Callable[[int], object]
 
 
 class _Backlog(NamedTuple):
@@ -58,6 +60,30 @@ class ListedJob(JobStatus):
 
 
 @dataclass(frozen=True)
+class FoundJob(ListedJob):
+    """A job in the result of `Queue.find`."""
+
+    state: JobState | Literal["finished"]  # type: ignore[assignment]
+    """An untracked job is "finished" if nothing records how it has ended."""
+
+
+class Removal(NamedTuple):
+    """The result of `Queue.remove_matching`."""
+
+    removed: int
+    started: int
+    """The matching jobs that stay because they have started."""
+    scheduled: int
+    """Those that stay because they are scheduled or suspended."""
+
+
+class Search(NamedTuple):
+    args: Mapping[str, object] | None
+    task: str | None
+    progress: Progress | None
+
+
+@dataclass(frozen=True)
 class WorkerInfo:
     """From a worker's last report. `slots` and `running` cover all its queues."""
 
@@ -79,6 +105,8 @@ class QueueBackend(Protocol):
     async def is_paused(self) -> bool: ...
     async def purge(self) -> None: ...
     async def remove_waiting(self) -> int: ...
+    async def remove_matching(self, search: Search, dry_run: bool) -> Removal: ...
+    async def find(self, search: Search, state: str | None, limit: int) -> list[FoundJob]: ...
     async def counts(self) -> QueueCounts: ...
     async def workers(self) -> list[WorkerInfo]: ...
     async def retry_failed(self, task: str | None) -> int: ...

@@ -1,12 +1,24 @@
 """The methods of a Queue and a Group in the test mode, where they act on the recorded jobs."""
+import json
 from collections import Counter
 from datetime import datetime
 from typing import TYPE_CHECKING
 
+from .arguments import to_json
 from .groups import DeadLetter, GroupCounts
 from .handle import JobState, JobStatus
 from .iso import parse_time
-from .queue_state import NO_JOBS, ListedJob, QueueCounts, State, WorkerInfo, to_counts
+from .queue_state import (
+    NO_JOBS,
+    FoundJob,
+    ListedJob,
+    QueueCounts,
+    Removal,
+    Search,
+    State,
+    WorkerInfo,
+    to_counts,
+)
 from .testing_job import DUE, UNFINISHED, RecordedJob
 
 if TYPE_CHECKING:
@@ -36,8 +48,25 @@ class RecordedQueue:
                  if job.state in ("waiting", "retrying", "scheduled")])
 
     async def remove_waiting(self) -> int:
-        return _remove([job for job in self._select("waiting")
-                        if not job.attempts and not job._steps.entries])
+        return (await self.remove_matching(Search(None, None, None), False)).removed
+
+    async def remove_matching(self, search: Search, dry_run: bool) -> Removal:
+        jobs = [job for job in self._search(search) if job.state in UNFINISHED]
+        waiting = [job for job in jobs
+                   if job.state == "waiting" and not job.attempts and not job._steps.entries]
+        scheduled = sum(job.state == "scheduled" for job in jobs)
+        _remove([] if dry_run else waiting)
+        return Removal(len(waiting), len(jobs) - len(waiting) - scheduled, scheduled)
+
+    async def find(self, search: Search, state: str | None, limit: int) -> list[FoundJob]:
+        found = []
+        for job in reversed(self._search(search)):
+            fields = {**vars(self._status(job)), "args": job.args if job.task else None}
+            if job.state == "completed" and not job.job_id:
+                fields["state"] = "finished"
+            if state in (None, fields["state"], job.waits_for and "suspended"):
+                found.append(FoundJob(**fields))
+        return found[:limit]
 
     async def counts(self) -> QueueCounts:
         states = Counter[str](_listed_state(job) for job in self._select() if _is_kept(job))
@@ -70,6 +99,11 @@ class RecordedQueue:
         for job in (dead := self._select("dead", task)):
             job._exists = lambda: False
         return len(dead)
+
+    def _search(self, search: Search) -> list[RecordedJob]:
+        wanted = json.loads(to_json(search.args or {})).items()
+        return [job for job in self._select(task=search.task) if all(
+            _has(job.args if job.task else job.payload, name, value) for name, value in wanted)]
 
     def _status(self, job: RecordedJob) -> JobStatus:
         if job.job_id:
@@ -116,6 +150,19 @@ class RecordedGroup:
             job.state, job.attempts, job.failures = state, 0, 0
             self._recorder._show_groups(job._original)
         return len(jobs)
+
+
+def _has(stored: object, name: str, value: object, path: str = "") -> bool:
+    """The broker's rule for a search by argument."""
+    if isinstance(stored, dict):
+        return any(_has(each, name, value, f"{path}.{key}") for key, each in stored.items())
+    if isinstance(stored, list):
+        return any(_has(each, name, value, path) for each in stored)
+    return (not name or path.endswith(f".{name}")) and _to_text(stored) == _to_text(value)
+
+
+def _to_text(value: object) -> str:
+    return value if isinstance(value, str) else json.dumps(value).removesuffix(".0")
 
 
 def _is_kept(job: RecordedJob) -> bool:

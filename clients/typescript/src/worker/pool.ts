@@ -61,6 +61,7 @@ export class Pool {
   refilling = 0;
   /** Returns the means to pop a job with an ack. The fetcher sets it. */
   refill?: () => Refill;
+  failedInARow = 0;
   readonly batches: Batches;
   readonly #shared: Shared;
   readonly #failures: FailureLog;
@@ -299,6 +300,7 @@ export class Pool {
     const isLate = job.interruption === 'timeout' && ending.status !== 'completed';
     const outcome = isLate ? timedOut(policy, job.failures, job.overrun) : ending;
     const durationMs = now() - startedAt;
+    this.failedInARow = outcome.status === 'completed' ? 0 : this.failedInARow + Number(isFailure(outcome));
     this.#shared.jobLog?.ended(job, outcome, durationMs);
     if (call) this.#endCall(execution, call, outcome, Math.ceil(call.jobs.length / 2));
     else if (!policy.batch) this.#endJob(execution, outcome, durationMs);

@@ -7,7 +7,7 @@ import type { Internals } from '../internals.js';
 import type { Subscription } from '../job.js';
 import type { Checked } from '../options.js';
 import { IMPLICIT_QUEUE } from '../queues.js';
-import { MAX_TIMER_MS, within } from '../time.js';
+import { MAX_TIMER_MS, pause, within } from '../time.js';
 import { INTERRUPT_MS } from './attempt.js';
 import { Declarations } from './declarations.js';
 import { Drain } from './drain.js';
@@ -27,6 +27,8 @@ import { Supervisor } from './supervisor.js';
 const POP_LINGER_MS = 500;
 /** How long the first job waits for the schedules. A broker with a full disk takes no timers. A guess. */
 const SCHEDULE_TIMEOUT_MS = 5000;
+/** How often the keeper gets the counts for its reports. Half their interval. */
+const DESCRIBE_MS = 4000;
 
 /** The workers that this process has created. */
 let created = 0;
@@ -164,7 +166,7 @@ export class Worker {
       void state.supervise(fetcher.watchSettings(producer.queues));
     });
     await Promise.all(prepared);
-    this.#describe();
+    void state.supervise(this.#keepDescribing());
     await scheduled;
     void state.supervise(declarations.maintain());
     await Promise.all(this.#fetching);
@@ -191,6 +193,14 @@ export class Worker {
     });
   }
 
+  async #keepDescribing(): Promise<void> {
+    const { signal } = this.#shared.state.stopping;
+    do {
+      this.#describe();
+      await pause(DESCRIBE_MS, signal);
+    } while (!signal.aborted);
+  }
+
   #describe(): void {
     const tasks = new Map<string, readonly string[]>();
     for (const { subscription } of this.#pools) {
@@ -207,6 +217,9 @@ export class Worker {
         name,
         tasks: names,
         slots: slotsOf(({ queue }) => queue === name),
+        failedInARow: Math.max(
+          ...this.#pools.map((pool) => (pool.subscription.queue === name ? pool.failedInARow : 0)),
+        ),
       })),
     });
     if (description) this.#shared.keeper.channel.notify('describe', description);

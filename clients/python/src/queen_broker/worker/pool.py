@@ -134,6 +134,7 @@ class Pool:
         """Whether the queue has a limit, against which a prefetched job would count."""
         self.requested = 0
         """How many jobs the pops in progress ask for."""
+        self.failed_in_a_row = 0
         self.running: set[_Slot] = set()
         self._stuck = 0  # slots whose job has been acknowledged, but whose handler still runs
         self._waiting: deque[Sequence] = deque()
@@ -399,6 +400,10 @@ class Pool:
         if slot.grace:
             slot.grace.cancel()
         job, ended_at = slot.job, slot.ended_at or monotonic()
+        if outcome["status"] == "completed":
+            self.failed_in_a_row = 0
+        else:
+            self.failed_in_a_row += is_failure(outcome)
         if self.logs_jobs:
             job_log.ended(job, outcome, ended_at - slot.created_at)
         if slot.plan:

@@ -94,7 +94,8 @@ class Reports:
 
     def _load(self, queue: str) -> dict[str, int]:
         pools = [pool for pool in self._pools if pool.subscription.queue == queue]
-        return {"slots": self._slots(pools), "running": sum(len(pool.running) for pool in pools)}
+        return {"slots": self._slots(pools), "running": sum(len(pool.running) for pool in pools),
+                "failedInARow": max(pool.failed_in_a_row for pool in pools)}
 
 
 def _to_text(timestamp: float) -> str:

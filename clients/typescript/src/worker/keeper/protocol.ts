@@ -45,7 +45,12 @@ export interface KeeperOptions extends HealthOptions {
 export interface Description {
   readonly app?: string;
   readonly slots: number;
-  readonly queues: readonly { readonly name: string; readonly tasks: readonly string[]; readonly slots?: number }[];
+  readonly queues: readonly {
+    readonly name: string;
+    readonly tasks: readonly string[];
+    readonly slots?: number;
+    readonly failedInARow?: number;
+  }[];
 }
 
 export interface PopRequest {

@@ -31,11 +31,11 @@ export class Reports {
   }
 
   describe({ queues, ...rest }: Description): void {
-    const listed = queues.slice(0, MAX_QUEUES).map(({ name, tasks, slots }, _, { length }) => {
+    const listed = queues.slice(0, MAX_QUEUES).map(({ name, tasks, ...load }, _, { length }) => {
       const size = (text: string) => Buffer.byteLength(JSON.stringify(text)) + 1;
       let room = MAX_QUEUE_BYTES / length - size(name);
       const fitting = tasks.filter((task) => (room -= size(task)) >= 0);
-      return { name, slots, tasks: fitting, moreTasks: fitting.length < tasks.length || undefined };
+      return { name, ...load, tasks: fitting, moreTasks: fitting.length < tasks.length || undefined };
     });
     this.#description = { ...rest, queues: listed };
     this.#loop ??= this.#run();
