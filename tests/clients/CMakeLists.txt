@@ -29,6 +29,8 @@ endforeach()
 
 queen_clients_test(python_tracing sdk 100)
 queen_clients_test(python_library_slow slow 600 python_library --slow)
+queen_clients_test(handlers sdk 100)
+queen_clients_test(handlers_slow slow 100 handlers --slow)
 queen_clients_test(deployed sdk 600)
 queen_clients_test(deployed_slow slow 600 deployed --slow)
 queen_clients_test(python_oldest slow 600)

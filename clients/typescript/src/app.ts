@@ -8,11 +8,11 @@ import { toSettings, type TransportOptions } from './http/settings.js';
 import { Tokens } from './http/tokens.js';
 import { Transport } from './http/transport.js';
 import { INTERNALS, type Internals } from './internals.js';
-import type { Batch, BatchJob, RunningJob } from './job.js';
+import { toPolicy, type Batch, type BatchJob, type HandlerOptions, type RunningJob } from './job.js';
 import { defaultLogger, reject, warnOnce, type Logger } from './logger.js';
 import type { PushOptions, Receipt } from './message.js';
 import type { EnqueueMiddleware, RunMiddleware } from './middleware.js';
-import { APP, CONSUMER, HOOK, PUSH, QUEUE, TASK, TASK_DEFAULTS, WORK, WORKFLOW } from './option-tables.js';
+import { APP, CONSUMER, HANDLER, HOOK, PUSH, QUEUE, TASK, TASK_DEFAULTS, WORK, WORKFLOW } from './option-tables.js';
 import { checkOptions, type Checked } from './options.js';
 import { Producer, type ProducerOptions } from './producer.js';
 import { Queue } from './queue.js';
@@ -203,6 +203,13 @@ export class App<Track extends boolean = false> {
     const { warn } = this.#parts.producer;
     const checked = checkOptions(`the consumer of queue ${queue}`, options, CONSUMER, warn);
     this.#parts.registry.addConsumer(toConsumer(queue, checked, handler, warn));
+  }
+
+  /** Declares a handler for every job of a task queue that no task here takes. A tracked job stores its return value. */
+  fallback(queue: string, options: HandlerOptions, handler: (job: RunningJob) => unknown): void {
+    const { warn } = this.#parts.producer;
+    const policy = toPolicy(checkOptions(`the fallback of queue ${queue}`, options, HANDLER, warn));
+    this.#parts.registry.addFallback(queue, { run: handler, policy, storesResult: true, warn });
   }
 
   /** Declares a queue's options. The newest running version of the code decides them. */

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import type { App } from './app.js';
+import { UsageError, workWith, type ForeignHandler } from './command/foreign.js';
 import { parseDuration } from './durations.js';
 import { describe, report } from './errors.js';
 import { internalsOf } from './internals.js';
@@ -11,11 +12,16 @@ import { VERSION } from './version.js';
 import type { WorkOptions } from './worker/worker.js';
 
 const USAGE = `Usage: queen-broker worker MODULE[:EXPORT] [OPTION...]
+       queen-broker worker --queue NAME --exec COMMAND [OPTION...] [-- ARGUMENT...]
+       queen-broker worker --queue NAME --http URL [OPTION...]
        queen-broker --version
 
-Runs the App that the file MODULE exports, until SIGTERM or SIGINT.
+Runs the App that the file MODULE exports, until SIGTERM or SIGINT. With --exec or --http, it passes
+each job as JSON to a command's standard input, or in a POST request.
 
-  --concurrency N      how many jobs of each queue run at a time (10, or the number of processes)
+  --concurrency N      how many jobs of each queue run at a time (the slots or processes, or 10)
+  --slots N            how many jobs of all queues together run at a time
+  --queue-order A,B    a free slot or process goes to the first of these queues that has jobs
   --queue NAME         restricts the worker to this queue; repeatable
   --label NAME=VALUE   a label by which the broker's source may choose this worker; repeatable
   --grace SECONDS      how long running jobs may continue after the signal (20)
@@ -27,9 +33,12 @@ Runs the App that the file MODULE exports, until SIGTERM or SIGINT.
   --health-host HOST   the address of that port (all addresses)
   --log-jobs           logs the start and end of each job (on a terminal); --no-log-jobs does not
 
-The exit status is 0 after a signal or a drain, 1 after a failure, and 2 for invalid arguments.`;
+With --exec or --http:
+  --timeout SECONDS    how long a job may run (3600)
+  --retries N          how often a failed job is retried (the queue's limit)
+  --secret-file PATH   requests carry its content as a bearer token (QUEEN_HANDLER_SECRET)
 
-class UsageError extends Error {}
+The exit status is 0 after a signal or a drain, 1 after a failure, and 2 for invalid arguments.`;
 
 function parseLabel(text: string): [string, string] {
   const [name, value, ...rest] = text.split('=');
@@ -38,12 +47,19 @@ function parseLabel(text: string): [string, string] {
 }
 
 /** Returns the worker to run, or the text to print instead. */
-function parse(): { target: string; options: WorkOptions } | string {
+function parse(): { target: string | ForeignHandler; options: WorkOptions } | string {
   const text = { type: 'string' } as const;
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
       concurrency: text,
+      slots: text,
+      'queue-order': text,
+      exec: text,
+      http: text,
+      timeout: text,
+      retries: text,
+      'secret-file': text,
       queue: { type: 'string', multiple: true },
       label: { type: 'string', multiple: true },
       grace: text,
@@ -61,19 +77,24 @@ function parse(): { target: string; options: WorkOptions } | string {
   });
   if (values.help) return USAGE;
   if (values.version) return `queen-broker ${VERSION}`;
-  const [command, target, ...rest] = positionals;
-  if (command !== 'worker' || !target || rest.length > 0) throw new UsageError('expected: worker MODULE');
+  const [command, ...args] = positionals;
+  const { exec, http, timeout, retries, 'secret-file': secretFile } = values;
+  if (command !== 'worker' || !(exec || http || (args[0] && args.length === 1)))
+    throw new UsageError('expected: worker MODULE');
   const number = (name: keyof typeof values, form = /^[1-9]\d*$/, factor = 1) => {
     if (values[name] === undefined) return undefined;
     if (!form.test(String(values[name]))) throw new UsageError(`--${name} cannot be ${String(values[name])}`);
     return Number(values[name]) * factor;
   };
+  const duration = (name: 'grace' | 'timeout') => parseDuration(values[name]) ?? number(name, /^\d+(\.\d+)?$/, 1000);
   if (values['max-memory'] && !values.processes) throw new UsageError('--max-memory needs --processes');
   const options = {
     concurrency: number('concurrency'),
+    slots: number('slots'),
+    queueOrder: values['queue-order']?.split(','),
     queues: values.queue,
     labels: values.label && Object.fromEntries(values.label.map(parseLabel)),
-    graceMs: parseDuration(values.grace) ?? number('grace', /^\d+(\.\d+)?$/, 1000),
+    graceMs: duration('grace'),
     drain: values.drain,
     processes: number('processes'),
     maxMemoryMb: number('max-memory'),
@@ -82,7 +103,13 @@ function parse(): { target: string; options: WorkOptions } | string {
     healthHost: values['health-host'],
     logJobs: values['no-log-jobs'] ? false : values['log-jobs'],
   };
-  return { target, options };
+  if (exec || http) {
+    const policy = { timeoutMs: duration('timeout'), retries: number('retries', /^\d+$/) };
+    return { target: { exec, args, http, secretFile, policy }, options };
+  }
+  if (timeout ?? retries ?? secretFile)
+    throw new UsageError('--timeout, --retries and --secret-file need --exec or --http');
+  return { target: args[0]!, options };
 }
 
 async function load(target: string): Promise<App> {
@@ -97,6 +124,13 @@ async function load(target: string): Promise<App> {
   return [...apps][0] as App;
 }
 
+async function work(target: string | ForeignHandler, options: WorkOptions): Promise<App> {
+  if (typeof target !== 'string') return workWith(target, options);
+  const app = await load(target);
+  await app.work(options);
+  return app;
+}
+
 async function main(): Promise<number> {
   try {
     const command = parse();
@@ -104,8 +138,7 @@ async function main(): Promise<number> {
       console.log(command);
       return 0;
     }
-    const app = await load(command.target);
-    await app.work(command.options);
+    const app = await work(command.target, command.options);
     process.on('SIGTERM', () => undefined); // the process is already exiting, and may still have jobs to send
     await app.close();
     return 0;

@@ -85,4 +85,5 @@ export type {
   WorkflowDeclaration,
   WorkflowOptions,
 } from './task.js';
+export type { Schedules, StoredSchedule } from './task-schedules.js';
 export type { WorkOptions } from './worker/worker.js';

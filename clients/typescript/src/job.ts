@@ -182,7 +182,7 @@ export interface Subscription {
   /** Whether a notice concerns a task that this program does not know, and whose hooks it may therefore lack. */
   lacksTaskOf?(notice: unknown): boolean;
   /** Returns the name of a payload's task. Throws if it should have one and does not. */
-  taskOf?(payload: unknown): string;
+  taskOf?(payload: unknown): string | undefined;
   /** Returns `undefined` for an unknown task. `hasRetryDelay` says whether the queue sets one. */
   handlerOf(task: string | undefined, payload: unknown, hasRetryDelay?: boolean): Handler | undefined;
 }

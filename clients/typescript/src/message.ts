@@ -145,6 +145,9 @@ export function encode({ queue, task, payload, options }: OutgoingJob, track: bo
   checkRange('delayMs', delayMs, 0, Number.MAX_SAFE_INTEGER);
   checkPriority(priority);
   if (jobId !== undefined) checkJobId(jobId);
+  // A delay would grow by the time that the message takes to reach the broker.
+  const deliverAt =
+    delayMs > 0 && options.delayMs === undefined && !debounce ? new Date(toTime('at', at!)).toISOString() : undefined;
   const item = {
     queue,
     partition,
@@ -153,7 +156,8 @@ export function encode({ queue, task, payload, options }: OutgoingJob, track: bo
     priority: priority || undefined,
     payload: payload ?? null,
     headers: Object.keys(headers).length > 0 ? headers : undefined,
-    delayMs: Math.ceil(delayMs) || undefined,
+    deliverAt,
+    delayMs: deliverAt ? undefined : Math.ceil(delayMs) || undefined,
     deduplicate: delayMs > 0 || undefined,
     taskName: isName(task) ? task : undefined, // an invalid one would abort the caller's transaction
     ...debounce,

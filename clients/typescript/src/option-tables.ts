@@ -13,7 +13,12 @@ import type { EnqueueOptions, TaskDefaults, TaskOptionsWithSchema, WorkflowDecla
 import type { CaptureOptions, RunOptions } from './testing.js';
 import type { WorkOptions } from './worker/worker.js';
 
-const HANDLER: Table<HandlerOptions> = { timeoutMs: 'ms', retries: 'number', backoffMs: 'msPair', expiresMs: 'ms' };
+export const HANDLER: Table<HandlerOptions> = {
+  timeoutMs: 'ms',
+  retries: 'number',
+  backoffMs: 'msPair',
+  expiresMs: 'ms',
+};
 
 const BATCH: Table<Batch> = { size: 'number', waitMs: 'ms', maxBytes: 'number' };
 
@@ -26,6 +31,7 @@ export const TASK_DEFAULTS: Table<TaskDefaults> = { ...HANDLER, queue: 'string',
 const ANY_TASK = {
   ...TASK_DEFAULTS,
   key: 'function',
+  delayMs: 'ms',
   aliases: 'list',
   formerQueues: 'list',
   otherQueues: 'list',
@@ -100,6 +106,8 @@ export const SCHEDULE: Table<ScheduleOptions> = {
 
 export const WORK: Table<WorkOptions> = {
   concurrency: 'number',
+  slots: 'number',
+  queueOrder: 'list',
   queues: 'list',
   graceMs: 'ms',
   drain: 'boolean',

@@ -14,7 +14,7 @@ import type { QueueBackend } from './queue.js';
 import { Queues } from './queues.js';
 import type { Registry } from './registry.js';
 import { checkTransactional, stage, toFunction, type SqlConnection } from './sql.js';
-import type { ChildRow, StepResponse } from './steps/protocol.js';
+import { MAX_WAIT_MS, type ChildRow, type StepResponse } from './steps/protocol.js';
 import { Tenant } from './tenant.js';
 import { now } from './time.js';
 
@@ -32,6 +32,7 @@ export interface ProducerOptions {
 export interface Interceptor {
   store(message: Message, job: OutgoingJob): Receipt | Promise<Receipt>;
   queue(name: string): QueueBackend;
+  timers(path: string, body?: string): Promise<unknown>;
   steps(queue: string, jobId: string, uid?: string): StepResponse | undefined;
   children(uid: string, name: string): ChildRow[];
   job(queue: string, jobId: string, action: JobAction, options: JobRequest): Promise<JobReport | undefined>;
@@ -94,13 +95,27 @@ export class Producer {
     track = false,
   ): Promise<Receipt> {
     const job = toOutgoing(queue, payload, options, this.warn, task);
-    return this.#registry.aroundEnqueue.call(job, () => {
+    const pushed = this.#registry.aroundEnqueue.call(job, () => {
       const message = encode(job, track, this.warn);
       const { connection } = job.options;
       this.#registry.isInUse ||= !this.interceptor;
       if (connection) return this.#stage(connection, message, job);
       return this.interceptor ? this.interceptor.store(message, job) : this.#send(message);
     });
+    return Number(job.options.at) > Date.now() + MAX_WAIT_MS ? Promise.resolve(pushed).catch(explainHorizon) : pushed;
+  }
+
+  /** Sends a request about timers. */
+  async timers<Body>(path: string, field: string, body?: object): Promise<Body> {
+    const text = body && JSON.stringify(body);
+    if (this.interceptor) return (await this.interceptor.timers(path, text)) as Body;
+    return this.request(path, { ...this.requestOptions(), body: text, expect: objectWith(field) });
+  }
+
+  /** The broker would create a missing queue without the options of its tasks. */
+  async prepareQueue(queue: string, isEncrypted?: () => Promise<boolean>): Promise<void> {
+    if (this.interceptor || this.#checked.has(queue)) return;
+    await this.createQueue(queue, this.requestOptions(), await isEncrypted?.());
   }
 
   /** For a child of `task`, or an emitted message. The middleware ends when it is encoded, before it is sent. */
@@ -118,9 +133,7 @@ export class Producer {
       return { id, jobId, duplicate: false };
     });
     if (!message) throw new QueenError(`middleware has not passed ${task ? 'a child' : 'an emitted message'} on`);
-    // The broker would create a missing queue without the options of the child's task.
-    if (!this.interceptor && !this.#checked.has(queue))
-      await this.createQueue(queue, this.requestOptions(), await isEncrypted?.());
+    await this.prepareQueue(queue, isEncrypted);
     return message;
   }
 
@@ -258,5 +271,12 @@ function toOutgoing(
 
 function ignoreUnknownJob(error: unknown): undefined {
   if (isNotFound(error)) return undefined;
+  throw error;
+}
+
+/** Only the broker knows its limit, and its error does not name the option. */
+function explainHorizon(error: Error): never {
+  if (hasStatus(error, 400))
+    error.message = `\`at\` is over 90 days ahead, the broker's default limit: ${error.message}`;
   throw error;
 }

@@ -45,7 +45,7 @@ export interface BrokerQueueOptions extends KnownOptions {
 export interface Limit {
   /** The most jobs that run at once. */
   running?: number;
-  /** How many jobs start in a period, such as `100/m` or `5/10s`. The units are `s`, `m`, `h` and `d`. */
+  /** How many jobs start in a period, such as `100/m` or `5/10s`. The units are `ms`, `s`, `m`, `h` and `d`. */
   rate?: string;
   /** How many jobs may start together under `rate`. The default is a fifth of a second's worth, and at least 1. */
   burst?: number;
@@ -99,7 +99,7 @@ export function limitsOf(options: QueueOptions): BrokerQueueOptions {
     }
     if (running !== undefined) checkInteger(`${level}.running`, running, 1);
     if (burst !== undefined) checkInteger(`${level}.burst`, burst, 1);
-    if (rate !== undefined && !/^[1-9]\d*\/([1-9]\d*)?[smhd]$/.test(rate)) {
+    if (rate !== undefined && !/^[1-9]\d*\/([1-9]\d*)?(ms|[smhd])$/.test(rate)) {
       throw new RangeError(`${level}.rate must have a form such as 100/m or 5/10s, not ${rate}`);
     }
     if (window !== 'bucket' && window !== 'sliding') {

@@ -1,6 +1,6 @@
 import { checkInteger } from './errors.js';
 import { Notices, type DeclaredHook } from './failures.js';
-import type { Job, Subscription } from './job.js';
+import type { Handler, Job, Subscription } from './job.js';
 import type { Warn } from './logger.js';
 import type { OutgoingJob, Receipt } from './message.js';
 import { Chain } from './middleware.js';
@@ -75,6 +75,13 @@ export class Registry {
       tasks.keyed ||= keyed.includes(queue);
       this.#taskQueues.set(queue, tasks);
     }
+  }
+
+  addFallback(queue: string, handler: Handler): void {
+    const tasks = this.#taskQueues.get(queue) ?? new TaskQueue(queue);
+    if (tasks.fallback) throw new Error(`queue ${queue} already has a fallback`);
+    if (!tasks.hasHandlers) this.#warnIfWorking('a fallback', queue);
+    this.#taskQueues.set(queue, Object.assign(tasks, { fallback: handler }));
   }
 
   addConsumer(consumer: Subscription): void {

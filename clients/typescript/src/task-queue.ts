@@ -32,6 +32,8 @@ export class TaskQueue implements Subscription {
   keyed = false;
   hasBatches = false;
   aliases?: Map<string, string>;
+  /** For every message that has no other handler. */
+  fallback?: Handler;
   readonly #all: DeclaredTask[] = [];
   /** A task can be declared again without a handler. The one with a handler counts, and they share their hooks. */
   readonly #byName = new Map<string | undefined, DeclaredTask>();
@@ -39,11 +41,11 @@ export class TaskQueue implements Subscription {
   constructor(readonly queue: string) {}
 
   get hasHandlers(): boolean {
-    return this.#all.some(({ handler }) => handler);
+    return this.handlers.length > 0;
   }
 
   get handlers(): Handler[] {
-    return this.#all.flatMap(({ handler }) => handler ?? []);
+    return this.#all.flatMap(({ handler }) => handler ?? []).concat(this.fallback ?? []);
   }
 
   get hooks(): DeclaredHook[] {
@@ -68,12 +70,12 @@ export class TaskQueue implements Subscription {
 
   add(task: DeclaredTask): void {
     const names = new Set([task.name, ...task.aliases]);
-    const taken = task.handler && [...names].find((name) => this.handlerOf(name));
+    const taken = task.handler && [...names].find((name) => this.#byName.get(name)?.handler);
     if (taken !== undefined) throw new Error(`queue ${this.queue} already has a task named ${taken}`);
     this.#all.push(task);
     this.hasBatches ||= task.handler?.policy.batch !== undefined;
     for (const name of names) {
-      if (this.handlerOf(name)) continue;
+      if (this.#byName.get(name)?.handler) continue;
       this.#byName.set(name, task);
       if (name === task.name) this.aliases?.delete(name);
       else (this.aliases ??= new Map()).set(name, task.name);
@@ -87,13 +89,14 @@ export class TaskQueue implements Subscription {
     return task && (task.handler || hooks.length > 0) ? { name: task.name, schema: task.schema, hooks } : undefined;
   }
 
-  taskOf(payload: unknown): string {
+  taskOf(payload: unknown): string | undefined {
     if (isEnvelope(payload)) return this.aliases?.get(payload.task) ?? payload.task;
+    if (this.fallback) return undefined;
     throw new PermanentError('the payload is not a task: expected {"task": NAME, "args": OBJECT}');
   }
 
   handlerOf(task?: string): Handler | undefined {
-    return this.#byName.get(task)?.handler;
+    return this.#byName.get(task)?.handler ?? this.fallback;
   }
 }
 

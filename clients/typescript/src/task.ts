@@ -19,9 +19,10 @@ import { ENQUEUE, HOOK, SCHEDULE } from './option-tables.js';
 import { checkOptions, type Checked } from './options.js';
 import type { Producer } from './producer.js';
 import type { Registry } from './registry.js';
-import { toCron, type ScheduleOptions } from './schedules.js';
+import { toCron, type Schedule, type ScheduleOptions } from './schedules.js';
 import type { Call } from './steps/api.js';
 import { isObject, type Envelope } from './task-queue.js';
+import { Schedules } from './task-schedules.js';
 import { argumentsOf } from './waking.js';
 import type { Attempt } from './worker/attempt.js';
 import { withArguments } from './worker/batch-call.js';
@@ -38,6 +39,8 @@ export interface TaskOptions<Args = object> extends HandlerOptions {
   atMostOnce?: boolean;
   /** Returns the job's partition, to which the queue's `limitPerKey` and `Throttled` apply. */
   key?: (args: Args) => string | number | null | undefined;
+  /** For an enqueue that has no `delayMs`, `at` or `debounce` of its own. */
+  delayMs?: Duration;
   /** Earlier names. Their jobs run as this task. */
   aliases?: readonly string[];
   /** The queues that the task has left. Workers still run its jobs from them. */
@@ -146,10 +149,18 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     registry.addTask(declared, this.#queues, key ? [queue, ...otherQueues] : []);
   }
 
+  /** Sets and removes recurring jobs at run time, such as one for each user. */
+  get schedules(): Schedules<Args> {
+    return new Schedules<Args>(this.#producer, this.queue, this.name, (args, options) =>
+      this.#toSchedule(args, options),
+    );
+  }
+
   /** Resolves when the broker has stored the job. */
   async enqueue(args: Args, given: EnqueueOptions = {}): Promise<Enqueued> {
-    const options = checkOptions(`enqueue of task ${this.name}`, given, ENQUEUE, this.#producer.warn);
-    const { track } = this.#options;
+    const own = checkOptions(`enqueue of task ${this.name}`, given, ENQUEUE, this.#producer.warn);
+    const { track, delayMs } = this.#options;
+    const options = delayMs && (own.delayMs ?? own.at ?? own.debounce) == null ? { ...own, delayMs } : own;
     const mayWait = track || options.jobId !== undefined || options.delayMs || options.at || options.debounce;
     const { queue, payload, partition, checked } = this.#wrap(args, options, mayWait ? Date.now() : undefined);
     if (checked) await checked;
@@ -178,7 +189,11 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
   }
 
   /** Declares a recurring job. It takes effect when a worker of this application starts. */
-  schedule(args: Args, given: ScheduleOptions): void {
+  schedule(args: Args, options: ScheduleOptions): void {
+    this.#registry.addSchedule(this.#toSchedule(args, options));
+  }
+
+  #toSchedule(args: Args, given: ScheduleOptions): Schedule {
     const options = checkOptions(`the schedule of task ${this.name}`, given, SCHEDULE, this.#producer.warn);
     checkPriority(options.priority);
     if (options.jobId !== undefined) checkJobId(options.jobId);
@@ -189,7 +204,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
       wrapped.payload.expiresInMs = expiresInMs;
     }
     const timing = options.cron === undefined ? options : { ...options, cron: toCron(name, options.cron) };
-    this.#registry.addSchedule({ ...timing, ...wrapped, name, track: this.#options.track });
+    return { ...timing, ...wrapped, name, track: this.#options.track };
   }
 
   /** Adds a function that a worker runs at least once for each job of this task that ends as dead or cancelled. */

@@ -7,7 +7,7 @@ import type { Notice } from './failures.js';
 import type { JobAction, JobPost, JobReport, JobRequest, JobStatus, RetryOptions, UnreadMessage } from './handle.js';
 import { internalsOf, type Internals } from './internals.js';
 import type { Subscription } from './job.js';
-import { ONCE, type Message, type OutgoingJob, type Receipt } from './message.js';
+import { ONCE, type Message, type Receipt } from './message.js';
 import { CAPTURE, RUN } from './option-tables.js';
 import { checkOptions, toMs } from './options.js';
 import { IMPLICIT_QUEUE, TASK_QUEUE } from './queues.js';
@@ -16,6 +16,7 @@ import { CapturedDelivery, type DeliveryAccess } from './testing-delivery.js';
 import { CapturedGroups } from './testing-groups.js';
 import { CapturedQueue } from './testing-queue.js';
 import { CapturedSteps, countChildren, isFinished, type Item } from './testing-steps.js';
+import { CapturedTimers } from './testing-timers.js';
 import type { Attempt } from './worker/attempt.js';
 
 /** A job that the application has enqueued, as a broker would have received it. */
@@ -66,6 +67,11 @@ export function capture(app: App<boolean>, options: CaptureOptions = {}): Captur
   return new Capture(internals, eager);
 }
 
+function toItem({ json }: Message): Item {
+  const { deliverAt, ...item } = JSON.parse(json) as Item & { deliverAt?: string };
+  return deliverAt ? { ...item, delayMs: Math.max(Date.parse(deliverAt) - Date.now(), 1) } : item;
+}
+
 /** The result of `capture`. It lists and runs the jobs that the App has enqueued since. */
 class Capture {
   /** Every job so far, oldest first. A duplicate is dropped and a debounced call replaced, as by a broker. */
@@ -92,6 +98,7 @@ class Capture {
   /** The queues and keys that `Throttled` holds, or that wait for a postponed job. */
   readonly #holds = new Set<string>();
   readonly #groups = new CapturedGroups();
+  readonly #timers: CapturedTimers;
   readonly #paused = new Set<string>();
   /** The milliseconds that have been skipped. */
   #time = 0;
@@ -101,8 +108,11 @@ class Capture {
     const previous = producer.interceptor;
     this.#app = app;
     this.#restore = () => (producer.interceptor = previous);
+    this.#timers = new CapturedTimers((item, task) => this.#store(eager, item, task));
     producer.interceptor = {
-      store: (...call) => this.#store(eager, ...call),
+      store: (message, { task, options }) =>
+        this.#store(eager, toItem(message), task, options.connection !== undefined),
+      timers: (...call) => this.#timers.respond(...call),
       steps: (...call) => this.#listing(...call),
       children: (uid, name) => structuredClone(this.#steps.get(this.#failed.get(uid)!)!.rowsOf(name)),
       queue: (name) => this.#queue(name),
@@ -148,11 +158,12 @@ class Capture {
     for (const job of this.enqueued) this.#steps.get(job)!.wake();
   }
 
-  /** Forgets all jobs. */
+  /** Forgets all jobs and schedules. */
   clear(): void {
     this.enqueued.length = 0;
     this.#notices.clear();
     this.#failed.clear();
+    this.#timers.clear();
   }
 
   /** Ends the test mode. */
@@ -234,10 +245,9 @@ class Capture {
     return finished;
   }
 
-  async #store(eager: boolean, { id, jobId, json }: Message, { task, options }: OutgoingJob): Promise<Receipt> {
-    const item = JSON.parse(json) as Item;
+  async #store(eager: boolean, item: Item, task?: string, inTransaction = false): Promise<Receipt> {
+    const { transactionId: id, jobId } = item;
     if (item.delayMs! > MAX_WAIT_MS) throw new BrokerError('a delay is at most 90 days (status 400)', 400);
-    const inTransaction = options.connection !== undefined;
     const duplicate = item.debounceKey === undefined && this.#isDuplicate(item);
     const predecessor = jobId === undefined ? undefined : this.#find(item.queue, jobId);
     const job = duplicate ? undefined : this.#add(item, task, inTransaction);

@@ -69,7 +69,7 @@ export function tracedStep<Value>(job: Attempt, step: Operation, run: () => Valu
   const { trace, context } = registered() ?? {};
   if (!trace || !context || step.sort !== 'step') return run;
   return async () => {
-    const name = ['step', job.task, step.name].filter(Boolean).join(' ');
+    const name = spanName('step', job.task, step.name);
     const attributes = { 'queen.task.name': job.task, 'queen.step.name': step.name };
     const span = trace.getTracer('queen-broker').startSpan(name, { attributes }, context.active());
     try {
@@ -102,7 +102,7 @@ async function inSpan<Result>(
     ...(task !== undefined && { 'queen.task.name': task }),
   };
   const tracer = api.trace?.getTracer('queen-broker');
-  const name = [operation, queue, task].filter(Boolean).join(' ');
+  const name = spanName(operation, queue, task);
   // A span has one parent, so that of a batch links to its producers instead.
   const producers = batch?.flatMap((job) => (contextOf(api, job).getValue(SPAN) as Span | undefined) ?? []);
   const links = producers?.map((each) => ({ context: each.spanContext() }));
@@ -138,4 +138,9 @@ function toContext(values: Readonly<Record<symbol, unknown>> = {}): Context {
     setValue: (key, value) => toContext({ ...values, [key]: value }),
     deleteValue: (key) => toContext({ ...values, [key]: undefined }),
   };
+}
+
+/** OpenTelemetry's convention has few distinct names, and leaves the detail to attributes. */
+function spanName(operation: string, subject?: string, detail?: string): string {
+  return [operation, subject, process.env.QUEEN_SPAN_NAMES !== 'standard' && detail].filter(Boolean).join(' ');
 }

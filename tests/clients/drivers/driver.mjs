@@ -160,7 +160,12 @@ async function callCapture({ capture, ms, throwOnFailure = false }) {
   return recorder[capture](ms ?? { throwOnFailure });
 }
 
+function callSchedules({ schedules, method, args = [], ...options }) {
+  return TASKS[schedules].schedules[method](...args, options);
+}
+
 async function call({ queueObject, concurrency, ...command }) {
+  if (command.schedules) return callSchedules(command);
   const { method, group, to, ...filter } = command;
   if (group) {
     const object = app.queues(queueObject).group(group);

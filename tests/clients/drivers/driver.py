@@ -245,8 +245,9 @@ for schedule in map(to_python, settings.get("schedules", [])):
 async def send(call: dict[str, Any], connection: Any = None) -> Receipt | JobHandle[Any]:
     options = {key: call[key] for key in ("id", "partition", "priority", "headers", "reuse")
                if key in call}
-    options.update(delay=call.get("delayMs", 0) / 1000, connection=connection,
-                   job_id=call.get("jobId"))
+    options.update(connection=connection, job_id=call.get("jobId"))
+    if "delayMs" in call:
+        options["delay"] = call["delayMs"] / 1000
     if "debounce" in call:
         options["debounce"] = Debounce(**to_python(call["debounce"]))
     if "queue" in call:
@@ -299,6 +300,13 @@ def call_queue(queueObject: str, method: str, group: str = "", **options: Any) -
     return getattr(queue, method)(**options)
 
 
+def call_schedules(schedules: str, method: str, args: Any = (), **options: Any) -> Any:
+    own = TASKS[schedules].options(priority=options.pop("priority", 0)).schedules
+    if settings.get("async"):
+        return asyncio.run(getattr(own, f"{method}_async")(*args, **to_python(options)))
+    return getattr(own, method)(*args, **to_python(options))
+
+
 def call_worker(concurrency: int) -> None:
     workers[0].concurrency = concurrency
 
@@ -324,7 +332,8 @@ async def close_during(handle: JobHandle[Any]) -> Any:
 def report_call(command: dict[str, Any]) -> None:
     try:
         value = (call_handle if "job" in command else call_capture if "capture" in command
-                 else call_queue if "queueObject" in command else call_worker)(**command)
+                 else call_queue if "queueObject" in command
+                 else call_schedules if "schedules" in command else call_worker)(**command)
     except Exception as error:
         return emit("called", error=type(error).__name__, text=str(error),
                     state=getattr(error, "state", None), status=getattr(error, "status", None))
@@ -358,7 +367,9 @@ elif settings.get("capture"):
         obey()
 elif "processes" in settings.get("work", {}):
     os.chdir(os.path.dirname(__file__))
-    os.execv(sys.executable, [sys.executable, "-m", "queen_broker", "worker", "driver",
+    order = ",".join(settings["work"].get("queueOrder", ()))
+    os.execv(sys.executable, [sys.executable, "-m", "queen_broker", "worker", "driver.py",
+                              *(["--queue-order", order] if order else []),
                               "--processes", str(settings["work"]["processes"])])
 elif "work" in settings:
     create_worker = app._worker  # `work` does not return its worker

@@ -31,6 +31,7 @@ from .message import Call, Debounce, NewJob, Receipt
 from .notices import FailedJob, InvokedChild
 from .queue_state import FoundJob, ListedJob, QueueCounts, Removal, WorkerInfo
 from .races import Winner
+from .schedules import Schedules, StoredSchedule
 from .task import Task
 from .version import __version__
 from .worker import Worker
@@ -41,8 +42,8 @@ __all__ = [
     "FoundJob", "Group", "GroupCounts", "Interrupted", "Interruption", "InvokedChild", "Job",
     "JobFailedError", "JobHandle", "JobNotFoundError", "JobState", "JobStatus", "Limit",
     "ListedJob", "NewJob", "PermanentError", "Postpone", "QueenError", "Queue", "QueueCounts",
-    "Receipt", "ReceivedMessage", "Removal", "Retry", "Signal", "StepError", "StepOverrunError",
-    "StepTimeoutError", "Task", "TaskDefaults", "Throttled", "UnavailableError", "UnreadMessage",
-    "ValidationError", "WaitTimeoutError", "Winner", "Worker", "WorkerInfo", "__version__",
-    "current_job",
+    "Receipt", "ReceivedMessage", "Removal", "Retry", "Schedules", "Signal", "StepError",
+    "StepOverrunError", "StepTimeoutError", "StoredSchedule", "Task", "TaskDefaults", "Throttled",
+    "UnavailableError", "UnreadMessage", "ValidationError", "WaitTimeoutError", "Winner", "Worker",
+    "WorkerInfo", "__version__", "current_job",
 ]

@@ -10,7 +10,8 @@ def main() -> None:
     parser.add_argument("--version", action="version", version=f"queen-broker {__version__}")
     commands = parser.add_subparsers(required=True, dest="command")
     worker = commands.add_parser("worker", help="run the tasks and consumers of an App")
-    worker.add_argument("app", metavar="MODULE:APP", help="the App; APP defaults to 'app'")
+    worker.add_argument("app", metavar="MODULE:APP",
+                        help="the App; MODULE may be a file, and APP defaults to 'app'")
     add_worker_arguments(worker)
     arguments = parser.parse_args()
     try:

@@ -25,7 +25,8 @@ from .registry import Registry, Subscription
 from .sql import SqlConnection
 from .task import Key, Task
 from .waking import Arguments
-from .worker import DEFAULT_CONCURRENCY, DEFAULT_GRACE, Worker, WorkerOptions
+from .worker import DEFAULT_GRACE, Worker, WorkerOptions
+from .worker.options import concurrency_of
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -140,6 +141,7 @@ class App(_Parts):
     def task(
         self, *, queue: str = ..., name: str | None = ..., timeout: Duration | None = ...,
         retries: int | None = ..., backoff: Backoff | None = ..., expires: Duration | None = ...,
+        delay: Duration = ...,
         key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
         other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
         remote: bool = ..., track: Literal[False] = ..., save_failures: bool = ...,
@@ -149,6 +151,7 @@ class App(_Parts):
     def task(
         self, *, queue: str = ..., name: str | None = ..., timeout: Duration | None = ...,
         retries: int | None = ..., backoff: Backoff | None = ..., expires: Duration | None = ...,
+        delay: Duration = ...,
         key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
         other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
         remote: bool = ..., track: Literal[True], save_failures: bool = ...,
@@ -161,14 +164,14 @@ class App(_Parts):
         timeout: Duration | None = ..., retries: int | None = ..., backoff: Backoff | None = ...,
         expires: Duration | None = ..., key: Key | None = ..., aliases: Names = ...,
         former_queues: Names = ..., other_queues: Names = ..., retry_on: Errors = ...,
-        no_retry_on: Errors = ..., remote: bool = ..., track: bool = ...,
+        no_retry_on: Errors = ..., remote: bool = ..., track: bool = ..., delay: Duration = ...,
     ) -> Callable[[Callable[[list[Job]], object]], Task[..., Any, Any]]: ...
 
     def task(
         self, function: Callable[P, R] | None = None, *, queue: str = _DEFAULT,
         name: str | None = None, timeout: Duration | None = _DEFAULT,
         retries: int | None = _DEFAULT, backoff: Backoff | None = _DEFAULT,
-        expires: Duration | None = _DEFAULT, remote: bool = False,
+        expires: Duration | None = _DEFAULT, remote: bool = False, delay: Duration = 0,
         key: Key | None = None, aliases: Names = (), former_queues: Names = (),
         other_queues: Names = (), retry_on: Errors = _DEFAULT, no_retry_on: Errors = _DEFAULT,
         track: bool | None = None, save_failures: bool = True, at_most_once: bool = False,
@@ -184,6 +187,7 @@ class App(_Parts):
         retries: How often a failed job is retried. The default is the queue's limit.
         backoff: The first and the longest delay before a retry. The delay doubles each time.
         expires: A job that has not started within this time becomes a dead letter.
+        delay: For an enqueue that has no `delay`, `at` or `debounce` of its own.
         remote: Another program runs the task, and the function only declares its arguments.
         key: Receives a job's arguments by name, and returns its key for `limit_per_key`, or None.
         aliases: Earlier names, under which jobs may still wait.
@@ -203,7 +207,8 @@ class App(_Parts):
             name, remote, key, aliases, former_queues, other_queues,
             self._track if track is None else track, save_failures, at_most_once, batch,
             **self._with_defaults(queue=queue, timeout=timeout, retries=retries, backoff=backoff,
-                                  expires=expires, retry_on=retry_on, no_retry_on=no_retry_on))
+                                  expires=expires, retry_on=retry_on, no_retry_on=no_retry_on),
+            delay=delay)
         return declare if function is None else declare(function)
 
     @overload
@@ -213,6 +218,7 @@ class App(_Parts):
     def workflow(
         self, *, queue: str = ..., name: str | None = ..., timeout: Duration | None = ...,
         retries: int | None = ..., backoff: Backoff | None = ..., expires: Duration | None = ...,
+        delay: Duration = ...,
         key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
         other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
         remote: bool = ..., interruptible: bool = ..., resume_priority: int = ...,
@@ -222,7 +228,7 @@ class App(_Parts):
         self, function: Callable[P, R] | None = None, *, queue: str = _DEFAULT,
         name: str | None = None, timeout: Duration | None = _DEFAULT,
         retries: int | None = _DEFAULT, backoff: Backoff | None = _DEFAULT,
-        expires: Duration | None = _DEFAULT, remote: bool = False,
+        expires: Duration | None = _DEFAULT, remote: bool = False, delay: Duration = 0,
         key: Key | None = None, aliases: Names = (), former_queues: Names = (),
         other_queues: Names = (), retry_on: Errors = _DEFAULT, no_retry_on: Errors = _DEFAULT,
         interruptible: bool = False, resume_priority: int = 0,
@@ -242,7 +248,8 @@ class App(_Parts):
             track=True, is_workflow=True, interruptible=interruptible,
             resume_priority=resume_priority,
             **self._with_defaults(queue=queue, timeout=timeout, retries=retries, backoff=backoff,
-                                  expires=expires, retry_on=retry_on, no_retry_on=no_retry_on))
+                                  expires=expires, retry_on=retry_on, no_retry_on=no_retry_on),
+            delay=delay)
         return declare if function is None else declare(function)
 
     def _with_defaults(self, **options: object) -> dict[str, Any]:
@@ -255,6 +262,7 @@ class App(_Parts):
         batch: Batch | None = None, is_workflow: bool = False, interruptible: bool = False, *,
         queue: str, timeout: Duration | None, retries: int | None, backoff: Backoff | None,
         expires: Duration | None, retry_on: Errors, no_retry_on: Errors, resume_priority: int = 0,
+        delay: Duration = 0,
     ) -> Callable[[Callable[P, R]], Task[P, R, Any]]:
         check_retries(None, backoff)
         if any(isinstance(each, str) for each in (aliases, former_queues, other_queues)):
@@ -282,7 +290,7 @@ class App(_Parts):
                 batch=batch, guesses_races=self._guess_races, resume_priority=resume_priority)
             queues = [queue, *other_queues]
             task = Task(task_name, queues, function, signature, handler, key, self._registry,
-                        self._producer, enqueued)
+                        self._producer, enqueued, delay)
             for each in dict.fromkeys([*queues, *(() if remote else former_queues)]):
                 self._registry.add_task(each, [task_name, *aliases], handler, remote)
                 self._registry.queue(each).keyed |= key is not None and each in queues
@@ -423,15 +431,19 @@ class App(_Parts):
         return self._handle(queue, job_id)
 
     def work(
-        self, *, concurrency: int = DEFAULT_CONCURRENCY, queues: Collection[str] | None = None,
+        self, *, concurrency: int | None = None, queues: Collection[str] | None = None,
         grace: Duration = DEFAULT_GRACE, drain: bool = False,
         health_file: str | PathLike[str] | None = None, health_port: int | None = None,
         health_host: str | None = None, log_jobs: bool | None = None,
         labels: Mapping[str, str] | None = None,
+        slots: int | None = None, queue_order: Sequence[str] | None = None,
     ) -> None:
         """Runs the declared tasks and consumers until SIGTERM or SIGINT. Raises if it fails.
 
-        concurrency: How many jobs of each queue run at a time, unless `queue` says otherwise.
+        concurrency: How many jobs of each queue run at a time, unless `queue` says otherwise. The
+            default is `slots`, or else 10.
+        slots: How many jobs of all queues together run at a time. The queues take turns.
+        queue_order: A free slot goes to the first of these queues that has jobs.
         queues: Restricts the worker to these queues.
         grace: The time for which running jobs may continue after the worker is stopped.
         drain: Stops the worker when all its queues have been empty for a second.
@@ -442,26 +454,32 @@ class App(_Parts):
         labels: Such as {"region": "eu"}. The broker's source may choose workers by them.
         """
         self._worker(WorkerOptions(
-            concurrency, queues, grace, drain, health_file, health_port, health_host,
-            log_jobs=log_jobs, labels=labels)).run()
+            concurrency_of(concurrency, slots), queues, grace, drain, health_file, health_port,
+            health_host, log_jobs=log_jobs, labels=labels, slots=slots, queue_order=queue_order,
+        )).run()
 
     async def work_async(
-        self, *, concurrency: int = DEFAULT_CONCURRENCY, queues: Collection[str] | None = None,
+        self, *, concurrency: int | None = None, queues: Collection[str] | None = None,
         grace: Duration = DEFAULT_GRACE, drain: bool = False, stop: asyncio.Event | None = None,
         log_jobs: bool | None = None, labels: Mapping[str, str] | None = None,
+        slots: int | None = None, queue_order: Sequence[str] | None = None,
     ) -> None:
         """Like `work`, in the caller's event loop. If `stop` is given, it replaces the signals."""
-        options = WorkerOptions(concurrency, queues, grace, drain, log_jobs=log_jobs, labels=labels)
+        options = WorkerOptions(
+            concurrency_of(concurrency, slots), queues, grace, drain, log_jobs=log_jobs,
+            labels=labels, slots=slots, queue_order=queue_order)
         await self._worker(options).run_async(stop)
 
     def running(
-        self, *, concurrency: int = DEFAULT_CONCURRENCY, queues: Collection[str] | None = None,
+        self, *, concurrency: int | None = None, queues: Collection[str] | None = None,
         grace: Duration = DEFAULT_GRACE, log_jobs: bool | None = None,
         labels: Mapping[str, str] | None = None,
+        slots: int | None = None, queue_order: Sequence[str] | None = None,
     ) -> AbstractAsyncContextManager[Worker]:
         """Runs a worker for the duration of an `async with`, and leaves signals to its host."""
-        return self._worker(
-            WorkerOptions(concurrency, queues, grace, log_jobs=log_jobs, labels=labels))
+        return self._worker(WorkerOptions(
+            concurrency_of(concurrency, slots), queues, grace, log_jobs=log_jobs, labels=labels,
+            slots=slots, queue_order=queue_order))
 
     def close(self) -> None:
         """Waits for the pushes in progress and closes the connections. It also runs at exit."""
@@ -486,6 +504,7 @@ class _TrackingApp(App):
     def task(
         self, *, queue: str = ..., name: str | None = ..., timeout: Duration | None = ...,
         retries: int | None = ..., backoff: Backoff | None = ..., expires: Duration | None = ...,
+        delay: Duration = ...,
         key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
         other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
         remote: bool = ..., track: Literal[False], save_failures: bool = ...,
@@ -495,6 +514,7 @@ class _TrackingApp(App):
     def task(
         self, *, queue: str = ..., name: str | None = ..., timeout: Duration | None = ...,
         retries: int | None = ..., backoff: Backoff | None = ..., expires: Duration | None = ...,
+        delay: Duration = ...,
         key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
         other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
         remote: bool = ..., track: Literal[True] = ..., save_failures: bool = ...,
@@ -507,7 +527,7 @@ class _TrackingApp(App):
         timeout: Duration | None = ..., retries: int | None = ..., backoff: Backoff | None = ...,
         expires: Duration | None = ..., key: Key | None = ..., aliases: Names = ...,
         former_queues: Names = ..., other_queues: Names = ..., retry_on: Errors = ...,
-        no_retry_on: Errors = ..., remote: bool = ..., track: bool = ...,
+        no_retry_on: Errors = ..., remote: bool = ..., track: bool = ..., delay: Duration = ...,
     ) -> Callable[[Callable[[list[Job]], object]], Task[..., Any, Any]]: ...
 
     def task(self, *args: Any, **options: Any) -> Any:

@@ -279,7 +279,9 @@ def _checked(kind: type, decode: Decoder) -> Decoder:
         except ValidationError:
             raise
         except Exception as cause:  # its text may contain the value, so only its class is kept
-            error = ValidationError(f"{field} is not a valid {kind.__name__}")
+            is_usual = isinstance(cause, (ValueError, TypeError, ArithmeticError))
+            error = ValidationError(f"{field} is not a valid {kind.__name__}"
+                                    + ("" if is_usual else f" ({type(cause).__name__})"))
             error._raised = (type(cause).__name__,)
         raise error
 

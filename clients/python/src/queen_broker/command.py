@@ -9,6 +9,7 @@ from concurrent.futures import Future
 from dataclasses import replace
 from importlib import import_module
 from importlib.util import find_spec
+from pathlib import Path
 from typing import Any
 
 from .app import App
@@ -18,7 +19,7 @@ from .handle import BEFORE_BLOCKING
 from .worker import DEFAULT_CONCURRENCY, DEFAULT_GRACE, WorkerOptions
 from .worker.execution import CLEANUP_TIME
 from .worker.host import exit_now
-from .worker.options import Processes
+from .worker.options import Processes, concurrency_of
 from .worker.signals import ignore_repeats_until_exit
 
 log = logging.getLogger(__package__)
@@ -41,7 +42,10 @@ def duration(text: str) -> float:
 def add_worker_arguments(parser: argparse.ArgumentParser) -> None:
     add = parser.add_argument
     add("--concurrency", type=int, metavar="N", help="jobs of each queue that run at a time "
-        f"(default: the number of processes, or else {DEFAULT_CONCURRENCY})")
+        f"(default: the slots or processes, or else {DEFAULT_CONCURRENCY})")
+    add("--slots", type=int, metavar="N", help="jobs of all queues together that run at a time")
+    add("--queue-order", type=lambda text: text.split(","), metavar="NAME,...",
+        help="a free slot or process goes to the first of these queues that has jobs")
     add("--queue", action="append", dest="queues", metavar="NAME",
         help="consume only this queue; may be repeated")
     add("--label", action="append", dest="labels", default=[], metavar="NAME=VALUE",
@@ -99,12 +103,13 @@ def _to_options(target: str, arguments: argparse.Namespace) -> WorkerOptions:
     for name in () if processes else ("max_memory", "recycle_memory", "max_jobs", "kill_after"):
         if getattr(arguments, name) is not None:
             raise ValueError(f"--{name.replace('_', '-')} needs --processes")
-    default = processes.count if processes else DEFAULT_CONCURRENCY
+    concurrency = concurrency_of(arguments.concurrency, arguments.slots, arguments.processes)
     return WorkerOptions(
-        default if arguments.concurrency is None else arguments.concurrency, arguments.queues,
+        concurrency, arguments.queues,
         arguments.grace, arguments.drain, arguments.health_file, arguments.health_port,
         arguments.health_host, processes, arguments.log_jobs,
-        labels=dict(label.partition("=")[::2] for label in arguments.labels))
+        labels=dict(label.partition("=")[::2] for label in arguments.labels),
+        slots=arguments.slots, queue_order=arguments.queue_order)
 
 
 def configure_logging(level: str) -> None:
@@ -114,16 +119,19 @@ def configure_logging(level: str) -> None:
 
 
 def load_app(target: str, options: WorkerOptions = WorkerOptions()) -> App:
-    """Imports MODULE:APP. Raises AppNotFound."""
+    """Imports MODULE:APP or FILE.py:APP. Raises AppNotFound."""
     module, _, name = target.partition(":")
     name = name or "app"
+    if module.endswith(".py") and Path(module).is_file():
+        module = _module_of(Path(module))
 
     def work_while_importing(result: Future[Any]) -> None:
         """A module that waits for its own job would otherwise keep its worker from starting."""
         if isinstance(app := getattr(sys.modules.get(module), name, None), App):
             log.warning('module %s waits for a job on import; put that under '
                         'if __name__ == "__main__"', module)
-            asyncio.run(_work_until(result, app, replace(options, drain=False, processes=None)))
+            local = replace(options, drain=False, processes=None, queue_order=None)
+            asyncio.run(_work_until(result, app, local))
 
     importing = BEFORE_BLOCKING.set(work_while_importing)
     _set_up_django()
@@ -138,6 +146,15 @@ def load_app(target: str, options: WorkerOptions = WorkerOptions()) -> App:
     if not isinstance(app, App):
         raise AppNotFound(f"module {module} has no App named {name}")
     return app
+
+
+def _module_of(file: Path) -> str:
+    """Makes a file importable under the name that it has in its package."""
+    file = Path(os.path.abspath(file))
+    root = next(each for each in file.parents if not (each / "__init__.py").exists())
+    if str(root) not in sys.path:
+        sys.path.insert(0, str(root))
+    return ".".join(file.relative_to(root).with_suffix("").parts).removesuffix(".__init__")
 
 
 def _set_up_django() -> None:

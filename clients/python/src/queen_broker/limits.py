@@ -6,7 +6,7 @@ from typing import Literal
 
 from .options import checked_constructor
 
-_RATE = re.compile(r"[1-9]\d*/([1-9]\d*)?[smhd]")
+_RATE = re.compile(r"[1-9]\d*/([1-9]\d*)?(ms|[smhd])")
 _OF_QUEUE = ("maxRunning", "rate", "rateBurst", "rateWindow")
 _OF_KEY = ("maxInFlight", "partitionRate", "partitionRateBurst", "partitionRateWindow")
 _MAX_WEIGHT = 1000  # the broker's limit
@@ -18,7 +18,8 @@ class Limit:
     """A limit that holds across all workers.
 
     running: How many jobs run at a time.
-    rate: How many jobs start in a period, such as "100/m" or "5/10s". The units are s, m, h and d.
+    rate: How many jobs start in a period, such as "100/m" or "5/10s". The units are ms, s, m, h
+        and d.
     burst: How many may start together after a pause. The default is a fifth of a second's worth.
     window: With "sliding", no period has more than the rate's count, and all may start together.
     """

@@ -3,6 +3,7 @@ import re
 import uuid
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
+from datetime import datetime, timezone
 from typing import Any, Generic, TypeVar
 from urllib.parse import quote
 
@@ -61,6 +62,8 @@ class NewJob:
     """Set by a hook to hold the job back until a transaction commits. It receives the function that
     sends the job, and returns one that reports whether that call is still pending."""
     debounce: Debounce | None = None
+    _delay_from: float | None = field(default=None, repr=False)
+    """For a job with `at`, the Unix time from which `delay` counts."""
 
     def __post_init__(self) -> None:
         if self.debounce and (self.id is not None or self.delay):
@@ -140,6 +143,9 @@ def encode(job: NewJob) -> Message:
         item.update(debounceKey=key, delayMs=milliseconds("delay", debounce.delay))
         if debounce.max_wait is not None:
             item["maxWaitMs"] = milliseconds("max_wait", debounce.max_wait)
+    elif job.delay and job._delay_from:
+        due = datetime.fromtimestamp(job._delay_from + seconds("delay", job.delay), timezone.utc)
+        item.update(deliverAt=due.isoformat(), deduplicate=True)
     elif job.delay:
         item.update(delayMs=milliseconds("delay", job.delay), deduplicate=True)
     # The calls that replace each other share an id, so each handle follows the job that runs.

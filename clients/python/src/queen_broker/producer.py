@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from concurrent.futures import Future, wait
 from functools import partial
-from time import time
+from time import monotonic, time
 from typing import Any, Protocol, TypeVar
 
 from . import greenlets, sql, tracing
@@ -41,6 +41,8 @@ class Recorder(Protocol):
     def call(self, queue: str, handler: Any, args: Any, function: Callable[[], Any]) -> Any: ...
 
     def queue(self, name: str) -> Any: ...
+
+    def timers(self, path: str, body: str | None) -> Any: ...
 
     async def after_enqueue(self, is_async: bool) -> None: ...
 
@@ -109,10 +111,24 @@ class Producer:
     async def prepare(self, job: NewJob, is_async: bool, encrypted: bool = False) -> Message:
         """For a message that is sent with a step or an ack. The hooks end when it is encoded."""
         async with around(self._hooks(), job, is_async):
-            if not self.recorder:  # the broker would create a missing queue without its options
-                await self._sender().prepare_queue(job.queue, self.timeout, is_async, encrypted)
+            await self.prepare_queue(job.queue, is_async, encrypted)
             return encode(job)
         raise QueenError(_SUPPRESSED)
+
+    async def prepare_queue(self, queue: str, is_async: bool, encrypted: bool = False) -> None:
+        """The broker would create a missing queue without its options."""
+        if not self.recorder:
+            await self._sender().prepare_queue(queue, self.timeout, is_async, encrypted)
+
+    async def timers(self, is_async: bool, path: str, expect: str, body: str | None = None) -> Any:
+        """Sends a request about timers."""
+        if recorder := self.recorder:
+            response = recorder.timers(path, body)
+            await recorder.after_enqueue(is_async)
+            return response
+        deadline = monotonic() + self.timeout
+        return await result_of(self.call(
+            lambda link: link.request(path, body, expect=expect, deadline=deadline)), is_async)
 
     def call(self, function: Callable[[Transport], Awaitable[T]]) -> Future[T]:
         return self._sender().call(function)

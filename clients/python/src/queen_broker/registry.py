@@ -1,4 +1,5 @@
 """Everything that an application declares."""
+import base64
 import inspect
 import re
 from collections.abc import Callable, Iterable, Mapping
@@ -38,6 +39,25 @@ class Schedule:
         check_priority(self.priority)
         if self.job_id is not None:
             check_name("a job id", self.job_id)
+
+    def to_timer(self, timer_key: str) -> dict[str, object]:
+        timer = {
+            "op": "schedule",
+            "queue": self.queue,
+            "timerKey": timer_key,
+            "txn": self.name,
+            "payload": base64.b64encode(self.payload.encode()).decode(),
+            "cron": self.cron,
+            "timezone": self.timezone,
+            "everyMs": None if self.every is None else round(self.every * 1000),
+            "priority": int(self.priority) or None,
+            "jobId": self.job_id,
+            "partition": self.partition,
+            "headers": self.headers,
+            "taskName": self.task,
+            "track": self.track and not self.job_id or None,
+        }
+        return {key: value for key, value in timer.items() if value is not None}
 
 
 def to_cron(schedule: str, cron: str) -> str:

@@ -6,6 +6,8 @@ import dataclasses
 import types
 import typing
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from datetime import datetime
 from functools import cached_property
 from typing import Any
 
@@ -35,6 +37,22 @@ class RoundTrip:
             return self._shapes[parameter].change(value)
         except Exception:  # this is only advice; the encoder rejects what cannot be sent
             return None
+
+
+def changing_zone(values: Iterable[object], depth: int = 4) -> bool:
+    """Whether they contain a time in a zone whose offset changes."""
+    for value in values:
+        if isinstance(value, _SCALARS):
+            continue
+        if isinstance(value, datetime):
+            with suppress(Exception):  # an application's own zone may need a date
+                if value.tzinfo and value.tzinfo.utcoffset(None) is None:
+                    return True
+        elif depth and not isinstance(value, type) and changing_zone(
+                value if isinstance(value, (list, tuple))
+                else (each for _, each in _fields_of(value)), depth - 1):
+            return True
+    return False
 
 
 class _Shape:

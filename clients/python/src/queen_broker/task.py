@@ -1,32 +1,36 @@
 """Tasks, as their callers see them."""
 import json
 import sys
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import tzinfo
 from functools import update_wrapper
 from time import time
-from typing import Any, Generic, ParamSpec, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, overload
 from uuid import UUID, uuid4
 
 from .arguments import Signature, to_json
 from .background import complete
-from .durations import Duration, Time, is_time, seconds, timestamp, zone_name
+from .durations import MAX_WAIT, Duration, Time, is_time, seconds, timestamp, zone_name
+from .errors import BrokerError
 from .job import CURRENT_JOB, Handler
 from .message import ONCE, Call, Debounce, Id, Message, NewJob, Receipt, check_priority
 from .notices import FailureHook
 from .options import checked
 from .producer import Producer
 from .registry import Registry, Schedule, to_cron
-from .round_trip import RoundTrip
+from .round_trip import RoundTrip, changing_zone
+from .schedules import Schedules
 from .sql import SqlConnection
 
 P = ParamSpec("P")
 R = TypeVar("R")
 E = TypeVar("E")
+T = TypeVar("T")
 OnFailure = TypeVar("OnFailure", bound=FailureHook)
 Key = Callable[..., Id | None]
 
 _KEEP: Any = object()
+_CELERY = {"delay": "enqueue(...)", "apply_async": "options(...).enqueue(...)"}
 
 
 @checked
@@ -41,7 +45,7 @@ class Task(Generic[P, R, E]):
     def __init__(
         self, name: str, queues: Sequence[str], function: Callable[P, R], signature: Signature,
         handler: Handler, key: Key | None, registry: Registry, producer: Producer,
-        enqueued: Callable[[str, Receipt], E],
+        enqueued: Callable[[str, Receipt], E], delay: Duration = 0,
     ) -> None:
         update_wrapper(self, function, updated=())
         self.name = name
@@ -57,6 +61,7 @@ class Task(Generic[P, R, E]):
         self._round_trip = RoundTrip(name, signature)
         self._producer = producer
         self._to_result = enqueued
+        self._delay = seconds("delay", delay)
         self._declared = self
         self._options: dict[str, Any] = {}
         for parameter in self._signature.parameters.values():
@@ -72,6 +77,16 @@ class Task(Generic[P, R, E]):
                                   lambda: self._function(*args, **kwargs))
         return result
 
+    if not TYPE_CHECKING:  # a type checker must still report an unknown name
+        def __getattr__(self, name: str) -> Any:
+            hint = f"; use {_CELERY[name]}" if name in _CELERY else ""
+            raise AttributeError(f"'Task' object has no attribute {name!r}{hint}")
+
+    @property
+    def schedules(self) -> Schedules:
+        """Sets and removes recurring jobs at run time, such as one for each user."""
+        return Schedules(self._producer, self.queue, self.name, self._schedule)
+
     def __repr__(self) -> str:
         return f"<task {self.name} of queue {self.queue}>"
 
@@ -84,20 +99,23 @@ class Task(Generic[P, R, E]):
 
     def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> E:
         """Returns when the broker has stored the job."""
-        return self._enqueued(complete(self._producer.push(self._job(args, kwargs), False)))
+        pushing = self._producer.push(self._job(args, kwargs), False)
+        return self._enqueued(complete(self._explained(pushing)))
 
     async def enqueue_async(self, /, *args: P.args, **kwargs: P.kwargs) -> E:
         """Like `enqueue`, for async callers."""
-        return self._enqueued(await self._producer.push(self._job(args, kwargs), True))
+        pushing = self._producer.push(self._job(args, kwargs), True)
+        return self._enqueued(await self._explained(pushing))
 
     def enqueue_many(self, jobs: Iterable[Mapping[str, object]]) -> list[E]:
         """Enqueues a job for each mapping of arguments. After an error, some may be stored."""
-        receipts = complete(self._producer.push_many(self._jobs(jobs), False))
+        receipts = complete(self._explained(self._producer.push_many(self._jobs(jobs), False)))
         return list(map(self._enqueued, receipts))
 
     async def enqueue_many_async(self, jobs: Iterable[Mapping[str, object]]) -> list[E]:
         """Like `enqueue_many`, for async callers."""
-        return list(map(self._enqueued, await self._producer.push_many(self._jobs(jobs), True)))
+        receipts = await self._explained(self._producer.push_many(self._jobs(jobs), True))
+        return list(map(self._enqueued, receipts))
 
     def call(self, /, *args: P.args, **kwargs: P.kwargs) -> Call[R]:
         """Describes a child for `Job.children` or `Job.invoke`, and enqueues nothing."""
@@ -111,7 +129,7 @@ class Task(Generic[P, R, E]):
             job = unused.pop() if unused else self._job(args, kwargs)
             if is_invoked:
                 job.payload["invoked"] = True
-            job.track, job.priority = True, max(job.priority, priority)
+            job.track, job.priority, job.delay = True, max(job.priority, priority), 0
             return await self._producer.prepare(job, is_async, encrypted)
 
         return Call(encode, self._decode_result)
@@ -179,22 +197,29 @@ class Task(Generic[P, R, E]):
         Without it, each occurrence of a tracked task has an id of its own.
         The queue, partition, priority, headers, job id and expiry from `options` apply too.
         """
+        self._registry.add_schedule(
+            self._schedule(name or self.name, args, cron, timezone, every, priority, job_id))
+
+    def _schedule(
+        self, name: str, args: Mapping[str, object] | None, cron: str | None,
+        timezone: str | tzinfo | None, every: Duration | None, priority: int = 0,
+        job_id: str | None = None,
+    ) -> Schedule:
         given, arguments = self._options, self._arguments((), args or {})
         partition = self._partition(arguments)
-        name = name or self.name
         payload: dict[str, object] = {"task": self.name, "args": arguments}
         if (expires := given.get("expires")) is not None:
             if is_time(expires):
                 payload["expiresAt"] = round(1000 * timestamp("expires", expires))
             else:
                 payload["expiresInMs"] = round(1000 * seconds("expires", expires))
-        self._registry.add_schedule(Schedule(
+        return Schedule(
             self.queue, self.name, name, to_json(payload),
             cron and to_cron(name, cron), zone_name(timezone),
             None if every is None else seconds("every", every),
             priority or given.get("priority", 0), job_id or given.get("job_id"),
             self._handler.stores_result, None if partition is None else str(partition),
-            json.loads(to_json(given.get("headers") or None))))
+            json.loads(to_json(given.get("headers") or None)))
 
     def _with(self, options: Mapping[str, Any]) -> "Task[P, R, E]":
         check_priority(options.get("priority", 0))
@@ -210,6 +235,16 @@ class Task(Generic[P, R, E]):
         vars(task).update(vars(self), _options=options, queue=queue)
         return task
 
+    async def _explained(self, pushing: Awaitable[T]) -> T:
+        """Only the broker knows its limit, and its error does not name the option."""
+        try:
+            return await pushing
+        except BrokerError as error:
+            at = self._options.get("at")
+            if error.status == 400 and at is not None and timestamp("at", at) > time() + MAX_WAIT:
+                error.args = (f"`at` is over 90 days ahead, the broker's default limit: {error}",)
+            raise
+
     def _enqueued(self, receipt: Receipt) -> E:
         return self._to_result(self.queue, receipt)
 
@@ -222,7 +257,9 @@ class Task(Generic[P, R, E]):
                 raise ValueError("reuse=False needs a job_id, and excludes id and debounce")
             options["id"] = f"{ONCE}{uuid4()}"
         if (at := options.pop("at", None)) is not None:
-            options["delay"] = max(timestamp("at", at) - now, 0)
+            options.update(delay=max(timestamp("at", at) - now, 0), _delay_from=now)
+        elif self._delay and not options.get("debounce"):
+            options.setdefault("delay", self._delay)
         # Otherwise the message's own time is right.
         if track or options.get("delay") or options.get("debounce"):
             payload["enqueuedAt"] = round(now * 1000)
@@ -255,4 +292,8 @@ class Task(Generic[P, R, E]):
         arguments = dict(zip(self._signature.parameters, args), **kwargs)
         if problem := self._round_trip.problem(arguments):
             self._mistakes.report(problem)
+        if changing_zone(arguments.values()):  # the instant is right, so strict mode allows it
+            self._mistakes.warn(f"a datetime in the arguments of task {self.name} will arrive with "
+                                "its UTC offset but without its time zone; pass the zone's name "
+                                "too if the task does calendar arithmetic")
         return arguments

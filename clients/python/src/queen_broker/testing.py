@@ -38,6 +38,7 @@ from .registry import Subscription
 from .testing_calls import call_as_job
 from .testing_job import DUE, UNFINISHED, RecordedJob, count_children
 from .testing_queue import RecordedQueue
+from .testing_timers import RecordedTimers
 from .worker.execution import Execution
 from .worker.outcome import RELEASED, Outcome, failed, is_failure
 
@@ -78,6 +79,8 @@ class Recorder:
         self._ids: set[str] = set()
         self._lock = RLock()  # a handler may run steps in several threads
         self._now = 0  # the milliseconds that have been skipped
+        self._timers = RecordedTimers(
+            lambda item: self._is_duplicate(item) or self._add(item, item["taskName"], None))
 
     @property
     def enqueued(self) -> list[RecordedJob]:
@@ -88,8 +91,9 @@ class Recorder:
                 if not job._debounce_key or newest[job.queue, job._debounce_key] is job]
 
     def clear(self) -> None:
-        """Forgets the recorded jobs."""
+        """Forgets the recorded jobs and schedules."""
         self._jobs.clear()
+        self._timers.clear()
 
     def skip(self, duration: Duration) -> None:
         """Lets time pass for the jobs that sleep or wait. They continue in the next `run`."""
@@ -126,6 +130,8 @@ class Recorder:
     def record(self, job: NewJob, message: Message) -> Receipt:
         """The producer calls this instead of sending the job."""
         item = json.loads(message.json)
+        if "deliverAt" in item:
+            item["delayMs"] = milliseconds("delay", job.delay)
         if max(item.get("delayMs", 0), item.get("maxWaitMs", 0)) > MAX_WAIT * 1000:
             raise BrokerError("a delay must not exceed 90 days (status 400)", 400, "bad_request")
         if self._is_duplicate(item):
@@ -168,6 +174,10 @@ class Recorder:
     def queue(self, name: str) -> RecordedQueue:
         """A Queue calls this instead of a broker."""
         return RecordedQueue(self, name)
+
+    def timers(self, path: str, body: str | None) -> Any:
+        """`Task.schedules` calls this instead of a broker."""
+        return self._timers.respond(path, body)
 
     def _is_duplicate(self, item: dict[str, Any]) -> bool:
         message_id, job_id = item["transactionId"], item.get("jobId")

@@ -1,5 +1,6 @@
 """Hooks that create spans, if the application has OpenTelemetry's API."""
 import logging
+import os
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import cache
@@ -79,7 +80,7 @@ def _step_span(job: "Job", step: Operation) -> Iterator[None]:
     # A thread of the handler may lack its context.
     has_parent = api.trace.get_current_span().get_span_context().is_valid
     with api.tracer.start_as_current_span(
-        " ".join(filter(None, ("step", job.task, step.name))),
+        _name("step", job.task, step.name),
         None if has_parent else vars(job)["_trace"],
         attributes={"queen.task.name": job.task or "", "queen.step.name": step.name},
         record_exception=False, set_status_on_exception=False,
@@ -119,7 +120,7 @@ def _span(operation: str, kind: object, job: "Job | NewJob", batch_size: int = 0
         **({"queen.task.name": job.task} if job.task else {}),
     }
     with _api().tracer.start_as_current_span(
-        " ".join(filter(None, (operation, job.queue, job.task))), kind=kind, attributes=attributes,
+        _name(operation, job.queue, job.task), kind=kind, attributes=attributes,
         links=links, record_exception=False, set_status_on_exception=False,
     ) as span:
         try:
@@ -131,6 +132,12 @@ def _span(operation: str, kind: object, job: "Job | NewJob", batch_size: int = 0
                 _mark(span, type(error).__qualname__, describe(error))
                 span.record_exception(error)
             raise
+
+
+def _name(operation: str, subject: str | None, detail: str | None) -> str:
+    """OpenTelemetry's convention has few distinct names, and leaves the detail to attributes."""
+    is_standard = os.environ.get("QUEEN_SPAN_NAMES") == "standard"
+    return " ".join(filter(None, (operation, subject, None if is_standard else detail)))
 
 
 def _mark(span: Any, error_type: str, description: str) -> None:

@@ -7,7 +7,8 @@ import { describe } from '../errors.js';
 import { objectWith } from '../http/shapes.js';
 import type { Internals } from '../internals.js';
 import type { Declaration } from '../queues.js';
-import { Scheduler, type Declarer } from '../schedules.js';
+import type { Declarer } from '../schedules.js';
+import { Scheduler } from './scheduler.js';
 import { now, pause, within } from '../time.js';
 
 const DECLARATIONS_PER_RETENTION = 5;

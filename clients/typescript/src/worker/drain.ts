@@ -20,7 +20,7 @@ export class Drain {
   /** Makes a pop for `pool`. It returns `undefined` if there was no job. */
   async observe<Popped>(pool: Pool, pop: () => Promise<Popped | undefined>): Promise<Popped | undefined> {
     const empty = this.#empty;
-    const idle = this.#pools.every((each) => each.idle && !each.isolating);
+    const idle = !pool.hasBacklog && this.#pools.every((each) => each.idle && !each.isolating);
     if (idle) await this.#shared.keeper.channel.call('flush');
     const popped = await pop();
     if (this.finished) return popped;

@@ -46,7 +46,7 @@ export function admit(
   const waitsForTask = subscription.lacksTaskOf?.(message.data) && ageOf(message) <= UNKNOWN_NOTICE_MS;
   const handler = waitsForTask ? undefined : subscription.handlerOf(task, message.data, hasRetryDelay);
   const { retries, expiresMs } = handler?.policy ?? {};
-  const envelope = (handler && subscription.taskOf ? message.data : {}) as Partial<Envelope>;
+  const envelope = (handler && task !== undefined ? message.data : {}) as Partial<Envelope>;
   const { enqueuedAt, expiresAt, expiresInMs } = envelope;
   const attempt = message.deliveryAttempt;
   const failures = message.failures ?? (countsFailures(features, settings) ? 0 : attempt - 1);

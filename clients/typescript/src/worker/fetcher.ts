@@ -43,17 +43,22 @@ export class Fetcher {
     for (;;) {
       await state.until(() => state.stopped || pool.demand > 0);
       if (state.stopped || drain?.finished) break;
+      const batch = Math.min(Math.max(pool.demand, 1), this.#maxBatch);
+      const pop = () => this.#pop(batch);
       let sequences;
       try {
-        sequences = await (drain ? drain.observe(pool, () => this.#pop()) : this.#pop());
+        sequences = await pool.during(drain ? drain.observe(pool, pop) : pop());
       } catch (error) {
         if (state.stopped) break;
         if (drain && error instanceof BrokerError) throw error;
         state.log.error(`cannot pop from queue ${pool.subscription.queue}: ${describe(error)}`);
+        pool.noteBacklog(false);
         await pause(ERROR_PAUSE_MS, state.stopping.signal);
       }
+      const jobs = sequences?.reduce((sum, { length }) => sum + length, 0) ?? 0;
       if (sequences) await this.#dispatch(sequences);
       else if (drain) pool.batches.flush();
+      pool.noteBacklog(jobs >= batch);
     }
     await state.until(() => pool.refilling === 0);
   }
@@ -84,8 +89,8 @@ export class Fetcher {
     }
   }
 
-  async #pop(): Promise<Sequence[] | undefined> {
-    const request = this.#request(Math.min(Math.max(this.#pool.demand, 1), this.#maxBatch));
+  async #pop(batch: number): Promise<Sequence[] | undefined> {
+    const request = this.#request(batch);
     const popped = await this.#shared.keeper.pop(request);
     return popped && this.#toSequences(request, popped);
   }
@@ -123,7 +128,7 @@ export class Fetcher {
       leaseSeconds: Math.min(settings.leaseTime, MAX_LEASE_SECONDS),
       // A pop that outlasts a lease in an outage would take a workflow's job before its save.
       waitMs: Math.min(
-        this.#drain ? DRAIN_WAIT_MS : WAIT_MS,
+        this.#pool.hasBacklog ? 0 : this.#drain ? DRAIN_WAIT_MS : WAIT_MS,
         subscription.hasWorkflows ? 250 * Math.min(settings.leaseTime, MAX_LEASE_SECONDS) : Infinity,
       ),
     };

@@ -20,15 +20,19 @@ import type { Delivery, KeeperClient, Refill, Sequence } from './keeper/client.j
 import { isFailure, RELEASED, stillRunning, timedOut, type Outcome } from './outcome.js';
 import { MAX_POP, Prefetch } from './prefetch.js';
 import type { WorkerState } from './state.js';
+import type { Turns } from './turns.js';
 
 /** Handlers that never wait for I/O would otherwise keep the rest of the program from running. A guess. */
 const YIELD_AFTER_MS = 10;
+/** How long shared slots are kept for a queue whose requests do not get through. A guess. */
+const MAX_RESERVATION_MS = 5000;
 
 /** What the pools and fetchers of a worker share. */
 export interface Shared {
   readonly state: WorkerState;
   readonly keeper: KeeperClient;
   readonly runner: Runner;
+  readonly turns: Turns;
   readonly graceMs: number;
   readonly jobLog?: JobLog;
 }
@@ -62,6 +66,8 @@ export class Pool {
   /** Returns the means to pop a job with an ack. The fetcher sets it. */
   refill?: () => Refill;
   failedInARow = 0;
+  /** Whether a pop will probably find jobs, so that shared slots are kept for it. */
+  hasBacklog: boolean;
   readonly batches: Batches;
   readonly #shared: Shared;
   readonly #failures: FailureLog;
@@ -73,6 +79,7 @@ export class Pool {
   #waitingJobs = 0;
   /** The holds of the whole queue that the broker has not confirmed. */
   #queueHolds = 0;
+  #isRequesting = false;
   #dispatching = false;
   #yieldedAt = 0;
 
@@ -82,9 +89,12 @@ export class Pool {
     public concurrency: number,
   ) {
     this.#shared = shared;
+    this.hasBacklog = shared.turns.isShared;
+    shared.turns.line.add(this);
     this.#failures = new FailureLog(shared.state.log);
     this.batches = new Batches(shared.keeper, this, () => {
       this.dispatch();
+      if (this.batches.isDue) this.#waitForTurn();
       this.batches.releaseStale();
       this.dispatch(); // a timer may fire just before its batch is due
       shared.state.notify();
@@ -95,8 +105,33 @@ export class Pool {
   get demand(): number {
     const target = this.limited ? 0 : this.#prefetch.target(this.concurrency);
     if (this.isolating || this.#queueHolds > 0 || this.#waitingJobs > target / 2) return 0;
-    const slots = this.#freeSlots + target - this.#waitingJobs;
+    const { turns } = this.#shared;
+    const room = Math.min(this.#freeSlots, Math.max(turns.freeFor(this) - this.refilling, 0));
+    let slots = room > 0 || this.taken > 0 ? room + target - this.#waitingJobs : 0;
+    // With one job, this queue can take its turn.
+    if (turns.isShared && this.#freeSlots > 0 && this.#waitingJobs === 0 && !this.hasBacklog)
+      slots = Math.max(slots, 1);
     return this.subscription.hasBatches && slots > 0 ? this.batches.demand(slots) : Math.min(slots, MAX_POP);
+  }
+
+  get taken(): number {
+    return this.#running.size + this.#continuing.length;
+  }
+
+  get stuck(): number {
+    return [...this.#running].filter(({ stuck }) => stuck).length;
+  }
+
+  get wanted(): number {
+    const mayPop =
+      this.hasBacklog &&
+      !this.isolating &&
+      this.#queueHolds === 0 &&
+      (!this.subscription.hasBatches || this.batches.demand(1) > 0);
+    return Math.max(
+      Math.min(mayPop ? Infinity : this.#waiting.length + Number(this.batches.isDue), this.#freeSlots),
+      0,
+    );
   }
 
   /** Whether no job is waiting or running, apart from those whose handlers are stuck. */
@@ -114,6 +149,26 @@ export class Pool {
       this.#waitingJobs += sequence.length;
     }
     this.dispatch();
+  }
+
+  noteBacklog(hasBacklog: boolean): void {
+    const { turns, state } = this.#shared;
+    if (!turns.isShared) return;
+    this.hasBacklog = hasBacklog;
+    turns.offer();
+    state.notify();
+  }
+
+  /** Awaits a request of this pool, and gives its slots to the others if that takes long. */
+  async during<Result>(request: Promise<Result>): Promise<Result> {
+    const timer = this.hasBacklog ? setTimeout(() => this.noteBacklog(false), MAX_RESERVATION_MS).unref() : undefined;
+    this.#isRequesting = true;
+    try {
+      return await request;
+    } finally {
+      this.#isRequesting = false;
+      clearTimeout(timer);
+    }
   }
 
   /** Starts jobs if there is room for them. */
@@ -180,7 +235,7 @@ export class Pool {
     this.dispatch();
     setTimeout(() => {
       execution.stuck = true;
-      if ([...this.#running].filter(({ stuck }) => stuck).length >= this.concurrency) {
+      if (this.stuck >= this.concurrency || this.#shared.turns.isStuck) {
         const { queue } = this.subscription;
         state.fail(new QueenError(`every slot of queue ${queue} is held by a handler that has timed out`));
       }
@@ -202,12 +257,20 @@ export class Pool {
   }
 
   get #freeSlots(): number {
-    return this.concurrency - this.#running.size - this.#continuing.length - this.refilling;
+    return this.concurrency - this.taken - this.refilling;
   }
 
   get #canStart(): boolean {
-    const hasSlot = (this.#waiting.length > 0 || this.batches.isDue) && this.#running.size < this.concurrency;
+    const hasSlot =
+      (this.#waiting.length > 0 || this.batches.isDue) &&
+      this.#running.size < this.concurrency &&
+      this.#shared.turns.freeFor(this) > 0;
     return (hasSlot || this.#continuing.length > 0) && this.#shared.runner.free;
+  }
+
+  /** Jobs have been released for lack of a slot. An open pop gets them again by itself. */
+  #waitForTurn(): void {
+    this.hasBacklog ||= this.#shared.turns.isShared && !this.#isRequesting;
   }
 
   #endGrace(job: Attempt, reason: Interruption): void {
@@ -239,6 +302,7 @@ export class Pool {
       }
     }
     this.#dispatching = false;
+    if (this.#shared.turns.isShared) this.#shared.turns.offer();
     this.#shared.state.notify();
   }
 
@@ -263,6 +327,7 @@ export class Pool {
     if (state.stopped || !keeper.take(delivery, handler?.policy)) {
       keeper.release(sequence);
       this.#prefetch.reset();
+      this.#waitForTurn();
       return;
     }
     sequence.shift();
@@ -283,6 +348,7 @@ export class Pool {
 
   #run(execution: Execution, handler: Handler): void {
     this.#running.add(execution);
+    this.#shared.turns.take(this);
     this.#shared.jobLog?.started(execution.job);
     this.#shared.runner.run(this.subscription, execution.job, handler, (ending) => this.#end(execution, ending));
   }
@@ -304,15 +370,16 @@ export class Pool {
     this.#shared.jobLog?.ended(job, outcome, durationMs);
     if (call) this.#endCall(execution, call, outcome, Math.ceil(call.jobs.length / 2));
     else if (!policy.batch) this.#endJob(execution, outcome, durationMs);
-    this.dispatch();
+    if (this.#shared.turns.isShared) this.#shared.turns.offer();
+    else this.dispatch();
     this.#shared.state.notify();
   }
 
   #endJob({ delivery, rest, job, policy, held }: Execution, outcome: Outcome, durationMs: number): void {
-    const { state, keeper } = this.#shared;
+    const { state, keeper, turns } = this.#shared;
     const freesSlot = rest.length === 0 && this.#freeSlots > this.#waitingJobs && !this.subscription.hasBatches;
     const isHeld = this.#queueHolds > 0 || outcome.hold === 'queue';
-    const refills = this.limited && freesSlot && !isHeld && !this.isolating && !state.stopped;
+    const refills = this.limited && freesSlot && !isHeld && !this.isolating && !state.stopped && !turns.isShared;
     if (keeper.finish(delivery, outcome, rest, durationMs, refills ? this.refill : undefined)) {
       this.#afterAck(job, outcome);
       if (outcome.status === 'completed' && rest.length > 0) {

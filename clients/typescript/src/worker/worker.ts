@@ -22,6 +22,7 @@ import { Pool, type Shared } from './pool.js';
 import { onStopRequest } from './signals.js';
 import { WorkerState } from './state.js';
 import { Supervisor } from './supervisor.js';
+import { Turns } from './turns.js';
 
 /** The jobs in the response to an aborted pop stay leased, so a pop that is not waiting gets time to end. A guess. */
 const POP_LINGER_MS = 500;
@@ -35,8 +36,12 @@ let created = 0;
 
 /** The options of a worker. */
 export interface WorkOptions extends HealthOptions {
-  /** How many jobs of each queue run at a time. The default is 10, or the number of `processes`. */
+  /** How many jobs of each queue run at a time. The default is `slots` or `processes`, or else 10. */
   concurrency?: number;
+  /** How many jobs of all queues together run at a time. The queues take turns. */
+  slots?: number;
+  /** A free slot or process goes to the first of these queues that has jobs. */
+  queueOrder?: readonly string[];
   /** Restricts the worker to these queues. */
   queues?: readonly string[];
   /** How long running jobs may continue after the worker is stopped. The default is 20 s. */
@@ -65,9 +70,10 @@ export class Worker {
   #declarations?: Declarations;
 
   constructor(app: Internals, options: Checked<WorkOptions>) {
-    const { processes, maxMemoryMb, concurrency = processes ?? 10, graceMs = 20_000 } = options;
+    const { processes, maxMemoryMb, concurrency = options.slots ?? processes ?? 10, graceMs = 20_000 } = options;
     const { healthFile, healthPort, healthHost } = options;
     if (processes !== undefined) checkInteger('processes', processes, 1);
+    if (options.slots !== undefined) checkInteger('slots', options.slots, 1);
     checkInteger('concurrency', concurrency, 1);
     checkRange('graceMs', graceMs, 0, MAX_TIMER_MS);
     if (healthPort !== undefined) checkInteger('healthPort', healthPort, 1, 65_535);
@@ -76,22 +82,21 @@ export class Worker {
     const consumerLabels = formatLabels(options.labels);
     const { registry, producer, log } = app;
     const subscriptions = select(registry.subscriptions, options.queues);
+    const turns = toTurns(options, registry.subscriptions, subscriptions.length);
 
     this.#app = app;
     this.#options = options;
     const state = new WorkerState(log);
-    const runner = processes
-      ? new Supervisor(state, processes, maxMemoryMb, () => this.#offerChild())
-      : localRunner(app);
+    const runner = processes ? new Supervisor(state, processes, maxMemoryMb, () => turns.offer()) : localRunner(app);
     const holdMs = runner.kills ? Infinity : graceMs;
     const transport = producer.transport.settings;
     const consumerId = `${hostname()}:${process.pid}${++created > 1 ? `:${created}` : ''}`;
     const health = { healthFile, healthPort, healthHost };
     const keeper = new KeeperClient({ transport, holdMs, consumerId, consumerLabels, ...health }, this.#host(), state);
     const jobLog = (options.logJobs ?? process.stderr.isTTY) ? new JobLog(log) : undefined;
-    this.#shared = { state, keeper, runner, graceMs, jobLog };
+    this.#shared = { state, keeper, runner, turns, graceMs, jobLog };
     this.#pools = subscriptions.map((each) => {
-      const slots = Math.min(registry.concurrencyOf(sourceOf(each)) ?? concurrency, processes ?? Infinity);
+      const slots = Math.min(registry.concurrencyOf(sourceOf(each)) ?? concurrency, turns.slots);
       return new Pool(this.#shared, each, slots);
     });
   }
@@ -158,9 +163,9 @@ export class Worker {
     const scheduled = Promise.all(declared.values()).then(() => declarations.startSchedules([...queues]));
     scheduled.catch(() => undefined); // it is awaited below, unless a queue has failed
     const prepared = this.#pools.map(async (pool) => {
-      await declared.get(sourceOf(pool.subscription));
+      await pool.during(declared.get(sourceOf(pool.subscription))!);
       await within(SCHEDULE_TIMEOUT_MS, scheduled);
-      await this.#prepare(pool);
+      await pool.during(this.#prepare(pool));
       const fetcher = new Fetcher(this.#shared, pool, isolation, drain);
       this.#fetching.push(state.supervise(fetcher.run()));
       void state.supervise(fetcher.watchSettings(producer.queues));
@@ -208,11 +213,13 @@ export class Worker {
     }
     const slotsOf = (counts: (subscription: Pool['subscription']) => boolean) => {
       const slots = this.#pools.reduce((sum, pool) => sum + (counts(pool.subscription) ? pool.concurrency : 0), 0);
-      return Math.min(slots, this.#options.processes ?? Infinity);
+      return Math.min(slots, this.#shared.turns.slots);
     };
     const description = supportedDescription(this.#features, {
       app: this.#app.ownership.owner,
       slots: slotsOf(({ noticesOf }) => noticesOf === undefined),
+      sharesSlots:
+        this.#shared.turns.isShared && this.#pools.filter(({ subscription }) => !subscription.noticesOf).length > 1,
       queues: [...tasks].map(([name, names]) => ({
         name,
         tasks: names,
@@ -250,12 +257,6 @@ export class Worker {
     };
   }
 
-  /** The pools take turns at being the first. */
-  #offerChild(): void {
-    this.#pools.push(this.#pools.shift()!);
-    for (const pool of this.#pools) pool.dispatch();
-  }
-
   async #finishJobs(): Promise<void> {
     const { state, keeper, graceMs } = this.#shared;
     const pools = this.#pools;
@@ -278,6 +279,16 @@ export class Worker {
 /** The notices of a queue belong to that queue. */
 function sourceOf({ queue, noticesOf }: Subscription): string {
   return noticesOf ?? queue;
+}
+
+function toTurns({ slots, processes, queueOrder = [] }: WorkOptions, known: Subscription[], pools: number): Turns {
+  const shared = Math.min(slots ?? Infinity, processes || Infinity);
+  const unknown = queueOrder.find((name) => !known.some((each) => sourceOf(each) === name));
+  if (unknown !== undefined) throw new Error(`queue ${unknown} of the queue order has no task or consumer`);
+  if (queueOrder.length > 0 && shared === Infinity) {
+    throw new TypeError('a queue order needs slots or processes, which the queues then share');
+  }
+  return new Turns(shared, queueOrder, pools);
 }
 
 function select(subscriptions: Subscription[], queues?: readonly string[]): Subscription[] {

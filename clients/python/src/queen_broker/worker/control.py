@@ -10,9 +10,10 @@ from .declarations import Declarations
 from .execution import CLEANUP_TIME, Runner
 from .fetcher import Fetcher
 from .lease import watch_cancellations
-from .pool import Pool, Turns
+from .pool import Pool
 from .reports import Reports
 from .state import WorkerState
+from .turns import Turns
 
 log = logging.getLogger(__name__)
 
@@ -34,7 +35,7 @@ class Control:
     ) -> None:
         self._state = state
         self._registry = registry
-        turns = Turns(runner)
+        turns = Turns(runner, state.options, len(subscriptions))
         self._pools = [
             Pool(state, turns, each, registry.queue(each.source or each.queue).concurrency)
             for each in subscriptions]

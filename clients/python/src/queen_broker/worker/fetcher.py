@@ -31,6 +31,7 @@ _MAX_LEASE = 604_800  # the broker's limit
 _WAIT = 10
 _DRAIN_WAIT = 1
 _ERROR_PAUSE = 2
+_MAX_RESERVATION = 5  # of shared slots, for a queue whose requests do not get through
 _SETTINGS_INTERVAL = 30
 _SUBSCRIPTION_INTERVAL = 3600
 
@@ -57,7 +58,8 @@ class Fetcher:
     async def run(self) -> None:
         """Returns when the worker stops."""
         state, pool, drain = self._state, self._pool, self._state.options.drain
-        self._settings = await self._load_settings()
+        with self._limit_reservation():
+            self._settings = await self._load_settings()
         for name, handler in pool.subscription.handlers.items():
             if handler.is_workflow:
                 compat.require(self._settings.features, "workflows", f"workflows, such as {name}")
@@ -73,20 +75,29 @@ class Fetcher:
                 pool.demand > 0 and not (pool.limited and pool.acks.sending)))
             if state.stopped:
                 return
-            has_turn = pool in pool.turns.line
+            has_turn = pool.has_backlog
             idle_after = state.pops if drain and self._all_idle() and not has_turn else None
             try:
-                await self._fetch(0 if has_turn else _DRAIN_WAIT if drain else _WAIT)
+                with self._limit_reservation():
+                    await self._fetch(0 if has_turn else _DRAIN_WAIT if drain else _WAIT)
             except QueenError as error:
                 if drain:
                     raise
                 log.error("cannot pop from queue %s: %s", self._queue, error)
+                pool.note_backlog(False)
                 await asyncio.sleep(_ERROR_PAUSE)
-            if pool in pool.turns.line:
-                pool.turns.line.remove(pool)
-                pool.turns.offer()
             self.empty_after = idle_after
             state.notify()
+
+    @contextmanager
+    def _limit_reservation(self) -> Iterator[None]:
+        pool, loop = self._pool, self._state.loop
+        timer = pool.has_backlog and loop.call_later(_MAX_RESERVATION, pool.note_backlog, False)
+        try:
+            yield
+        finally:
+            if timer:
+                timer.cancel()
 
     async def _fetch(self, wait: float) -> None:
         with self._pop() as pop:
@@ -106,10 +117,12 @@ class Fetcher:
             self._pool.batches.flush()
             self._pool.fill()
         self._receive(response or {}, pop["leaseSeconds"], self._responded_at)
+        self._pool.note_backlog(len((response or {}).get("messages", ())) >= pop["batch"])
 
     async def _acknowledge_and_pop(self, send: Send) -> None:
         """A limited queue has no prefetched job, so this saves a free slot a round trip."""
         if not (self._pool.limited and self._pool.accepts_jobs and self._pool.demand > 0
+                and not self._pool.turns.is_shared
                 and not (self._pool.has_steps_to_save() or self._pool.subscription.has_batches)):
             await send("")
             return

@@ -35,6 +35,9 @@ class Worker:
         self, brokers: Brokers, registry: Registry, options: WorkerOptions,
         in_test_mode: Callable[[], bool] = lambda: False,
     ) -> None:
+        known = {each.source or each.queue for each in registry.subscriptions}
+        if unknown := set(options.queue_order or ()) - known:
+            raise ValueError(f"queue {min(unknown)} of the queue order has no task or consumer")
         self._in_test_mode = in_test_mode
         self._brokers = brokers
         self._registry = registry

@@ -2,7 +2,7 @@
 import os
 import re
 import sys
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from ..durations import Duration, limit, seconds
@@ -11,6 +11,11 @@ DEFAULT_CONCURRENCY = 10
 DEFAULT_GRACE = 20
 
 _LABEL_PART = re.compile(r"[^=,\x00-\x1f\x7f]+")
+
+
+def concurrency_of(given: int | None, *shared: int | None) -> int:
+    """The default lets one queue use all slots or processes."""
+    return next(each for each in (given, *shared, DEFAULT_CONCURRENCY) if each is not None)
 
 
 @dataclass(frozen=True)
@@ -51,8 +56,14 @@ class WorkerOptions:
     processes: Processes | None = None
     log_jobs: bool | None = None
     labels: Mapping[str, str] | None = None
+    slots: int | None = None
+    queue_order: Sequence[str] | None = None
 
     def __post_init__(self) -> None:
+        if self.slots is not None and self.slots < 1:
+            raise ValueError(f"slots must be positive, not {self.slots}")
+        if self.queue_order and not (self.slots or self.processes):
+            raise ValueError("a queue order needs slots or processes, which the queues then share")
         if self.concurrency < 1:
             raise ValueError(f"concurrency must be positive, not {self.concurrency}")
         limit("grace", self.grace)

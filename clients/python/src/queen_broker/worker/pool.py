@@ -25,7 +25,7 @@ from .admission import Admission
 from .batch_plan import Plan
 from .batches import Batches
 from .delivery import Delivery, Sequence
-from .execution import Execution, Runner
+from .execution import Execution
 from .lease import Lease
 from .outcome import (
     COMPLETED,
@@ -38,6 +38,7 @@ from .outcome import (
 )
 from .prefetch import MAX_POP, MAX_PREFETCH, MAX_WAIT, Prefetch
 from .state import WorkerState
+from .turns import Turns
 
 log = logging.getLogger(__name__)
 
@@ -80,7 +81,8 @@ class _Slot(Execution):
                 self.plan or self.rest or self.pool.batches.due_at <= self.ended_at):
             return None
         if not self.rest:
-            if len(self.pool.running) > self.pool.concurrency:  # it has been lowered
+            is_surplus = len(self.pool.running) > self.pool.concurrency  # it has been lowered
+            if is_surplus or self.pool.must_yield:
                 return None
             sequence = self.pool.claim()
             self.taken = len(sequence)
@@ -98,24 +100,6 @@ class _Refusal(NamedTuple):
     job: Delivery
     outcome: Outcome
     rest: Sequence
-
-
-class Turns:
-    """Shares a runner's capacity among pools, so that a busy queue cannot starve another."""
-
-    def __init__(self, runner: Runner) -> None:
-        self.runner = runner
-        self.pools: deque[Pool] = deque()
-        self.line: list[Pool] = []
-        """The pools that have released a job for lack of capacity. Some is kept for each."""
-
-    def free_for(self, pool: "Pool") -> int:
-        return self.runner.free - (self.line.index(pool) if pool in self.line else len(self.line))
-
-    def offer(self) -> None:
-        self.pools.rotate()
-        for pool in self.pools:
-            pool.fill()
 
 
 class Pool:
@@ -144,7 +128,11 @@ class Pool:
         self._due_at = math.inf
         self._admission = Admission(subscription)
         self.batches = Batches(subscription, self.acks, self._on_batch_due)
-        turns.pools.append(self)
+        self.has_backlog = turns.is_shared
+        """Whether a pop will probably find jobs, so that shared slots are kept for it."""
+        self.must_yield = False
+        self._has_released = False
+        turns.line.append(self)
         state.steps.on_overrun.append(self._end_overrun)
 
     @property
@@ -162,15 +150,25 @@ class Pool:
         is_behind = self._waiting_jobs > target / 2 or self.acks.pending > MAX_PREFETCH
         if is_behind or not self.accepts_jobs:
             return 0
-        if self.acks.pending and self in self.turns.line:
+        if self.acks.pending and self._has_released:
             return 0  # the pop would miss the job that is being released, and waste the turn
-        if (room := self._room) > 0 or self.running:
-            slots = max(room, 0) + target - self._waiting_jobs
-        else:  # other queues have all the processes, and with one job this queue can take its turn
-            slots = int(not self._waiting and self not in self.turns.line)
+        room = max(self._room, 0)
+        slots = room + target - self._waiting_jobs if room or self.running else 0
+        if self.turns.is_shared and self._own_room > 0 and not (self._waiting or self.has_backlog):
+            slots = max(slots, 1)  # with one job, this queue can take its turn
         if self.subscription.has_batches and slots > 0:
             return self.batches.demand(slots) - self.requested
         return min(slots - self.requested, MAX_POP)
+
+    @property
+    def wanted(self) -> int:
+        if not self.accepts_jobs:
+            return int(self._isolating and not self.running)
+        has_batches = self.subscription.has_batches
+        if self.has_backlog and (not has_batches or self.batches.demand(1)):
+            return max(self._own_room, 0)
+        fetched = len(self._waiting) + (has_batches and self.batches.due_at <= monotonic())
+        return fetched and max(min(fetched, self._own_room), 0)
 
     @property
     def busy(self) -> bool:
@@ -197,6 +195,12 @@ class Pool:
         self.fill()
         if self._waiting:
             self._state.loop.call_later(MAX_WAIT, self._release_stale, lease)
+
+    def note_backlog(self, has_backlog: bool) -> None:
+        if self.turns.is_shared:
+            self.has_backlog, self._has_released = has_backlog, False
+            self.turns.offer()
+            self._state.notify()
 
     def fill(self) -> None:
         while self._room > 0 and not self._state.stopped:
@@ -267,7 +271,17 @@ class Pool:
 
     @property
     def _room(self) -> int:
-        return min(self.concurrency - len(self.running) - self._stuck, self.turns.free_for(self))
+        return min(self._own_room, self.turns.free_for(self))
+
+    @property
+    def _own_room(self) -> int:
+        return self.concurrency - len(self.running) - self._stuck
+
+    def _offer(self) -> None:
+        if self.turns.is_shared:
+            self.turns.offer()
+        else:
+            self.fill()
 
     def _withdraw(self, slot: _Slot, reason: Interruption) -> None:
         if not slot.handler.is_workflow or slot.handler.interruptible:
@@ -313,11 +327,11 @@ class Pool:
             self._wait_for_turn()
 
     def _wait_for_turn(self) -> None:
-        if self._state.options.processes and not self.running and self not in self.turns.line:
-            self.turns.line.append(self)
+        if self.turns.is_shared and not self.requested:  # an open pop gets the jobs again
+            self.has_backlog = self._has_released = True
 
     def _on_batch_due(self) -> None:
-        self.fill()
+        self._offer()
         if self.batches.release_stale():
             self._wait_for_turn()
         self._state.notify()
@@ -338,6 +352,7 @@ class Pool:
             await state.until(lambda: state.stopped or not self.acks.pending)
             state.last_delivery_runs = False
         self._isolating = False
+        self._offer()
         state.notify()
 
     def _start(self, sequence: Sequence) -> _Slot | None:
@@ -367,6 +382,7 @@ class Pool:
             self._release(admitted.rest)
             return None
         self.running.add(admitted)
+        self.turns.take(self)
         if self.logs_jobs:
             job_log.started(admitted.job)
         if admitted.deadline < self._due_at:
@@ -382,21 +398,20 @@ class Pool:
             counts = slot.successor or outcome["status"] == "completed"
             self._finish(slot, outcome if counts else slot.overdue or outcome)
         else:
-            self._stuck -= 1
+            self._count_stuck(-1)
         if slot.successor and (successor := self._register(slot.successor)):
             successor.held = slot.held
             if self._state.stopped:
                 self.turns.runner.ask_to_stop(successor, "shutdown")
             if not successor.job.may_start:
                 self.on_lease_change(successor.job.lease)
-        elif self._state.options.processes:
-            self.turns.offer()
         else:
-            self.fill()
+            self._offer()
         self._state.notify()
 
     def _finish(self, slot: _Slot, outcome: Outcome) -> None:
         self.running.remove(slot)
+        self.turns.taken -= 1
         if slot.grace:
             slot.grace.cancel()
         job, ended_at = slot.job, slot.ended_at or monotonic()
@@ -482,6 +497,11 @@ class Pool:
                         "%g s", slot.job, grace)
             self._state.loop.call_later(grace, self._abandon, slot)
 
+    def _count_stuck(self, change: int) -> None:
+        self._stuck += change
+        self.turns.stuck += change
+        self.turns.taken += change
+
     def _abandon(self, slot: _Slot) -> None:
         """Acknowledges the job of a handler that does not return. A thread cannot be killed."""
         if slot not in self.running:
@@ -490,7 +510,7 @@ class Pool:
             self._state.loop.call_later(MAX_WAIT, self._abandon, slot)
             return
         log.warning("the handler of %s ignores its interruption, and is left behind", slot.job)
-        self._stuck += 1
+        self._count_stuck(1)
         slot.is_abandoned = True
         if slot.overrun and not self._state.stopped:  # or else the step ends with its process
             slot.overdue = still_running(slot.job, slot.overrun)
@@ -498,7 +518,8 @@ class Pool:
         self.fill()
         self._state.notify()
         blocks_loop = slot.task and asyncio.current_task(slot.task.get_loop()) is slot.task
-        if (blocks_loop or self._stuck >= self.concurrency) and not self._state.stopped:
+        is_full = self._stuck >= self.concurrency or self.turns.stuck == self._state.options.slots
+        if (blocks_loop or is_full) and not self._state.stopped:
             held = "the event loop" if blocks_loop else f"every slot of queue {slot.job.queue}"
             self._state.fail(QueenError(f"{held} has a handler that has outlived its timeout; "
                                         "--processes can end such handlers"))

@@ -63,9 +63,11 @@ class Reports:
         by_queue = [[slot for slot in running if slot.job.queue == queue]
                     for queue in dict.fromkeys(slot.job.queue for slot in running)]
         longest = [slot for turn in zip_longest(*by_queue) for slot in turn if slot]
+        of_jobs = [pool for pool in self._pools if not pool.subscription.source]
         report = {
             **self._fields, "stopped": stopped, "running": len(running), "queues": self._queues(),
-            "slots": self._slots([pool for pool in self._pools if not pool.subscription.source]),
+            "slots": self._slots(of_jobs),
+            "sharesSlots": len(of_jobs) > 1 and of_jobs[0].turns.is_shared,
             "jobs": [{"queue": (job := slot.job).queue, "taskName": job.task, "jobId": job.job_id,
                       "partitionId": job.partition_id, "offset": job.offset,
                       "startedAt": _to_text(time() - monotonic() + slot.created_at),
@@ -75,6 +77,7 @@ class Reports:
 
     def _slots(self, pools: list[Pool]) -> int:
         slots = sum(pool.concurrency for pool in pools)
+        slots = min(slots, self._state.options.slots or slots)
         processes = self._state.options.processes
         return min(slots, processes.count) if processes else slots
 

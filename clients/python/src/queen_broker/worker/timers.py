@@ -1,5 +1,4 @@
 """Keeps the broker's recurring timers in step with the App's schedules."""
-import base64
 import hashlib
 import logging
 import math
@@ -132,23 +131,7 @@ class Timers:
 
 
 def _to_timer(schedule: Schedule) -> dict[str, object]:
-    timer = {
-        "op": "schedule",
-        "queue": schedule.queue,
-        "timerKey": _PREFIX + schedule.name,
-        "txn": schedule.name,
-        "payload": base64.b64encode(schedule.payload.encode()).decode(),
-        "cron": schedule.cron,
-        "timezone": schedule.timezone,
-        "everyMs": None if schedule.every is None else round(schedule.every * 1000),
-        "priority": int(schedule.priority) or None,
-        "jobId": schedule.job_id,
-        "partition": schedule.partition,
-        "headers": schedule.headers,
-        "taskName": schedule.task,
-        "track": schedule.track and not schedule.job_id or None,
-    }
-    return {key: value for key, value in timer.items() if value is not None}
+    return schedule.to_timer(_PREFIX + schedule.name)
 
 
 def _version(schedule: Schedule) -> str:

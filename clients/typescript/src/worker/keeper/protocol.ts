@@ -45,6 +45,7 @@ export interface KeeperOptions extends HealthOptions {
 export interface Description {
   readonly app?: string;
   readonly slots: number;
+  readonly sharesSlots?: boolean;
   readonly queues: readonly {
     readonly name: string;
     readonly tasks: readonly string[];
