@@ -50,7 +50,8 @@ class Consumer(Queen):
 
 
 def _raw_rate(bench: Path, broker: Server) -> float:
-    output = subprocess.check_output([str(bench), "load", "--rows", "pop-100", "--duration", "1500ms",
+    output = subprocess.check_output([str(bench), "load", "--rows", "pop-100",
+                                      "--duration", "1500ms",
                                       "--url", broker.url, "--json", "--quiet"])
     return float(json.loads(output)[0]["messagesPerSecond"])
 

@@ -112,7 +112,8 @@ class Tasks(BatchScenario):
 
 class Failures(BatchScenario):
     def check_one_bad_job(self, error_type, work=None, timeout_ms=HOUR, **fault):
-        self.broker.push(self.queue, [self.emitting(n, **fault if n == 1 else {}) for n in range(4)])
+        self.broker.push(self.queue,
+                         [self.emitting(n, **fault if n == 1 else {}) for n in range(4)])
         self.consume(work=work, batch={"size": 4}, retries=0, timeoutMs=timeout_ms)
         self.wait_for_group()
         self.assertEqual([(n, each["errorType"]) for n, each in self.dead().items()],

@@ -44,7 +44,8 @@ class Groups(StreamScenario):
         self.broker.push(self.queue, [{"n": 0}])
         starts = {"all": "all", "new": "new", "time": datetime.now(timezone.utc).isoformat()}
         self.broker.push(self.queue, [{"n": 1}])
-        self.worker(consumers=[{"queue": self.queue, "group": name, "start": at, "own": {"by": name}}
+        self.worker(consumers=[{"queue": self.queue, "group": name, "start": at,
+                                "own": {"by": name}}
                                for name, at in starts.items()])
         path = f"resources/queues/{self.escaped_queue}/options"
         eventually(lambda: self.broker.call(path)["consumerGroups"] == list(starts))
@@ -55,7 +56,8 @@ class Groups(StreamScenario):
 
     def check_groups(self, driver, run):
         def call(method, group="mail", **options):
-            return driver.call(queueObject=self.queue, group=group, method=method, **options)["value"]
+            return driver.call(queueObject=self.queue, group=group, method=method,
+                               **options)["value"]
 
         def send(*numbers):
             driver.send([{"queue": self.queue, "payload": {"n": n}} for n in numbers])

@@ -21,7 +21,8 @@ class Tracing(Scenario):
         self.check(PROGRAM)
 
     def test_the_span_of_a_batch_links_to_its_producers(self):
-        output = subprocess.check_output(["node", PROGRAM.with_name("traced-batch.mjs")], timeout=60)
+        output = subprocess.check_output(["node", PROGRAM.with_name("traced-batch.mjs")],
+                                         timeout=60)
         self.assertEqual(json.loads(output), BATCH_SPANS)
 
     @slow

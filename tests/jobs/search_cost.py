@@ -10,7 +10,8 @@ from search_test import call, find, remove
 
 
 def peak_mib() -> int:
-    return int(re.findall(r"VmHWM:\s+(\d+)", Path(f"/proc/{search_test.broker.process.pid}/status").read_text())[0]) >> 10
+    status = Path(f"/proc/{search_test.broker.process.pid}/status").read_text()
+    return int(re.findall(r"VmHWM:\s+(\d+)", status)[0]) >> 10
 
 
 def fill(jobs: int, batch: int, keys: int) -> Queue:
@@ -25,12 +26,13 @@ def fill(jobs: int, batch: int, keys: int) -> Queue:
 
 def main() -> None:
     search_test.setUpModule()
-    for title, jobs, batch, keys in (("In batches of 1,000", 1_000_000, 1000, 1), ("One per segment", 100_000, 100, 100),
+    for title, jobs, batch, keys in (("In batches of 1,000", 1_000_000, 1000, 1),
+                                     ("One per segment", 100_000, 100, 100),
                                      ("One per segment, 10,000 keys", 100_000, 1000, 10_000)):
         queue = fill(jobs, batch, keys)
         before, start = peak_mib(), time.monotonic()
         assert len(find(queue, args={"order": 4711})) == 1
-        print(f"{title}: {jobs} jobs in {time.monotonic() - start:.1f} s; peak {before} to {peak_mib()} MiB", flush=True)
+        print(f"{title}: {jobs} jobs in {time.monotonic() - start:.1f} s; peak {before} to {peak_mib()} MiB")
     queue, start = fill(100_000, 1000, 1), time.monotonic()
     print(f"Removed every other job, {remove(queue, taskName='a')[0]}, in {time.monotonic() - start:.1f} s")
 

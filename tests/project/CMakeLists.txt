@@ -43,7 +43,7 @@ add_test(NAME project.python_types
           tests/project/stale_test.py tests/docs/site_test.py tests/released/releases.py
   WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
 set_tests_properties(project.python_types PROPERTIES LABELS unit TIMEOUT 300)
-foreach(name IN ITEMS labels lint sql_layers stale version)
+foreach(name IN ITEMS labels library_layers lint sql_layers stale version)
   add_test(NAME project.${name} COMMAND /usr/bin/python3 -B -m unittest -v ${name}_test
     WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
   set_tests_properties(project.${name} PROPERTIES LABELS unit TIMEOUT 300)

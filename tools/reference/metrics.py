@@ -72,6 +72,8 @@ def reporting_plugins() -> dict[str, list[str]]:
                        if f"public plugin::{base}" in code), "queen_candidates_")
         if re.search("public plugin::(Ranked|Withholding)Source", code):
             code += RANKED_SOURCE.read_text().replace("kIgnoresPriorities", '"ignores_priorities"')
+        if "plugin::LastConsumers" in code:
+            code += RANKED_SOURCE.with_name("last_consumers.hpp").read_text()
         for name in set(re.findall(r'\badd\(\s*"(\w+)",', code)):
             plugins[prefix + name].append(folder.name)
     return plugins

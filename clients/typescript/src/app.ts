@@ -1,32 +1,34 @@
-import type { Json, Saved, Schema } from './arguments.js';
-import { toConsumer, type ConsumerOptions } from './consumer.js';
-import type { Duration } from './durations.js';
-import { checkRange, QueenError, report } from './errors.js';
-import type { EndedJobHook, HookOptions } from './failures.js';
-import { JobHandle } from './handle.js';
-import { toSettings, type TransportOptions } from './http/settings.js';
-import { Tokens } from './http/tokens.js';
-import { Transport } from './http/transport.js';
-import { INTERNALS, type Internals } from './internals.js';
-import { toPolicy, type Batch, type BatchJob, type HandlerOptions, type RunningJob } from './job.js';
-import { defaultLogger, reject, warnOnce, type Logger } from './logger.js';
-import type { PushOptions, Receipt } from './message.js';
-import type { EnqueueMiddleware, RunMiddleware } from './middleware.js';
-import { APP, CONSUMER, HANDLER, HOOK, PUSH, QUEUE, TASK, TASK_DEFAULTS, WORK, WORKFLOW } from './option-tables.js';
-import { checkOptions, type Checked } from './options.js';
-import { Producer, type ProducerOptions } from './producer.js';
-import { Queue } from './queue.js';
-import type { QueueOptions } from './queues.js';
-import { Registry, type Hook } from './registry.js';
+import type { Json, Saved, Schema } from './base/arguments.js';
+import type { Duration } from './base/durations.js';
+import { checkRange, QueenError, report } from './base/errors.js';
+import { defaultLogger, reject, warnOnce, type Logger } from './base/logger.js';
+import { checkOptions, type Checked, type Table } from './base/options.js';
+import { CONSUMER, toConsumer, type ConsumerOptions } from './client/consumer.js';
+import { JobHandle } from './client/handle.js';
+import { INTERNALS, type Internals } from './client/internals.js';
+import { Producer, type ProducerOptions } from './client/producer.js';
+import { Queue } from './client/queue.js';
 import {
+  TASK,
   Task,
+  TASK_DEFAULTS,
+  WORKFLOW,
   type TaskDefaults,
   type TaskOptions,
   type TaskOptionsWithSchema,
   type WorkflowDeclaration,
-} from './task.js';
+} from './client/task.js';
+import { HANDLER, toPolicy, type Batch, type BatchJob, type HandlerOptions, type RunningJob } from './jobs/job.js';
+import type { EnqueueMiddleware, RunMiddleware } from './jobs/middleware.js';
+import { HOOK, type EndedJobHook, type HookOptions } from './jobs/notices.js';
+import { Registry, type Hook } from './jobs/registry.js';
+import { toSettings, type TransportOptions } from './protocol/http/settings.js';
+import { Tokens } from './protocol/http/tokens.js';
+import { Transport } from './protocol/http/transport.js';
+import { PUSH, type PushOptions, type Receipt } from './protocol/message.js';
+import { QUEUE, type QueueOptions } from './protocol/queues.js';
 import { isChild, serveSupervisor } from './worker/child.js';
-import { Worker, type WorkOptions } from './worker/worker.js';
+import { WORK, Worker, type WorkOptions } from './worker/worker.js';
 
 /** Workers renew their leases, so a longer one is probably meant as milliseconds. */
 const LONG_LEASE_SECONDS = 3600;
@@ -80,6 +82,22 @@ type WithDurations<Options> = {
   [Name in keyof Options]: Name extends 'leaseTime' | 'retryDelay' | 'retryDelayMax' ? Duration : Options[Name];
 };
 type ByDefault<Track, Result> = Track extends true ? Tracked<Result> : Receipt;
+
+const APP: Table<AppOptions> = {
+  token: 'token',
+  tenant: 'string',
+  tls: 'object',
+  headers: 'object',
+  pushTimeoutMs: 'ms',
+  maxBufferBytes: 'number',
+  track: 'boolean',
+  name: 'string',
+  scheduleRetentionMs: 'ms',
+  logger: 'other',
+  strict: 'boolean',
+  guessRaces: 'boolean',
+  taskDefaults: 'object',
+};
 
 /** An application's tasks and consumers, and its connection to the brokers. */
 export class App<Track extends boolean = false> {

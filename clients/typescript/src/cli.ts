@@ -4,10 +4,10 @@ import { existsSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import type { App } from './app.js';
+import { parseDuration } from './base/durations.js';
+import { describe, report } from './base/errors.js';
+import { internalsOf } from './client/internals.js';
 import { UsageError, workWith, type ForeignHandler } from './command/foreign.js';
-import { parseDuration } from './durations.js';
-import { describe, report } from './errors.js';
-import { internalsOf } from './internals.js';
 import { VERSION } from './version.js';
 import type { WorkOptions } from './worker/worker.js';
 

@@ -1,7 +1,6 @@
 export { App, type AppOptions, type EmbeddedWorker } from './app.js';
-export type { Json, NotJson, Saved, Schema } from './arguments.js';
-export type { ConsumerOptions } from './consumer.js';
-export type { Duration, Time } from './durations.js';
+export type { Json, NotJson, Saved, Schema } from './base/arguments.js';
+export type { Duration, Time } from './base/durations.js';
 export {
   ArgumentError,
   BrokerError,
@@ -20,18 +19,34 @@ export {
   Throttled,
   UnavailableError,
   WaitTimeoutError,
-} from './errors.js';
-export type { EndedJob, EndedJobHook, FailedJob, FailureHook, HookOptions, InvokedChild } from './failures.js';
-export type { DeadLetter, Group, GroupCounts, Position } from './group.js';
+} from './base/errors.js';
+export type { Logger } from './base/logger.js';
+export type { ConsumerOptions } from './client/consumer.js';
+export type { DeadLetter, Group, GroupCounts, Position } from './client/group.js';
+export type { JobHandle, ResultOptions, SendOptions } from './client/handle.js';
 export type {
-  JobHandle,
-  JobState,
-  JobStatus,
-  ResultOptions,
-  RetryOptions,
-  SendOptions,
-  UnreadMessage,
-} from './handle.js';
+  FindOptions,
+  FoundJob,
+  JobFilter,
+  JobQuery,
+  JobSearch,
+  JobWithArgs,
+  ListedJob,
+  Removal,
+  RemoveOptions,
+  WorkerInfo,
+} from './client/queue-state.js';
+export type { Queue } from './client/queue.js';
+export type { Schedules, StoredSchedule } from './client/schedules.js';
+export type {
+  CallOptions,
+  EnqueueOptions,
+  Task,
+  TaskDefaults,
+  TaskOptions,
+  WorkflowDeclaration,
+  WorkflowOptions,
+} from './client/task.js';
 export {
   Interrupted,
   type Batch,
@@ -41,30 +56,11 @@ export {
   type Interruption,
   type Job,
   type RunningJob,
-} from './job.js';
-export type { Logger } from './logger.js';
-export type { Debounce, OutgoingJob, PushOptions, Receipt } from './message.js';
-export type { EnqueueMiddleware, RunMiddleware } from './middleware.js';
-export type {
-  FindOptions,
-  FoundJob,
-  JobFilter,
-  JobQuery,
-  JobSearch,
-  JobWithArgs,
-  ListedJob,
-  Queue,
-  QueueCounts,
-  Removal,
-  RemoveOptions,
-  WorkerInfo,
-} from './queue.js';
-export type { Limit, QueueOptions } from './queues.js';
-export type { ScheduleOptions } from './schedules.js';
-export type { SqlConnection, SqlFunction } from './sql.js';
+} from './jobs/job.js';
+export type { EnqueueMiddleware, RunMiddleware } from './jobs/middleware.js';
+export type { EndedJob, EndedJobHook, FailedJob, FailureHook, HookOptions, InvokedChild } from './jobs/notices.js';
 export type {
   Call,
-  ChildOutcome,
   Children,
   JobSteps,
   JoinOptions,
@@ -75,15 +71,10 @@ export type {
   StepOptions,
   WaitOptions,
   Winner,
-} from './steps/api.js';
-export type {
-  CallOptions,
-  EnqueueOptions,
-  Task,
-  TaskDefaults,
-  TaskOptions,
-  WorkflowDeclaration,
-  WorkflowOptions,
-} from './task.js';
-export type { Schedules, StoredSchedule } from './task-schedules.js';
+} from './jobs/steps/api.js';
+export type { Debounce, OutgoingJob, PushOptions, Receipt } from './protocol/message.js';
+export type { Limit, QueueOptions } from './protocol/queues.js';
+export type { ScheduleOptions } from './protocol/schedules.js';
+export type { SqlConnection, SqlFunction } from './protocol/sql.js';
+export type { ChildOutcome, JobState, JobStatus, QueueCounts, RetryOptions, UnreadMessage } from './protocol/status.js';
 export type { WorkOptions } from './worker/worker.js';

@@ -1,51 +1,33 @@
 // The test mode: `import { capture } from 'queen-broker/testing'`. It needs no broker and no database.
 import { randomUUID } from 'node:crypto';
 import type { App } from './app.js';
-import type { Duration } from './durations.js';
-import { BrokerError, checkRange, JobFailedError, QueenError } from './errors.js';
-import type { Notice } from './failures.js';
-import type { JobAction, JobPost, JobReport, JobRequest, JobStatus, RetryOptions, UnreadMessage } from './handle.js';
-import { internalsOf, type Internals } from './internals.js';
-import type { Subscription } from './job.js';
-import { ONCE, type Message, type Receipt } from './message.js';
-import { CAPTURE, RUN } from './option-tables.js';
-import { checkOptions, toMs } from './options.js';
-import { IMPLICIT_QUEUE, TASK_QUEUE } from './queues.js';
-import { MAX_WAIT_MS, type StepResponse } from './steps/protocol.js';
-import { CapturedDelivery, type DeliveryAccess } from './testing-delivery.js';
-import { CapturedGroups } from './testing-groups.js';
-import { CapturedQueue } from './testing-queue.js';
-import { CapturedSteps, countChildren, isFinished, type Item } from './testing-steps.js';
-import { CapturedTimers } from './testing-timers.js';
-import type { Attempt } from './worker/attempt.js';
+import type { Duration } from './base/durations.js';
+import { BrokerError, checkRange, JobFailedError, QueenError } from './base/errors.js';
+import { checkOptions, toMs, type Table } from './base/options.js';
+import { internalsOf, type Internals } from './client/internals.js';
+import type { Attempt } from './jobs/attempt.js';
+import type { Subscription } from './jobs/job.js';
+import type { Notice } from './jobs/notices.js';
+import { ONCE, type Message, type Receipt } from './protocol/message.js';
+import { IMPLICIT_QUEUE, TASK_QUEUE } from './protocol/queues.js';
+import type {
+  JobAction,
+  JobPost,
+  JobReport,
+  JobRequest,
+  JobStatus,
+  RetryOptions,
+  UnreadMessage,
+} from './protocol/status.js';
+import { MAX_WAIT_MS, type StepResponse } from './protocol/steps.js';
+import { CapturedDelivery, type DeliveryAccess } from './testing/delivery.js';
+import { CapturedGroups } from './testing/groups.js';
+import type { CapturedJob } from './testing/job.js';
+import { CapturedQueue } from './testing/queue.js';
+import { CapturedSteps, countChildren, isFinished, type Item } from './testing/steps.js';
+import { CapturedTimers } from './testing/timers.js';
 
-/** A job that the application has enqueued, as a broker would have received it. */
-export interface CapturedJob {
-  readonly queue: string;
-  /** The task's name, unless the message is a plain push. */
-  readonly task?: string;
-  /** The task's arguments, as JSON values. */
-  readonly args?: Record<string, unknown>;
-  readonly payload: unknown;
-  readonly id: string;
-  readonly jobId?: string;
-  readonly partition?: string;
-  readonly priority: number;
-  readonly delayMs: number;
-  readonly headers: Record<string, unknown>;
-  /** The job was enqueued with a `connection`. It is captured even if that transaction rolls back. */
-  readonly inTransaction: boolean;
-  readonly debounceKey?: string;
-  /** A `scheduled` job is suspended, and `waitsFor` is the first of its waits. */
-  state: 'waiting' | 'running' | 'scheduled' | 'completed' | 'dead' | 'cancelled' | 'removed';
-  waitsFor?: string;
-  progress?: unknown;
-  attempts: number;
-  /** The return value of a tracked task. */
-  result?: unknown;
-  /** The errors of the failed attempts, oldest first. */
-  readonly errors: string[];
-}
+export type { CapturedJob };
 
 /** The options of `Capture.run`. */
 export interface RunOptions {
@@ -71,6 +53,10 @@ function toItem({ json }: Message): Item {
   const { deliverAt, ...item } = JSON.parse(json) as Item & { deliverAt?: string };
   return deliverAt ? { ...item, delayMs: Math.max(Date.parse(deliverAt) - Date.now(), 1) } : item;
 }
+
+const CAPTURE: Table<CaptureOptions> = { eager: 'boolean' };
+
+const RUN: Table<RunOptions> = { throwOnFailure: 'boolean' };
 
 /** The result of `capture`. It lists and runs the jobs that the App has enqueued since. */
 class Capture {

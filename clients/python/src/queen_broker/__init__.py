@@ -1,8 +1,12 @@
 """Background jobs and ordered consumers for Queen broker."""
-from .admin import Group, Queue
+from . import moved
 from .app import App, TaskDefaults
-from .batch import Batch
-from .children import ChildOutcome, Children
+from .client.admin import Group, Queue
+from .client.groups import DeadLetter, GroupCounts
+from .client.handle import ChildCounts, JobHandle, JobState, JobStatus, UnreadMessage
+from .client.queue_state import FoundJob, ListedJob, QueueCounts, Removal, WorkerInfo
+from .client.schedules import Schedules, StoredSchedule
+from .client.task import Task
 from .errors import (
     ArgumentError,
     BrokerError,
@@ -23,16 +27,13 @@ from .errors import (
     ValidationError,
     WaitTimeoutError,
 )
-from .groups import DeadLetter, GroupCounts
-from .handle import ChildCounts, JobHandle, JobState, JobStatus, UnreadMessage
-from .job import Interruption, Job, ReceivedMessage, Signal, current_job
-from .limits import Limit
-from .message import Call, Debounce, NewJob, Receipt
-from .notices import FailedJob, InvokedChild
-from .queue_state import FoundJob, ListedJob, QueueCounts, Removal, WorkerInfo
-from .races import Winner
-from .schedules import Schedules, StoredSchedule
-from .task import Task
+from .jobs.batch import Batch
+from .jobs.job import Interruption, Job, ReceivedMessage, Signal, current_job
+from .jobs.notices import FailedJob, InvokedChild
+from .jobs.steps.children import ChildOutcome, Children
+from .jobs.steps.races import Winner
+from .protocol.limits import Limit
+from .protocol.message import Call, Debounce, NewJob, Receipt
 from .version import __version__
 from .worker import Worker
 
@@ -47,3 +48,5 @@ __all__ = [
     "UnavailableError", "UnreadMessage", "ValidationError", "WaitTimeoutError", "Winner", "Worker",
     "WorkerInfo", "__version__", "current_job",
 ]
+
+moved.keep_old_paths()

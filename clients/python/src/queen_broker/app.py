@@ -6,25 +6,25 @@ from contextlib import AbstractAsyncContextManager
 from os import PathLike
 from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypedDict, TypeVar, cast, overload
 
-from .admin import Queues
-from .arguments import Signature
-from .background import complete
-from .batch import Batch
-from .brokers import Brokers, Tls, Token
-from .durations import Backoff, Duration, check_retries, limit
-from .groups import Position, to_subscription
-from .handle import JobHandle
-from .job import DEFAULT_TIMEOUT, Errors, Handler, Job
-from .limits import Limit, check_weights, to_options
-from .message import Debounce, Id, NewJob, Receipt
-from .middleware import to_hook
-from .notices import FailureHook
-from .options import Mistakes, Options, checked, checked_constructor, to_queue_options
-from .producer import Producer
-from .registry import Registry, Subscription
-from .sql import SqlConnection
-from .task import Key, Task
-from .waking import Arguments
+from .base.arguments import Signature
+from .base.background import complete
+from .base.durations import Backoff, Duration, check_retries, limit
+from .base.options import Mistakes, Options, checked, checked_constructor, to_queue_options
+from .client.admin import Queues
+from .client.groups import Position, to_subscription
+from .client.handle import JobHandle
+from .client.producer import Producer
+from .client.task import Key, Task
+from .jobs.batch import Batch
+from .jobs.job import DEFAULT_TIMEOUT, Errors, Handler, Job
+from .jobs.middleware import to_hook
+from .jobs.notices import FailureHook
+from .jobs.registry import Registry, Subscription
+from .jobs.waking import Arguments
+from .protocol.brokers import Brokers, Tls, Token
+from .protocol.limits import Limit, check_weights, to_options
+from .protocol.message import Debounce, Id, NewJob, Receipt
+from .protocol.sql import SqlConnection
 from .worker import DEFAULT_GRACE, Worker, WorkerOptions
 from .worker.options import concurrency_of
 

@@ -2,7 +2,7 @@
 from collections.abc import Sequence
 from datetime import datetime
 
-from .durations import MAX_DELAY, Duration, retry_after, seconds
+from .base.durations import MAX_DELAY, Duration, retry_after, seconds
 
 _THROTTLED_DELAY = 10  # seconds; a guess. The TypeScript library has the same value.
 

@@ -3,11 +3,11 @@
 // The record is a step's `attempt`, because that kind can be overwritten, is safe to resend and is not among the
 // finished steps. Its value is the id of the message that has started, or null. The retry of a dead job is a new
 // message, so it runs. The Python library writes the same record.
-import { lacksKey } from '../errors.js';
-import type { Logger } from '../logger.js';
-import { members, START_RECORD, type StepResponse } from '../steps/protocol.js';
-import type { Attempt } from './attempt.js';
-import { RELEASED, UNDECRYPTABLE, type Outcome } from './outcome.js';
+import { lacksKey } from '../base/errors.js';
+import type { Logger } from '../base/logger.js';
+import type { Attempt } from '../jobs/attempt.js';
+import { RELEASED, UNDECRYPTABLE, type Outcome } from '../jobs/outcome.js';
+import { members, START_RECORD, type StepResponse } from '../protocol/steps.js';
 
 /** The delay is a guess. */
 const LATER: Outcome = { status: 'postponed', delayMs: 5000 };

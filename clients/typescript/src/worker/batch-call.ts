@@ -1,25 +1,8 @@
 // What the jobs of a batch receive before its handler is called, and afterwards.
-import type { Handler } from '../job.js';
-import type { Envelope } from '../task-queue.js';
-import type { Attempt } from './attempt.js';
+import type { Attempt } from '../jobs/attempt.js';
+import type { Handler } from '../jobs/job.js';
+import { RELEASED, type Outcome } from '../jobs/outcome.js';
 import { completion, failureOf } from './endings.js';
-import { RELEASED, type Outcome } from './outcome.js';
-
-/** Returns the jobs that a task's handler receives. One whose arguments `convert` rejects fails alone. */
-export async function withArguments(call: Attempt, convert?: (job: Attempt) => unknown): Promise<Attempt[]> {
-  const stoppedPartitions = new Set<string>();
-  for (const job of call.batch!) {
-    try {
-      if (stoppedPartitions.has(job.partition)) job.isLeftOut = true;
-      else job.args = convert ? await convert(job) : (job.payload as Envelope).args;
-    } catch (error) {
-      job.fail(error);
-      job.isLeftOut = true;
-      if (job.isOrdered) stoppedPartitions.add(job.partition);
-    }
-  }
-  return call.batch!.filter((job) => !job.isLeftOut);
-}
 
 /** Throws unless a tracked task has returned nothing, or a result for each job. */
 export function outcomesOf(jobs: readonly Attempt[], handler: Handler, returned: unknown): Outcome[] {

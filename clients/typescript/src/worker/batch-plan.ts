@@ -1,9 +1,9 @@
 // The calls in which the jobs of one batch run: one if it succeeds, and otherwise its halves.
-import type { Handler } from '../job.js';
-import type { Attempt } from './attempt.js';
+import type { Attempt } from '../jobs/attempt.js';
+import type { Handler } from '../jobs/job.js';
+import { RELEASED, type Outcome } from '../jobs/outcome.js';
 import type { Admission } from './execution.js';
 import type { Delivery, KeeperClient, Sequence } from './keeper/client.js';
-import { RELEASED, type Outcome } from './outcome.js';
 
 export interface Call {
   readonly plan: Plan;

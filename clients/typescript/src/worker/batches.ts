@@ -1,11 +1,11 @@
 // Collects the jobs of a pool's batch handlers, and decides when each batch is due.
-import type { BatchLimits, Handler, Subscription } from '../job.js';
-import type { QueueSettings } from '../queues.js';
-import type { Envelope } from '../task-queue.js';
-import { now } from '../time.js';
+import { now } from '../base/time.js';
+import type { BatchLimits, Handler, Subscription } from '../jobs/job.js';
+import type { Outcome } from '../jobs/outcome.js';
+import type { Envelope } from '../jobs/task-queue.js';
+import type { QueueSettings } from '../protocol/queues.js';
 import { Plan, type Call } from './batch-plan.js';
 import type { Delivery, KeeperClient, Sequence } from './keeper/client.js';
-import type { Outcome } from './outcome.js';
 import { MAX_POP, MAX_WAIT_MS } from './prefetch.js';
 
 /** The pause of a handler whose jobs all fail. Both are guesses. */

@@ -1,4 +1,4 @@
-import { BrokerError, describe, QueenError } from '../errors.js';
+import { BrokerError, describe, QueenError } from '../base/errors.js';
 
 type Methods<Api> = Record<keyof Api, (...args: never[]) => unknown>;
 

@@ -1,13 +1,13 @@
 // The side of a child process that runs one job at a time for its supervisor.
 import { Worker as Thread } from 'node:worker_threads';
-import { QueenError, report } from '../errors.js';
-import type { Internals } from '../internals.js';
-import type { Interruption } from '../job.js';
-import type { StepLink, StepRequest, StepResponse } from '../steps/protocol.js';
-import { Attempt, type JobData } from './attempt.js';
+import { QueenError, report } from '../base/errors.js';
+import type { Internals } from '../client/internals.js';
+import { Attempt, type JobData } from '../jobs/attempt.js';
+import type { Interruption } from '../jobs/job.js';
+import type { Outcome } from '../jobs/outcome.js';
+import type { StepLink, StepRequest, StepResponse } from '../protocol/steps.js';
 import { Channel } from './channel.js';
 import { execute } from './execution.js';
-import type { Outcome } from './outcome.js';
 import { STOP_SIGNALS } from './signals.js';
 
 /** Holds the supervisor's process id. The parent's id would not do, because it changes when the supervisor dies. */

@@ -2,14 +2,14 @@
 // The broker decides which version counts while workers with different code are running.
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
-import { declareVersion, knowsLiveWorkers, type Features } from '../compat.js';
-import { describe } from '../errors.js';
-import { objectWith } from '../http/shapes.js';
-import type { Internals } from '../internals.js';
-import type { Declaration } from '../queues.js';
-import type { Declarer } from '../schedules.js';
+import { describe } from '../base/errors.js';
+import { now, pause, within } from '../base/time.js';
+import type { Internals } from '../client/internals.js';
+import { declareVersion, knowsLiveWorkers, type Features } from '../protocol/compat.js';
+import { objectWith } from '../protocol/http/shapes.js';
+import type { Declaration } from '../protocol/queues.js';
+import type { Declarer } from '../protocol/schedules.js';
 import { Scheduler } from './scheduler.js';
-import { now, pause, within } from '../time.js';
 
 const DECLARATIONS_PER_RETENTION = 5;
 /** A guess. */

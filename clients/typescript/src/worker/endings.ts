@@ -1,9 +1,9 @@
 // The outcome of a job whose handler has returned or thrown, with the messages that it has emitted.
 import { randomUUID } from 'node:crypto';
-import type { Handler } from '../job.js';
-import type { Producer } from '../producer.js';
-import type { Attempt } from './attempt.js';
-import { COMPLETED, completedWith, outcomeOf, withSavedError, type Outcome } from './outcome.js';
+import type { Producer } from '../client/producer.js';
+import type { Attempt } from '../jobs/attempt.js';
+import type { Handler } from '../jobs/job.js';
+import { COMPLETED, completedWith, outcomeOf, withSavedError, type Outcome } from '../jobs/outcome.js';
 
 /** Passes the emitted messages of a job or a batch through the middleware, each once. */
 export async function encodeEmitted(producer: Producer, call: Attempt): Promise<void> {

@@ -1,19 +1,19 @@
 // The path of a message to its handler, which a worker, its child processes and the test mode share.
-import { ALL_FEATURES, countsFailures } from '../compat.js';
-import { describe } from '../errors.js';
-import type { Notice } from '../failures.js';
-import { originOf } from '../identity.js';
-import type { Internals } from '../internals.js';
-import type { Handler, Interruption, Subscription } from '../job.js';
-import type { QueueSettings } from '../queues.js';
-import type { StepLink } from '../steps/protocol.js';
-import type { Envelope } from '../task-queue.js';
-import { within } from '../time.js';
+import { describe } from '../base/errors.js';
+import { within } from '../base/time.js';
+import type { Internals } from '../client/internals.js';
+import { Attempt, INTERRUPT_MS, isFirstStart, type PoppedMessage } from '../jobs/attempt.js';
+import type { Handler, Interruption, Subscription } from '../jobs/job.js';
+import type { Notice } from '../jobs/notices.js';
+import { COMPLETED, RELEASED, UNDECRYPTABLE, type Outcome } from '../jobs/outcome.js';
+import type { Envelope } from '../jobs/task-queue.js';
+import { ALL_FEATURES, countsFailures } from '../protocol/compat.js';
+import { originOf } from '../protocol/identity.js';
+import type { QueueSettings } from '../protocol/queues.js';
+import type { StepLink } from '../protocol/steps.js';
 import { runAtMostOnce } from './at-most-once.js';
-import { Attempt, INTERRUPT_MS, isFirstStart, type PoppedMessage } from './attempt.js';
 import { outcomesOf } from './batch-call.js';
 import { completion, encodeEmitted, failureOf } from './endings.js';
-import { COMPLETED, RELEASED, UNDECRYPTABLE, type Outcome } from './outcome.js';
 
 /** The `errorType` of a job that is postponed because a newer worker may know its task. */
 export const UNKNOWN_TASK = 'UnknownTask';

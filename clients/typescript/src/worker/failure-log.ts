@@ -1,10 +1,10 @@
 // Logs the jobs that fail, and those that cannot run.
-import { failedTaskOf } from '../failures.js';
-import type { Logger } from '../logger.js';
-import { now } from '../time.js';
-import type { Attempt } from './attempt.js';
+import type { Logger } from '../base/logger.js';
+import { now } from '../base/time.js';
+import type { Attempt } from '../jobs/attempt.js';
+import { failedTaskOf } from '../jobs/notices.js';
+import { COMPLETED, type Outcome } from '../jobs/outcome.js';
 import { UNKNOWN_TASK } from './execution.js';
-import { COMPLETED, type Outcome } from './outcome.js';
 
 const UNKNOWN_TASK_WARNING_MS = 60_000;
 

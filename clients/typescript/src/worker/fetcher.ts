@@ -1,9 +1,9 @@
 // Pops the jobs of one subscription as its pool has room for them.
-import { ackFields, mayPollSettings } from '../compat.js';
-import { BrokerError, describe } from '../errors.js';
-import { MAX_BATCH_SIZE } from '../job.js';
-import { IMPLICIT_QUEUE, isCumulative, type Queues } from '../queues.js';
-import { now, pause } from '../time.js';
+import { BrokerError, describe } from '../base/errors.js';
+import { now, pause } from '../base/time.js';
+import { MAX_BATCH_SIZE } from '../jobs/job.js';
+import { ackFields, mayPollSettings } from '../protocol/compat.js';
+import { IMPLICIT_QUEUE, isCumulative, type Queues } from '../protocol/queues.js';
 import type { Drain } from './drain.js';
 import type { Isolation } from './isolation.js';
 import type { Delivery, Popped, Refill, Sequence } from './keeper/client.js';

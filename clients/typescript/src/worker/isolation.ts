@@ -1,4 +1,4 @@
-import { within } from '../time.js';
+import { within } from '../base/time.js';
 import type { Delivery } from './keeper/client.js';
 import type { Pool, Shared } from './pool.js';
 

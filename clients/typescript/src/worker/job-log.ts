@@ -1,7 +1,7 @@
 // Logs the start and end of each job. Arguments and results stay out, because they may be secret.
-import { defaultLogger, type Logger } from '../logger.js';
-import type { Attempt } from './attempt.js';
-import type { Outcome } from './outcome.js';
+import { defaultLogger, type Logger } from '../base/logger.js';
+import type { Attempt } from '../jobs/attempt.js';
+import type { Outcome } from '../jobs/outcome.js';
 
 export class JobLog {
   readonly #write: (line: string) => void;

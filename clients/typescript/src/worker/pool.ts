@@ -5,19 +5,19 @@
 // No ack can therefore complete a job that did not run, even in a cumulative queue.
 // The sequences of batch handlers wait in `Batches`, and each of their calls takes one slot.
 import { setImmediate } from 'node:timers/promises';
-import type { Features } from '../compat.js';
-import { QueenError } from '../errors.js';
-import type { Handler, Interruption, Policy, Subscription } from '../job.js';
-import { IMPLICIT_QUEUE } from '../queues.js';
-import { MAX_TIMER_MS, now } from '../time.js';
-import { Attempt, INTERRUPT_MS } from './attempt.js';
+import { QueenError } from '../base/errors.js';
+import { MAX_TIMER_MS, now } from '../base/time.js';
+import { Attempt, INTERRUPT_MS } from '../jobs/attempt.js';
+import type { Handler, Interruption, Policy, Subscription } from '../jobs/job.js';
+import { isFailure, RELEASED, stillRunning, timedOut, type Outcome } from '../jobs/outcome.js';
+import type { Features } from '../protocol/compat.js';
+import { IMPLICIT_QUEUE } from '../protocol/queues.js';
 import { Plan, type Call } from './batch-plan.js';
 import { Batches } from './batches.js';
 import { admit, type Admission, type Runner } from './execution.js';
 import { FailureLog } from './failure-log.js';
 import type { JobLog } from './job-log.js';
 import type { Delivery, KeeperClient, Refill, Sequence } from './keeper/client.js';
-import { isFailure, RELEASED, stillRunning, timedOut, type Outcome } from './outcome.js';
 import { MAX_POP, Prefetch } from './prefetch.js';
 import type { WorkerState } from './state.js';
 import type { Turns } from './turns.js';

@@ -1,12 +1,12 @@
 // Keeps the broker's recurring timers in step with the schedules of the code.
 import { createHash } from 'node:crypto';
-import { lacksRoute, repeatsTimers, supportedTimer, timerDeclaration, type Features } from '../compat.js';
-import { BrokerError, describe } from '../errors.js';
-import { objectWith } from '../http/shapes.js';
-import type { RequestOptions } from '../http/transport.js';
-import type { Internals } from '../internals.js';
-import { KEY_PREFIX, toOperation, type Declarer, type Operation, type Timer } from '../schedules.js';
-import { now } from '../time.js';
+import { BrokerError, describe } from '../base/errors.js';
+import { now } from '../base/time.js';
+import type { Internals } from '../client/internals.js';
+import { lacksRoute, repeatsTimers, supportedTimer, timerDeclaration, type Features } from '../protocol/compat.js';
+import { objectWith } from '../protocol/http/shapes.js';
+import type { RequestOptions } from '../protocol/http/transport.js';
+import { KEY_PREFIX, toOperation, type Declarer, type Operation, type Timer } from '../protocol/schedules.js';
 
 interface Declared {
   missing: Timer[];

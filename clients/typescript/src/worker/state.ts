@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events';
-import type { Logger } from '../logger.js';
+import type { Logger } from '../base/logger.js';
 
 /** What the parts of a worker share within one thread, and a way to wait for a change in any of them. */
 export class WorkerState {

@@ -1,13 +1,13 @@
 // Runs handlers in child processes. A child runs this program again, up to its call of `app.work`.
 import { fork, type ChildProcess } from 'node:child_process';
-import { describe, QueenError } from '../errors.js';
-import type { Handler, Interruption, Subscription } from '../job.js';
-import { pause, within } from '../time.js';
-import { INTERRUPT_MS, type Attempt } from './attempt.js';
+import { describe, QueenError } from '../base/errors.js';
+import { pause, within } from '../base/time.js';
+import { INTERRUPT_MS, type Attempt } from '../jobs/attempt.js';
+import type { Handler, Interruption, Subscription } from '../jobs/job.js';
+import { failure, RELEASED } from '../jobs/outcome.js';
 import { Channel } from './channel.js';
 import { MEMORY_FD, SUPERVISOR_VARIABLE, type ChildApi, type SupervisorApi } from './child.js';
 import type { Done, Runner } from './execution.js';
-import { failure, RELEASED } from './outcome.js';
 import { STOP_SIGNALS } from './signals.js';
 import type { WorkerState } from './state.js';
 

@@ -2,7 +2,7 @@
 //
 // A free slot goes to the first pool in line that has a fetched job or a known backlog. A pool with a backlog pops
 // only when it has a slot, and does not wait. Any other keeps a long poll open, for which no slot is reserved.
-import type { Subscription } from '../job.js';
+import type { Subscription } from '../jobs/job.js';
 
 export interface Member {
   readonly subscription: Subscription;

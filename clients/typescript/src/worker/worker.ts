@@ -1,14 +1,14 @@
 // Starts and stops a worker: the keeper's thread, a runner, and one fetcher and one pool for each subscription.
 import { hostname } from 'node:os';
-import { featuresOf, requireFeature, supportedDescription, watchUpgrade, type Features } from '../compat.js';
-import type { Duration } from '../durations.js';
-import { checkInteger, checkRange } from '../errors.js';
-import type { Internals } from '../internals.js';
-import type { Subscription } from '../job.js';
-import type { Checked } from '../options.js';
-import { IMPLICIT_QUEUE } from '../queues.js';
-import { MAX_TIMER_MS, pause, within } from '../time.js';
-import { INTERRUPT_MS } from './attempt.js';
+import type { Duration } from '../base/durations.js';
+import { checkInteger, checkRange } from '../base/errors.js';
+import type { Checked, Table } from '../base/options.js';
+import { MAX_TIMER_MS, pause, within } from '../base/time.js';
+import type { Internals } from '../client/internals.js';
+import { INTERRUPT_MS } from '../jobs/attempt.js';
+import type { Subscription } from '../jobs/job.js';
+import { featuresOf, requireFeature, supportedDescription, watchUpgrade, type Features } from '../protocol/compat.js';
+import { IMPLICIT_QUEUE } from '../protocol/queues.js';
 import { Declarations } from './declarations.js';
 import { Drain } from './drain.js';
 import { localRunner } from './execution.js';
@@ -59,6 +59,23 @@ export interface WorkOptions extends HealthOptions {
   /** Such as `{ region: 'eu' }`. The broker's source may choose workers by them. */
   labels?: Readonly<Record<string, string>>;
 }
+
+export const WORK: Table<WorkOptions> = {
+  concurrency: 'number',
+  slots: 'number',
+  queueOrder: 'list',
+  queues: 'list',
+  graceMs: 'ms',
+  drain: 'boolean',
+  signal: 'object',
+  processes: 'number',
+  maxMemoryMb: 'number',
+  healthFile: 'string',
+  healthPort: 'number',
+  healthHost: 'string',
+  logJobs: 'boolean',
+  labels: 'object',
+};
 
 export class Worker {
   readonly #app: Internals;

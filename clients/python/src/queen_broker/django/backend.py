@@ -19,11 +19,11 @@ from django.tasks.signals import task_enqueued, task_finished, task_started
 from django.utils import timezone
 from django.utils.json import normalize_json
 
-from ..background import complete
+from ..base.background import complete
+from ..client.handle import JobStatus
+from ..client.task import Task
 from ..errors import JobNotFoundError, Postpone, decisive, is_permanent
-from ..handle import JobStatus
-from ..job import current_job
-from ..task import Task
+from ..jobs.job import current_job
 from .project import app
 
 _STATUSES = {

@@ -5,7 +5,7 @@ from typing import Any
 from asgiref.sync import ThreadSensitiveContext, sync_to_async
 from django.db import connections
 
-from ..job import Job
+from ..jobs.job import Job
 
 
 class CheckedConnections:

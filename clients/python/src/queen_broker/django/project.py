@@ -11,8 +11,8 @@ from django.db import DEFAULT_DB_ALIAS, connections
 from django.db.models.signals import post_migrate
 
 from ..app import App
-from ..message import NewJob
-from ..options import unknown
+from ..base.options import unknown
+from ..protocol.message import NewJob
 from ..testing import Recorder
 from .commits import on_commit
 

@@ -12,12 +12,12 @@ from functools import lru_cache, partial
 from time import monotonic
 from typing import Any
 
-from ..arguments import to_json
-from ..compat import ack_members
+from ..base.arguments import to_json
+from ..client.outbox import take
 from ..errors import QueenError, is_invalid
-from ..journal import lacks_key
-from ..outbox import take
-from ..transport import parse
+from ..jobs.steps.journal import lacks_key
+from ..protocol.compat import ack_members
+from ..protocol.transport import parse
 from .delivery import Delivery
 from .gathering import Gathering
 from .outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, failed, without_result

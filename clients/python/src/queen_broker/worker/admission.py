@@ -3,9 +3,9 @@ import logging
 from time import monotonic
 
 from ..errors import PermanentError, UnknownTask
-from ..job import Handler
-from ..notices import NO_HOOK
-from ..registry import Subscription
+from ..jobs.job import Handler
+from ..jobs.notices import NO_HOOK
+from ..jobs.registry import Subscription
 from .delivery import Delivery
 from .outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, failed
 from .prefetch import MAX_PREFETCH

@@ -10,13 +10,13 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Any
 
-from ..arguments import to_json
-from ..background import result_of
-from ..compat import steps_query
-from ..job import Job
-from ..journal import lacks_key
-from ..states import Link
-from ..message import START_RECORD
+from ..base.arguments import to_json
+from ..base.background import result_of
+from ..jobs.job import Job
+from ..jobs.steps.journal import lacks_key
+from ..jobs.steps.states import Link
+from ..protocol.compat import steps_query
+from ..protocol.message import START_RECORD
 from .outcome import RELEASED, UNDECRYPTABLE, Outcome, failed
 
 log = logging.getLogger(__name__)

@@ -1,7 +1,7 @@
 """The calls in which the jobs of one batch run: one if it succeeds, and otherwise its halves."""
 from collections.abc import Callable
 
-from ..job import Handler
+from ..jobs.job import Handler
 from .acks import Acks
 from .delivery import Delivery, Sequence
 from .outcome import Outcome

@@ -5,9 +5,9 @@ from collections import Counter, deque
 from collections.abc import Callable
 from time import monotonic
 
-from ..durations import seconds
-from ..job import Handler, task_name
-from ..registry import Subscription
+from ..base.durations import seconds
+from ..jobs.job import Handler, task_name
+from ..jobs.registry import Subscription
 from .acks import Acks
 from .batch_plan import Plan
 from .delivery import Delivery, Sequence

@@ -4,7 +4,7 @@ import logging
 from contextlib import suppress
 from pathlib import Path
 
-from ..registry import Registry, Subscription
+from ..jobs.registry import Registry, Subscription
 from . import health
 from .declarations import Declarations
 from .execution import CLEANUP_TIME, Runner

@@ -10,12 +10,12 @@ from time import monotonic
 from urllib.parse import quote
 from uuid import uuid4
 
-from .. import compat
-from ..arguments import to_json
+from ..base.arguments import to_json
 from ..errors import QueenError, describe
-from ..queues import Declaration, load_settings
-from ..registry import Registry
-from ..transport import Transport
+from ..jobs.registry import Registry
+from ..protocol import compat
+from ..protocol.queues import Declaration, load_settings
+from ..protocol.transport import Transport
 from .timers import Timers
 
 log = logging.getLogger(__name__)

@@ -3,11 +3,11 @@ from functools import lru_cache
 from time import monotonic, time
 from typing import Any
 
-from ..compat import unstarted_fields
-from ..identity import first_ids
-from ..iso import parse_time
-from ..job import Handler, Job
-from ..queues import QueueSettings
+from ..base.iso import parse_time
+from ..jobs.job import Handler, Job
+from ..protocol.compat import unstarted_fields
+from ..protocol.identity import first_ids
+from ..protocol.queues import QueueSettings
 from .lease import Lease
 
 

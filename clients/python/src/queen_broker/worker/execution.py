@@ -5,11 +5,11 @@ from collections.abc import Awaitable, Callable, Coroutine
 from time import monotonic
 from typing import Any, Protocol
 
-from ..background import complete, running_loop
+from ..base.background import complete, running_loop
 from ..errors import drop_tracebacks
-from ..job import CURRENT_JOB, Handler, Interruption, Job
-from ..middleware import RunHooks, around
-from ..states import ATTEMPT, Attempt, Link
+from ..jobs.job import CURRENT_JOB, Handler, Interruption, Job
+from ..jobs.middleware import RunHooks, around
+from ..jobs.steps.states import ATTEMPT, Attempt, Link
 from .at_most_once import run_at_most_once
 from .outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, completed_with, raised
 

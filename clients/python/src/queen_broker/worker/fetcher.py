@@ -9,13 +9,13 @@ from time import monotonic
 from typing import Any
 from urllib.parse import quote, urlencode
 
-from .. import compat
-from ..arguments import to_json
-from ..batch import MAX_SIZE
+from ..base.arguments import to_json
 from ..errors import QueenError
-from ..queues import Declaration, QueueSettings, load_settings, subscribe
-from ..registry import Registry
-from ..transport import parse
+from ..jobs.batch import MAX_SIZE
+from ..jobs.registry import Registry
+from ..protocol import compat
+from ..protocol.queues import Declaration, QueueSettings, load_settings, subscribe
+from ..protocol.transport import parse
 from .acks import Send
 from .delivery import Delivery, Sequence
 from .lease import Lease

@@ -10,12 +10,12 @@ from contextlib import AsyncExitStack, nullcontext, suppress
 from dataclasses import replace
 from typing import Any
 
-from .. import greenlets
-from ..background import close_loop, new_loop, start_loop
-from ..brokers import Brokers
+from ..base import greenlets
+from ..base.background import close_loop, new_loop, start_loop
 from ..errors import describe
-from ..registry import Registry, Subscription
-from ..transport import Transport
+from ..jobs.registry import Registry, Subscription
+from ..protocol.brokers import Brokers
+from ..protocol.transport import Transport
 from .control import Control
 from .execution import CLEANUP_TIME, Runner
 from .local import local_runner

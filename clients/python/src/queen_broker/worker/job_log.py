@@ -2,7 +2,7 @@
 import logging
 import sys
 
-from ..job import Job
+from ..jobs.job import Job
 from .outcome import RELEASED, Outcome
 
 log = logging.getLogger("queen_broker.jobs")

@@ -6,10 +6,10 @@ from collections.abc import Callable
 from time import monotonic
 from typing import Any
 
-from ..arguments import to_json
-from ..compat import lacks_route
+from ..base.arguments import to_json
 from ..errors import QueenError
-from ..transport import parse
+from ..protocol.compat import lacks_route
+from ..protocol.transport import parse
 from .state import LEASE_PAUSE, WorkerState
 
 log = logging.getLogger(__name__)

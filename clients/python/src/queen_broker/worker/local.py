@@ -9,10 +9,10 @@ from contextvars import copy_context
 from functools import partial
 from typing import Any
 
-from ..background import Mailbox, Threads
-from ..job import Interruption
-from ..middleware import run_hooks
-from ..registry import Registry
+from ..base.background import Mailbox, Threads
+from ..jobs.job import Interruption
+from ..jobs.middleware import run_hooks
+from ..jobs.registry import Registry
 from .execution import Execution, OnReturn
 from .outcome import Outcome
 

@@ -5,7 +5,7 @@ import sys
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
-from ..durations import Duration, limit, seconds
+from ..base.durations import Duration, limit, seconds
 
 DEFAULT_CONCURRENCY = 10
 DEFAULT_GRACE = 20

@@ -6,14 +6,14 @@ import traceback
 from contextlib import suppress
 from typing import Any, Literal, TypedDict
 
-from ..arguments import to_stored
-from ..compat import has_holds, takes_retry_limit
-from ..durations import retry_delay
+from ..base.arguments import to_stored
+from ..base.durations import retry_delay
 from ..errors import Postpone, Retry, Throttled, decisive, describe, is_permanent
-from ..failures import to_failure
-from ..job import Handler, Job
-from ..queues import TASK_BACKOFF
-from ..tracing import in_trace_of
+from ..jobs.job import Handler, Job
+from ..jobs.steps.failures import to_failure
+from ..jobs.tracing import in_trace_of
+from ..protocol.compat import has_holds, takes_retry_limit
+from ..protocol.queues import TASK_BACKOFF
 
 log = logging.getLogger(__name__)
 

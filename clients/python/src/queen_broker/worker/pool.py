@@ -17,8 +17,8 @@ from time import monotonic
 from typing import NamedTuple, cast
 
 from ..errors import QueenError
-from ..job import Handler, Interruption, Job, as_batch
-from ..registry import Subscription
+from ..jobs.job import Handler, Interruption, Job, as_batch
+from ..jobs.registry import Subscription
 from . import job_log
 from .acks import Acks
 from .admission import Admission

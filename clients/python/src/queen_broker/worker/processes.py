@@ -13,9 +13,9 @@ from time import monotonic
 from typing import Any
 
 from ..errors import QueenError
-from ..job import Interruption, Job
-from ..registry import Registry
-from ..states import Link
+from ..jobs.job import Interruption, Job
+from ..jobs.registry import Registry
+from ..jobs.steps.states import Link
 from .channel import Channel
 from .execution import CLEANUP_TIME, Execution, OnReturn
 from .options import Processes
@@ -24,6 +24,8 @@ from .signals import STOP_SIGNALS
 from .state import WorkerState
 
 log = logging.getLogger(__name__)
+
+_LIBRARY = __package__.rpartition(".")[0]
 
 _MEMORY_INTERVAL = 0.1  # seconds; a guess
 _MAX_COURTESY = 1  # seconds for a handler to stop by itself, before it gets an exception; a guess
@@ -57,7 +59,7 @@ class _Child:
             process = await asyncio.create_subprocess_exec(
                 sys.executable, "-c",
                 f"import sys; sys.path[:] = {list(map(str, sys.path))!r}; "
-                f"from {__package__}.child import main; main()",
+                f"from {_LIBRARY}.command.child import main; main()",
                 str(theirs.fileno()), options.app, options.log_level, *modules,
                 stdin=stdin, pass_fds=[theirs.fileno()], start_new_session=True)
         return cls(process, await Channel.open(ours), lifeline, options)

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from typing import Any
 
-from ..journal import new_response
+from ..jobs.steps.journal import new_response
 from .delivery import Delivery
 from .state import WorkerState
 

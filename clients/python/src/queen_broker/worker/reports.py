@@ -9,9 +9,9 @@ from itertools import accumulate, zip_longest
 from time import monotonic, time
 from typing import Any
 
-from ..arguments import to_json
-from ..compat import Features, after_upgrade, report_worker
+from ..base.arguments import to_json
 from ..errors import BrokerError, QueenError
+from ..protocol.compat import Features, after_upgrade, report_worker
 from ..version import __version__
 from .pool import Pool
 from .state import WorkerState

@@ -8,7 +8,7 @@ from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Any
 
 from ..errors import QueenError, describe
-from ..transport import Transport
+from ..protocol.transport import Transport
 from .options import WorkerOptions
 
 if TYPE_CHECKING:

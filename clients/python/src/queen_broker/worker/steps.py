@@ -12,13 +12,13 @@ from time import monotonic
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
-from ..background import Mailbox
-from ..compat import too_old_for
+from ..base.background import Mailbox
+from ..client.outbox import take
 from ..errors import BrokerError, UnavailableError, is_invalid
-from ..job import Job
-from ..journal import lacks_key, new_response
-from ..message import job_path
-from ..outbox import take
+from ..jobs.job import Job
+from ..jobs.steps.journal import lacks_key, new_response
+from ..protocol.compat import too_old_for
+from ..protocol.message import job_path
 from .delivery import Delivery
 from .progress import Progress, is_progress
 from .state import LEASE_PAUSE, WorkerState

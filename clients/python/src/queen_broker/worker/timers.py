@@ -6,12 +6,12 @@ from collections.abc import Iterable, Mapping
 from time import monotonic
 from typing import Any
 
-from .. import compat
-from ..arguments import to_json
+from ..base.arguments import to_json
 from ..errors import BrokerError
-from ..queues import load_settings
-from ..registry import Registry, Schedule
-from ..transport import Transport
+from ..jobs.registry import Registry, Schedule
+from ..protocol import compat
+from ..protocol.queues import load_settings
+from ..protocol.transport import Transport
 
 log = logging.getLogger(__name__)
 

@@ -7,7 +7,7 @@ which no slot is reserved.
 from collections.abc import Sized
 from typing import Protocol
 
-from ..registry import Subscription
+from ..jobs.registry import Subscription
 from .execution import Runner
 from .options import WorkerOptions
 

@@ -2,12 +2,12 @@
 // share a request. Only one request is in flight: in a cumulative queue, a nack that overtook the acks
 // before it would redeliver their jobs. The acks of jobs that have emitted messages go in a transaction with those.
 import { setImmediate } from 'node:timers/promises';
-import { sendHalves, takeBatch } from '../../request-size.js';
-import { describe, hasStatus } from '../../errors.js';
-import { listOf, objectWith } from '../../http/shapes.js';
-import { members } from '../../steps/protocol.js';
-import { now, pause } from '../../time.js';
-import { afterSuspension, RELEASED, withoutResult, UNDECRYPTABLE, type Outcome } from '../outcome.js';
+import { describe, hasStatus } from '../../base/errors.js';
+import { now, pause } from '../../base/time.js';
+import { afterSuspension, RELEASED, UNDECRYPTABLE, withoutResult, type Outcome } from '../../jobs/outcome.js';
+import { listOf, objectWith } from '../../protocol/http/shapes.js';
+import { sendHalves, takeBatch } from '../../protocol/request-size.js';
+import { members } from '../../protocol/steps.js';
 import { Gathering } from './gathering.js';
 import type { Context, Lease } from './lease.js';
 import type { PopBody, PopRequest } from './protocol.js';

@@ -1,14 +1,25 @@
 import { Worker as Thread } from 'node:worker_threads';
-import { QueenError } from '../../errors.js';
-import type { Policy } from '../../job.js';
-import type { StepLink } from '../../steps/protocol.js';
-import { now } from '../../time.js';
-import type { PoppedMessage } from '../attempt.js';
+import { QueenError } from '../../base/errors.js';
+import { now } from '../../base/time.js';
+import type { PoppedMessage } from '../../jobs/attempt.js';
+import type { Policy } from '../../jobs/job.js';
+import { RELEASED, type Outcome } from '../../jobs/outcome.js';
+import type { StepLink } from '../../protocol/steps.js';
 import { Channel } from '../channel.js';
-import { RELEASED, type Outcome } from '../outcome.js';
 import type { WorkerState } from '../state.js';
-import { DONE, ENDED, HELD, REVOKED, WAITING, type HostApi, type KeeperApi, type KeeperOptions } from './protocol.js';
-import type { PopBody, PopRequest, PopResult } from './protocol.js';
+import {
+  DONE,
+  ENDED,
+  HELD,
+  REVOKED,
+  WAITING,
+  type HostApi,
+  type KeeperApi,
+  type KeeperOptions,
+  type PopBody,
+  type PopRequest,
+  type PopResult,
+} from './protocol.js';
 import { SOURCE } from './source.js';
 import { summarize } from './summary.js';
 

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { describe } from '../../errors.js';
-import type { Logger } from '../../logger.js';
+import { describe } from '../../base/errors.js';
+import type { Logger } from '../../base/logger.js';
 import type { HealthOptions } from './protocol.js';
 
 const INTERVAL_MS = 1000;

@@ -1,11 +1,11 @@
-import { describe } from '../../errors.js';
-import { objectWith } from '../../http/shapes.js';
-import type { Transport } from '../../http/transport.js';
-import type { Interruption, Policy } from '../../job.js';
-import { now } from '../../time.js';
-import type { PoppedMessage } from '../attempt.js';
+import { describe } from '../../base/errors.js';
+import { now } from '../../base/time.js';
+import type { PoppedMessage } from '../../jobs/attempt.js';
+import type { Interruption, Policy } from '../../jobs/job.js';
+import { COMPLETED, RELEASED, stillRunning, type Outcome } from '../../jobs/outcome.js';
+import { objectWith } from '../../protocol/http/shapes.js';
+import type { Transport } from '../../protocol/http/transport.js';
 import type { Channel } from '../channel.js';
-import { COMPLETED, RELEASED, stillRunning, type Outcome } from '../outcome.js';
 import { MAX_WAIT_MS } from '../prefetch.js';
 import type { WorkerState } from '../state.js';
 import type { Ack, Acks } from './acks.js';

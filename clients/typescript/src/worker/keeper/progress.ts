@@ -1,6 +1,6 @@
 // Writes the progress of jobs in the background, so that no handler has to wait for the broker.
-import type { StepRequest, StepResponse } from '../../steps/protocol.js';
-import { within } from '../../time.js';
+import { within } from '../../base/time.js';
+import type { StepRequest, StepResponse } from '../../protocol/steps.js';
 import type { Context, Lease } from './lease.js';
 
 /** How long an ack waits. A guess. */

@@ -1,11 +1,12 @@
 // The keeper is a thread that pops, renews leases, sends acks and enforces timeouts, so that none of this depends on
 // the event loop of the handlers. This file is what the two threads agree on.
-import type { TransportSettings } from '../../http/settings.js';
-import type { Interruption, Policy, Subscription } from '../../job.js';
-import type { Logger } from '../../logger.js';
-import type { StepRequest, StepResponse } from '../../steps/protocol.js';
-import type { PoppedMessage } from '../attempt.js';
-import type { Outcome } from '../outcome.js';
+import type { Logger } from '../../base/logger.js';
+import type { PoppedMessage } from '../../jobs/attempt.js';
+import type { Interruption, Policy, Subscription } from '../../jobs/job.js';
+import type { Outcome } from '../../jobs/outcome.js';
+import type { Description } from '../../protocol/compat.js';
+import type { TransportSettings } from '../../protocol/http/settings.js';
+import type { StepRequest, StepResponse } from '../../protocol/steps.js';
 import type { Summary } from './summary.js';
 
 // Each job of a pop has a cell in shared memory, which the threads change by compare-and-exchange. Starting and
@@ -39,19 +40,6 @@ export interface KeeperOptions extends HealthOptions {
   /** Names the worker in its pops and its reports. */
   readonly consumerId: string;
   readonly consumerLabels?: string;
-}
-
-/** The part of a worker's report that only the host knows. */
-export interface Description {
-  readonly app?: string;
-  readonly slots: number;
-  readonly sharesSlots?: boolean;
-  readonly queues: readonly {
-    readonly name: string;
-    readonly tasks: readonly string[];
-    readonly slots?: number;
-    readonly failedInARow?: number;
-  }[];
 }
 
 export interface PopRequest {

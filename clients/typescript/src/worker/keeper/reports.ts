@@ -1,12 +1,11 @@
 // Reports the worker to the broker, for operators. A failed report never affects the work.
 import { hostname } from 'node:os';
-import { supportedActivity } from '../../compat.js';
-import { describe } from '../../errors.js';
-import { objectWith } from '../../http/shapes.js';
-import { now, pause } from '../../time.js';
+import { describe } from '../../base/errors.js';
+import { now, pause } from '../../base/time.js';
+import { supportedActivity, type Description } from '../../protocol/compat.js';
+import { objectWith } from '../../protocol/http/shapes.js';
 import { VERSION } from '../../version.js';
 import type { Context, Lease } from './lease.js';
-import type { Description } from './protocol.js';
 
 // The broker's limits.
 const MAX_QUEUES = 100;

@@ -1,13 +1,13 @@
 // Makes the requests for the steps of all jobs. A lone write goes out at once, and those that arrive during a
 // request share the next one.
 import { setImmediate } from 'node:timers/promises';
-import { sendHalves, takeBatch } from '../../request-size.js';
-import { isUnknownRoute, tooOldFor } from '../../compat.js';
-import { BrokerError, describe, hasStatus, lacksKey, UnavailableError } from '../../errors.js';
-import { objectWith } from '../../http/shapes.js';
-import { jobPath } from '../../message.js';
-import { RENEW, type StepRequest, type StepResponse } from '../../steps/protocol.js';
-import { now, pause, within } from '../../time.js';
+import { BrokerError, describe, hasStatus, lacksKey, UnavailableError } from '../../base/errors.js';
+import { now, pause, within } from '../../base/time.js';
+import { isUnknownRoute, tooOldFor } from '../../protocol/compat.js';
+import { objectWith } from '../../protocol/http/shapes.js';
+import { jobPath } from '../../protocol/message.js';
+import { sendHalves, takeBatch } from '../../protocol/request-size.js';
+import { RENEW, type StepRequest, type StepResponse } from '../../protocol/steps.js';
 import type { Context, Lease } from './lease.js';
 
 /** How long a write waits for those of a busy host. A guess. */

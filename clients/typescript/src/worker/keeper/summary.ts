@@ -1,5 +1,5 @@
 // Parsing a pop is the largest cost of a short job. The host must do it, so it sends the keeper a summary.
-import { isFirstStart } from '../attempt.js';
+import { isFirstStart } from '../../jobs/attempt.js';
 import type { PopBody, PopRequest } from './protocol.js';
 
 /** Any producer can write a payload, and its task must not make the broker reject a batch of acks. */

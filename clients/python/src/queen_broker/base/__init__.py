@@ -1,0 +1,1 @@
+"""Values, options and threads, with no knowledge of brokers."""

@@ -1,0 +1,1 @@
+"""Enqueues jobs, and inspects and controls jobs and queues."""

@@ -1,0 +1,375 @@
+"""Follows and controls a tracked job."""
+import asyncio
+import math
+from collections.abc import Awaitable, Callable, Collection, Coroutine, Mapping, Sequence
+from concurrent.futures import Future
+from contextvars import ContextVar
+from dataclasses import dataclass
+from datetime import datetime
+from functools import partial
+from time import monotonic
+from typing import Any, Generic, Literal, NamedTuple, TypeVar, overload
+from urllib.parse import quote
+from uuid import uuid4
+
+from ..base.arguments import to_json, to_stored
+from ..base.background import wait_for
+from ..base.durations import Duration, limit
+from ..base.iso import parse_time
+from ..base.options import checked
+from ..errors import BrokerError, JobFailedError, JobNotFoundError, WaitTimeoutError
+from ..jobs.steps.states import ATTEMPT
+from ..protocol import compat
+from ..protocol.message import Receipt, check_name, job_path
+from ..protocol.transport import Transport
+from .producer import Producer
+
+R = TypeVar("R", covariant=True)
+T = TypeVar("T")
+JobState = Literal[
+    "staged", "scheduled", "waiting", "running", "retrying",
+    "completed", "dead", "cancelled", "removed",
+]
+"""The state of a tracked job. The last four mean that it has finished."""
+
+_FINISHED = ("completed", "dead", "cancelled", "removed")
+# Seconds; all are guesses.
+_MAX_WAIT = 10
+_FIRST_PAUSE = 0.025
+_MAX_PAUSE = 1
+_LAST_RESPONSE = 1  # how long after its timeout `result` still waits for a broker
+# A wait in the broker holds a connection, so further callers share a number of polls per second.
+_MAX_LONG_POLLS = 32
+_POLL_RATE = 200
+
+BEFORE_BLOCKING: ContextVar[Callable[[Future[Any]], None]] = ContextVar(
+    "queen_broker.before_blocking", default=lambda _: None
+)
+"""Receives the future for which `result` is about to block. The command line sets it."""
+
+
+class ChildCounts(NamedTuple):
+    """The children of all steps of a job."""
+
+    total: int
+    completed: int
+    dead: int
+    cancelled: int
+    removed: int
+    unfinished: int
+
+
+class UnreadMessage(NamedTuple):
+    """A message that its job has not received."""
+
+    id: str
+    topic: str
+    value: Any
+
+
+@dataclass(frozen=True)
+class JobStatus:
+    """The result of `JobHandle.status`."""
+
+    state: JobState
+    attempts: int = 0
+    result: Any = None
+    last_error: str | None = None
+    errors: Sequence[Mapping[str, Any]] = ()
+    """The last ten, oldest first, each with `at`, `attempt` and `error`."""
+    created_at: datetime | None = None
+    run_at: datetime | None = None
+    """When a scheduled or retrying job is due."""
+    started_at: datetime | None = None
+    finished_at: datetime | None = None
+    held: bool = False
+    """Whether a worker has the job. It may still complete a cancelled job that it holds."""
+    progress: Any = None
+    waits_for: str | None = None
+    """The step for which a scheduled job is suspended."""
+    parent: tuple[str, str] | None = None
+    """The queue and the id of the job whose child this one is."""
+    suspended: bool = False
+    failed_step: str | None = None
+    """The step or wait at which the last attempt has failed."""
+    children: ChildCounts | None = None
+    job_id: str | None = None
+    task: str | None = None
+    hook_ran: bool = False
+    """Whether the failure hook for the job's end has started."""
+    compensation: Literal["compensating", "compensated"] | None = None
+    """Whether a hook is undoing the steps of a dead job, or has done so."""
+    hook_state: JobState | None = None
+    """The state of the failure hook's own job. A dead hook has not compensated."""
+
+
+def to_status(job: Any) -> JobStatus:
+    parent, counts, get = job.get("parent"), job.get("children"), job.get
+    created, due, started, finished = (
+        get(key) and parse_time(job[key])
+        for key in ("createdAt", "runAt", "startedAt", "finishedAt"))
+    return JobStatus(job["state"], job["attempts"] or 0, get("result"), get("lastError"),
+                     get("errors") or (), created, due, started, finished, get("held", False),
+                     get("progress"), get("waitsFor"),
+                     parent and (parent["queue"], parent["jobId"]),
+                     compat.is_suspended(job), get("failedStep"),
+                     counts and ChildCounts(*map(counts.get, ChildCounts._fields)),
+                     get("jobId"), get("taskName"), get("hookRan", False), get("compensation"),
+                     get("hookState"))
+
+
+def _unread(listing: Any) -> list[UnreadMessage]:
+    return [UnreadMessage(each["id"], each["topic"], each["value"])
+            for each in compat.messages_of(listing)]
+
+
+@checked
+class JobHandle(Generic[R]):
+    """A tracked job. Its methods raise JobNotFoundError if the broker does not know the job."""
+
+    def __init__(
+        self, producer: Producer, queue: str, job_id: str, receipt: Receipt | None = None,
+        decode: Callable[[Any], Any] = lambda result: result,
+    ) -> None:
+        check_name("a job id", job_id)
+        self.queue = queue
+        self.job_id = job_id
+        self.id = receipt.id if receipt else None
+        self.duplicate = receipt is not None and receipt.duplicate
+        """Whether the job existed already, possibly from a resend."""
+        self._producer = producer
+        self._mistakes = producer.mistakes
+        self._decode = decode
+        self._path = job_path(queue, job_id)
+        # The receipt of a staged job, until a broker has reported the job.
+        self._staged = receipt if receipt and receipt.staged_at else None
+
+    def __repr__(self) -> str:
+        return f"job {self.job_id} of queue {self.queue}"
+
+    def _to_stored(self) -> dict[str, object]:
+        return {"queue": self.queue, "jobId": self.job_id, "duplicate": self.duplicate}
+
+    @staticmethod
+    def _from_stored(stored: Any, decode: Callable[[Any, str], Any] | None) -> "JobHandle[Any]":
+        """The handle belongs to the App of the running job."""
+        if not (attempt := ATTEMPT.get()):
+            raise LookupError("only a tracked job can restore a handle")
+        handle: JobHandle[Any] = attempt.handler.find_job(stored["queue"], stored["jobId"])
+        handle.duplicate = stored["duplicate"]
+        handle._decode = lambda it: decode(it, "the result") if decode and it is not None else it
+        return handle
+
+    def status(self) -> JobStatus:
+        """Returns the current state. It is "staged" until the job has reached its queue."""
+        return wait_for(self._status())
+
+    async def status_async(self) -> JobStatus:
+        return await asyncio.wrap_future(self._status())
+
+    @overload
+    def result(self: "JobHandle[Coroutine[Any, Any, T]]", timeout: Duration | None = None) -> T: ...
+    @overload
+    def result(self, timeout: Duration | None = None) -> R: ...
+
+    def result(self, timeout: Duration | None = None) -> Any:
+        """Waits for the task's return value. Raises JobFailedError or WaitTimeoutError."""
+        return self._result_of(self._wait(timeout))
+
+    @overload
+    async def result_async(
+        self: "JobHandle[Coroutine[Any, Any, T]]", timeout: Duration | None = None) -> T: ...
+
+    @overload
+    async def result_async(self, timeout: Duration | None = None) -> R: ...
+
+    async def result_async(self, timeout: Duration | None = None) -> Any:
+        return self._result_of(await self._wait_async(timeout))
+
+    def cancel(self) -> JobStatus:
+        """Cancels the job unless it has finished. Waits for a staged job to reach its queue."""
+        return wait_for(self._change("DELETE"))
+
+    async def cancel_async(self) -> JobStatus:
+        return await asyncio.wrap_future(self._change("DELETE"))
+
+    def retry(
+        self, *, forget: Collection[str] = (), children: bool = False, restart: bool = False,
+        force: bool = False,
+    ) -> JobStatus:
+        """Runs a scheduled, retrying or dead job now. Raises BrokerError (409) if it cannot.
+
+        forget: The steps that a dead job runs again, with new idempotency keys.
+        children: Also retries the dead children of a dead job.
+        restart: A dead job forgets all its steps, signals and messages.
+        force: A dead job keeps its steps, although a hook has undone them.
+        """
+        return wait_for(self._retry(forget, children, restart, force))
+
+    async def retry_async(
+        self, *, forget: Collection[str] = (), children: bool = False, restart: bool = False,
+        force: bool = False,
+    ) -> JobStatus:
+        return await asyncio.wrap_future(self._retry(forget, children, restart, force))
+
+    def signal(self, name: str, value: object = None) -> bool:
+        """Stores the value for the job's `wait_for(name)`, which may begin later.
+
+        Returns False if its wait has timed out or the signal exists, possibly from a resend.
+        Raises BrokerError (409) if the job is completed, cancelled or removed.
+        """
+        return wait_for(self._signal(name, value))
+
+    async def signal_async(self, name: str, value: object = None) -> bool:
+        return await asyncio.wrap_future(self._signal(name, value))
+
+    def send(self, topic: str, value: object = None, *, id: str | None = None) -> bool:
+        """Appends a message for the job's `receive`.
+
+        Returns False if the job has a message with this `id`, possibly from a resend.
+        Raises BrokerError (409) if the job has finished, or has 1,000 signals and messages.
+        """
+        return wait_for(self._send(topic, value, id))
+
+    async def send_async(self, topic: str, value: object = None, *, id: str | None = None) -> bool:
+        return await asyncio.wrap_future(self._send(topic, value, id))
+
+    def unread(self) -> list[UnreadMessage]:
+        """Returns the messages that the job has not received, oldest first."""
+        return _unread(wait_for(self._listing()))
+
+    async def unread_async(self) -> list[UnreadMessage]:
+        return _unread(await asyncio.wrap_future(self._listing()))
+
+    def _signal(self, name: str, value: object) -> Future[bool]:
+        check_name("the name of a signal", name)
+        return self._post("signals", name, f'{{"value":{to_stored(value)}}}')
+
+    def _send(self, topic: str, value: object, message_id: str | None) -> Future[bool]:
+        message_id = str(uuid4()) if message_id is None else message_id
+        check_name("a topic", topic)
+        check_name("the id of a message", message_id)
+        body = f'{{"id":{to_json(message_id)},"value":{to_stored(value)}}}'
+        return self._post("messages", topic, body)
+
+    def _post(self, route: str, name: str, body: str) -> Future[bool]:
+        async def send(transport: Transport, **options: Any) -> bool:
+            return bool((await self._fetch(transport, f"/{route}/{quote(name, safe='')}", "stored",
+                                           body=body, **options))["stored"])
+
+        return self._when_queued(send)
+
+    def _listing(self) -> Future[Any]:
+        suffix = "/" + compat.steps_query(compat.ALL_FEATURES)
+        return self._when_queued(partial(self._fetch, suffix=suffix, expect="steps"))
+
+    def _retry(
+        self, forget: Collection[str], children: bool, restart: bool, force: bool
+    ) -> Future[JobStatus]:
+        if isinstance(forget, str):
+            raise TypeError("forget must be a list of names, not a string")
+        options = {"forget": list(forget), "children": children, "restart": restart, "force": force}
+        repair = {name: value for name, value in options.items() if value}
+        if restart and len(repair) > 1:
+            raise ValueError("restart cannot be combined with forget, children or force")
+        return self._change("POST", "/retry", repair or None)
+
+    def _change(self, method: str, suffix: str = "", repair: Any = None) -> Future[JobStatus]:
+        async def send(transport: Transport, deadline: float) -> JobStatus:
+            if repair:
+                compat.require_repair(await compat.features(transport, deadline), repair)
+            return await self._request(transport, suffix, method=method, deadline=deadline,
+                                       body=repair and to_json(repair))
+
+        return self._when_queued(send)
+
+    def _when_queued(self, request: Callable[..., Awaitable[T]]) -> Future[T]:
+        async def call(transport: Transport) -> T:
+            deadline = monotonic() + self._producer.timeout
+            await self._until_queued(transport, deadline, deadline=deadline)
+            return await request(transport, deadline=deadline)
+
+        return self._producer.call(call)
+
+    def _status(self) -> Future[JobStatus]:
+        deadline = monotonic() + self._producer.timeout
+        return self._producer.call(lambda transport: self._request(transport, deadline=deadline))
+
+    def _wait(self, timeout: Duration | None) -> JobStatus:
+        future = self._producer.call(lambda transport: self._outcome(transport, timeout))
+        try:
+            BEFORE_BLOCKING.get()(future)
+            return wait_for(future)
+        finally:
+            future.cancel()  # after a KeyboardInterrupt
+
+    async def _wait_async(self, timeout: Duration | None) -> JobStatus:
+        future = self._producer.call(lambda transport: self._outcome(transport, timeout))
+        return await asyncio.wrap_future(future)
+
+    def _result_of(self, status: JobStatus) -> Any:
+        if status.state != "completed":
+            cause = f"; last error: {status.last_error}" if status.last_error else ""
+            raise JobFailedError(f"{self} is {status.state}{cause}", status.state)
+        return self._decode(status.result)
+
+    async def _outcome(self, transport: Transport, timeout: Duration | None) -> JobStatus:
+        left = math.inf if timeout is None else limit("timeout", timeout)
+        transport.waits += 1
+        try:
+            return await asyncio.wait_for(self._until_finished(transport, monotonic() + left),
+                                          None if left == math.inf else left + _LAST_RESPONSE)
+        except WaitTimeoutError:
+            raise
+        except asyncio.TimeoutError:
+            raise WaitTimeoutError(f"no broker reported the state of {self} in time") from None
+        finally:
+            transport.waits -= 1
+
+    async def _until_finished(self, transport: Transport, deadline: float) -> JobStatus:
+        await self._until_queued(transport, deadline)
+        while True:
+            polls = transport.waits > _MAX_LONG_POLLS
+            wait = 0 if polls else min(deadline - monotonic(), _MAX_WAIT)
+            query = f"?wait=true&timeout={math.ceil(wait * 1000)}" if wait > 0 else ""
+            status = await self._request(transport, query, wait=max(wait, 0))
+            if status.state in _FINISHED and not status.held:
+                return status
+            if monotonic() >= deadline:
+                state = "held by a worker" if status.state in _FINISHED else status.state
+                raise WaitTimeoutError(f"{self} is still {state}")
+            if polls:
+                await asyncio.sleep(min(transport.waits / _POLL_RATE, deadline - monotonic()))
+
+    async def _until_queued(self, transport: Transport, until: float, **options: Any) -> None:
+        """Polls, because a broker cannot wait for a job that it does not know."""
+        pause = _FIRST_PAUSE
+        while self._staged and (await self._request(transport, **options)).state == "staged":
+            if monotonic() >= until:
+                raise WaitTimeoutError(f"{self} is still staged")
+            await asyncio.sleep(min(pause, until - monotonic()))
+            pause = min(2 * pause, _MAX_PAUSE)
+
+    async def _fetch(self, transport: Transport, suffix: str, expect: str, **options: Any) -> Any:
+        try:
+            return await transport.request(self._path + suffix, expect=expect, **options)
+        except BrokerError as error:
+            if not compat.is_not_found(error):
+                raise
+            raise JobNotFoundError(f"{self} is not tracked, or has been forgotten") from None
+
+    async def _request(self, transport: Transport, suffix: str = "", **options: Any) -> JobStatus:
+        staged = self._staged
+        try:
+            job = await self._fetch(transport, suffix, "state", **options)
+        except JobNotFoundError:
+            if staged:
+                return JobStatus("staged")
+            raise
+        status = to_status(job)
+        # Until a staged job arrives, the broker reports the finished job that had its id before.
+        if staged and staged.staged_at and job["transactionId"] != staged.id:
+            if status.finished_at and status.finished_at.timestamp() < staged.staged_at:
+                return JobStatus("staged")
+        self._staged = None
+        return status

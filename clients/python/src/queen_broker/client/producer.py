@@ -1,0 +1,221 @@
+"""Pushes messages for plain and async callers: over HTTP, in a transaction, or to a test."""
+import atexit
+import logging
+import math
+import os
+import threading
+from collections import deque
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from concurrent.futures import Future, wait
+from functools import partial
+from time import monotonic, time
+from typing import Any, Protocol, TypeVar
+
+from ..base import greenlets
+from ..base.background import result_of, running_loop
+from ..errors import BufferFullError, QueenError
+from ..jobs import tracing
+from ..jobs.middleware import Hook, around
+from ..jobs.registry import Registry
+from ..protocol import sql
+from ..protocol.brokers import Brokers
+from ..protocol.message import Message, NewJob, Receipt, encode
+from ..protocol.transport import Transport
+from .outbox import take
+from .sender import Sender
+
+log = logging.getLogger(__name__)
+
+T = TypeVar("T")
+_Staged = tuple[NewJob, Message, Future[Receipt]]
+
+_AFTER_COMMIT_WAIT = 2  # seconds; a guess
+_SUPPRESSED = "an around_enqueue hook has suppressed the error of a job that was not enqueued"
+
+
+class Recorder(Protocol):
+    """Replaces the brokers in the test mode."""
+
+    def record(self, job: NewJob, message: Message) -> Receipt: ...
+
+    def handle(self, *arguments: Any) -> Any: ...
+
+    def call(self, queue: str, handler: Any, args: Any, function: Callable[[], Any]) -> Any: ...
+
+    def queue(self, name: str) -> Any: ...
+
+    def timers(self, path: str, body: str | None) -> Any: ...
+
+    async def after_enqueue(self, is_async: bool) -> None: ...
+
+
+class Producer:
+    """Safe to use from several threads, and after a fork. Unless `is_async`, its coroutines block
+    instead of suspending."""
+
+    def __init__(
+        self, brokers: Brokers, registry: Registry, timeout: float, max_bytes: int
+    ) -> None:
+        self.timeout = timeout
+        self.mistakes = registry.mistakes
+        self.captured_by: Recorder | None = None
+        self.default_recorder: Callable[[], Recorder | None] = lambda: None
+        """A framework replaces this, so that its test runner implies the test mode."""
+        self._brokers = brokers
+        self._registry = registry
+        self._max_bytes = max_bytes
+        # By process id and gevent's hub. A forked child does not have the thread of its parent's
+        # sender, and greenlets need a sender and a lock that were made for them.
+        self._senders: dict[tuple[int, object], Sender] = {}
+        self._locks: dict[tuple[int, object], threading.Lock] = {}
+        self._overdue: Future[Any] = resolved(None)
+
+    @property
+    def recorder(self) -> Recorder | None:
+        """None outside the test mode."""
+        return self.captured_by or self.default_recorder()
+
+    async def push(self, job: NewJob, is_async: bool) -> Receipt:
+        receipt = None
+        staged: deque[_Staged] = deque()
+        async with around(self._hooks(), job, is_async):
+            submitted = self._submit(job, staged)
+            await self._stage(staged, is_async)
+            receipt = await result_of(submitted, is_async)
+        if not receipt:
+            raise QueenError(_SUPPRESSED)
+        if self.recorder:
+            await self.recorder.after_enqueue(is_async)
+        return receipt
+
+    async def push_many(self, jobs: Iterable[NewJob], is_async: bool) -> list[Receipt]:
+        """The hooks end when a job is in the buffer, because the jobs are confirmed together."""
+        receipts: list[Future[Receipt]] = []
+        staged: deque[_Staged] = deque()
+        confirmed = 0
+        for job in jobs:
+            async with around(self._hooks(), job, is_async):
+                while True:
+                    try:
+                        receipts.append(self._submit(job, staged))
+                        break
+                    except BufferFullError:
+                        if confirmed == len(receipts):
+                            raise
+                    await self._stage(staged, is_async)
+                    await result_of(receipts[confirmed], is_async)
+                    confirmed += 1
+        await self._stage(staged, is_async)
+        if self.recorder:
+            await self.recorder.after_enqueue(is_async)
+        return [await result_of(each, is_async) for each in receipts]
+
+    async def prepare(self, job: NewJob, is_async: bool, encrypted: bool = False) -> Message:
+        """For a message that is sent with a step or an ack. The hooks end when it is encoded."""
+        async with around(self._hooks(), job, is_async):
+            await self.prepare_queue(job.queue, is_async, encrypted)
+            return encode(job)
+        raise QueenError(_SUPPRESSED)
+
+    async def prepare_queue(self, queue: str, is_async: bool, encrypted: bool = False) -> None:
+        """The broker would create a missing queue without its options."""
+        if not self.recorder:
+            await self._sender().prepare_queue(queue, self.timeout, is_async, encrypted)
+
+    async def timers(self, is_async: bool, path: str, expect: str, body: str | None = None) -> Any:
+        """Sends a request about timers."""
+        if recorder := self.recorder:
+            response = recorder.timers(path, body)
+            await recorder.after_enqueue(is_async)
+            return response
+        deadline = monotonic() + self.timeout
+        return await result_of(self.call(
+            lambda link: link.request(path, body, expect=expect, deadline=deadline)), is_async)
+
+    def call(self, function: Callable[[Transport], Awaitable[T]]) -> Future[T]:
+        return self._sender().call(function)
+
+    def close(self) -> None:
+        atexit.unregister(self.close)
+        for place in list(self._senders):
+            if place[0] == os.getpid() and (sender := self._senders.pop(place, None)):
+                sender.close()
+
+    def _hooks(self) -> Sequence[Hook]:
+        declared = self._registry.around_enqueue
+        return [tracing.send_span, *declared] if tracing.available() else declared
+
+    def _submit(self, job: NewJob, staged: deque[_Staged]) -> Future[Receipt]:
+        message = encode(job)
+        if job.connection is not None:
+            sql.check(job.connection, message.json)
+        if self.recorder:
+            return resolved(self.recorder.record(job, message))
+        self._registry.is_in_use = True
+        if job.connection is not None:
+            staged.append((job, message, Future()))
+            return staged[-1][2]
+        if job.after_commit:
+            job.after_commit(partial(self._send_after_commit, message))
+            return resolved(message.staged(time()))
+        return self._send(message)
+
+    async def _stage(self, staged: deque[_Staged], is_async: bool) -> None:
+        """Neighbours with the same connection and queue share a statement."""
+        while staged:
+            first = staged[0][0]
+            batch = take(staged, lambda each: each[1].size if (
+                each[0].connection is first.connection and each[0].queue == first.queue
+            ) else math.inf)
+            tenant = await result_of(self._sender().prepare_staging(first.queue), is_async)
+            items = ",".join(message.json for _, message, _ in batch)
+            staged_at = await sql.stage(first.connection, items, tenant, is_async)
+            for _, message, receipt in batch:
+                receipt.set_result(message.staged(staged_at))
+
+    def _send_after_commit(self, message: Message) -> Future[Receipt]:
+        """Leaves an error in the result, because raising it would skip the transaction's other
+        callbacks. A long wait would delay them."""
+        def report(error: BaseException | None) -> None:
+            if error:
+                log.error("job %s of queue %s was not enqueued after its transaction: %s",
+                          message.job_id or message.id, message.queue, error)
+
+        try:
+            receipt = self._send(message)
+        except BufferFullError as error:
+            receipt = Future()
+            receipt.set_exception(error)
+        receipt.add_done_callback(lambda _: report(receipt.exception()))
+        if self._overdue.done() and wait([receipt], _AFTER_COMMIT_WAIT).not_done:
+            self._overdue = receipt
+        return receipt
+
+    def _send(self, message: Message) -> Future[Receipt]:
+        return self._sender().send(message, self.timeout)
+
+    def _sender(self) -> Sender:
+        """Every request of the application's own calls passes here."""
+        if self.recorder:
+            raise QueenError("this call needs a broker, which the test mode does not use")
+        place = self._place()
+        if place not in self._senders:
+            with self._locks.setdefault(place, threading.Lock()):
+                if place not in self._senders:
+                    self._senders[place] = Sender(self._brokers, self._registry, self._max_bytes)
+                    atexit.register(self.close)
+        return self._senders[place]
+
+    def _place(self) -> tuple[int, object]:
+        pid, hub = os.getpid(), greenlets.hub()
+        # An event loop from before the patch would never let a greenlet run.
+        if hub is None or (running_loop() and (pid, None) in self._senders):
+            return pid, None
+        # The hub of a real thread runs only while that thread waits, so no other can rely on it.
+        return pid, "main" if hub.main_hub or (pid, "main") in self._senders else hub
+
+
+def resolved(value: T) -> Future[T]:
+    future: Future[T] = Future()
+    future.set_result(value)
+    return future

@@ -1,0 +1,186 @@
+"""A thread whose event loop sends the messages of all other threads and loops of a process."""
+import asyncio
+import logging
+import threading
+import time
+import uuid
+from collections.abc import Awaitable, Callable
+from concurrent.futures import Future
+from functools import cached_property, partial
+from time import monotonic
+from typing import Any, TypeVar
+
+from ..base import greenlets
+from ..base.background import new_loop, result_of, start_loop
+from ..errors import BrokerError, BufferFullError, QueenError, UnavailableError
+from ..jobs.registry import Registry
+from ..protocol.brokers import Brokers, tenant_claim
+from ..protocol.compat import DEFAULT_TENANT, tenant_of
+from ..protocol.message import Message, Receipt
+from ..protocol.queues import load_settings, subscribe
+from ..protocol.transport import Transport
+from .outbox import Entry, Outbox
+
+log = logging.getLogger(__name__)
+
+T = TypeVar("T")
+
+_OUTAGE_PAUSE = 30  # seconds for which transactions do not ask a broker that was down; a guess
+
+
+class Sender:
+    """Any thread may call the public methods. The private ones run in the sender's loop."""
+
+    def __init__(self, brokers: Brokers, registry: Registry, max_bytes: int) -> None:
+        self._brokers = brokers
+        self._registry = registry
+        self._tenant: str | None = None
+        self._next_attempts: dict[str, float] = {}
+        self._checked: set[str] = set()
+        # Each queue has its own, because a full queue makes the broker reject a whole request.
+        self._outboxes: dict[str, Outbox] = {}
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._calls: set[asyncio.Future[Any]] = set()
+        self._closing = False
+        self._max_bytes = max_bytes
+        self._bytes = 0
+        self._arrived: list[Entry] = []
+        self._lock = threading.Lock()
+        self._hub = greenlets.hub()
+        self._loop = new_loop()
+        self._thread = start_loop(self._loop, "queen-sender")
+
+    def send(self, message: Message, timeout: float) -> Future[Receipt]:
+        size = message.size
+        receipt: Future[Receipt] = Future()
+        receipt.set_running_or_notify_cancel()  # a push cannot be taken back
+        receipt.add_done_callback(lambda _: self._free(size))
+        entry = Entry(message, monotonic() + timeout, receipt)
+        with self._lock:
+            if self._bytes and self._bytes + size > self._max_bytes:
+                raise BufferFullError(f"{self._bytes} bytes of messages are waiting to be sent")
+            if not self._arrived:  # waking the loop costs more than encoding a message
+                self._loop.call_soon_threadsafe(self._add_arrived)
+            self._arrived.append(entry)
+            self._bytes += size
+        return receipt
+
+    async def prepare_queue(
+        self, queue: str, timeout: float, is_async: bool, encrypted: bool
+    ) -> None:
+        """Creates a missing queue as it is declared, and encrypted for an encrypted parent."""
+        if queue not in self._checked and queue in self._registry.queues:
+            deadline = monotonic() + timeout
+            await result_of(self.call(lambda _: self._create(queue, deadline, encrypted)), is_async)
+
+    def prepare_staging(self, queue: str) -> Future[str | None]:
+        """Creates a missing queue, and returns the tenant of the App's requests unless that is the
+        default. It does not wait for a broker that is down."""
+        return asyncio.run_coroutine_threadsafe(self._prepare_staging(queue), self._loop)
+
+    def call(self, function: Callable[[Transport], Awaitable[T]]) -> Future[T]:
+        """Runs other requests than pushes. `close` ends them with an error."""
+        return asyncio.run_coroutine_threadsafe(self._call(function), self._loop)
+
+    def close(self) -> None:
+        """Waits until every push has succeeded or failed, and ends the thread."""
+        closed = asyncio.run_coroutine_threadsafe(self._close(), self._loop)
+        if self._hub is greenlets.hub():
+            closed.result()
+            self._loop.call_soon_threadsafe(self._loop.stop)
+            self._thread.join()
+        elif self._hub is None:  # a thread from before gevent's patch cannot end cleanly
+            while not closed.done():
+                time.sleep(0.01)
+
+    @cached_property
+    def _transport(self) -> Transport:
+        return Transport(self._brokers)
+
+    def _free(self, size: int) -> None:
+        with self._lock:
+            self._bytes -= size
+
+    def _add_arrived(self) -> None:
+        with self._lock:
+            entries, self._arrived = self._arrived, []
+        for entry in entries:
+            self._add(entry)
+
+    def _add(self, entry: Entry) -> None:
+        queue = entry.message.queue
+        if queue not in self._outboxes:
+            self._outboxes[queue] = Outbox(self._transport, partial(self._create, queue))
+            task = self._loop.create_task(self._empty_outbox(queue))
+            self._tasks.add(task)
+            task.add_done_callback(self._tasks.discard)
+        self._outboxes[queue].entries.append(entry)
+
+    async def _empty_outbox(self, queue: str) -> None:
+        await self._outboxes[queue].run()
+        del self._outboxes[queue]
+
+    async def _create(self, queue: str, deadline: float, encrypted: bool = False) -> None:
+        """Precedes the first message of a task, which would otherwise create an ordered queue."""
+        if queue in self._checked or queue not in self._registry.queues:
+            return
+        try:
+            await load_settings(self._transport, self._registry.queues[queue], declare=True,
+                                encrypt=encrypted, deadline=deadline)
+            if self._registry.notices(queue):  # a job can be cancelled before any worker starts
+                await subscribe(self._transport, queue, deadline)
+        except BrokerError as error:
+            # A write-only token may push, but may not read or create a queue.
+            if error.status != 403:
+                raise
+            log.info("cannot check that queue %s exists: %s", queue, error)
+        self._checked.add(queue)
+
+    async def _prepare_staging(self, queue: str) -> str | None:
+        await self._attempt(f"check that queue {queue} exists",
+                            lambda: self._create(queue, monotonic()))
+        if not self._tenant:
+            await self._attempt("read the App's tenant", self._read_tenant)
+        tenant = self._tenant or self._brokers.tenant or tenant_claim(await self._transport.token())
+        return None if tenant == DEFAULT_TENANT else tenant
+
+    async def _attempt(self, action: str, request: Callable[[], Awaitable[None]]) -> None:
+        """A transaction needs neither a broker nor a token."""
+        try:
+            if monotonic() >= self._next_attempts.get(action, 0):
+                await request()
+        except (BrokerError, UnavailableError) as error:
+            if isinstance(error, BrokerError) and error.status == 400:
+                raise
+            self._next_attempts[action] = monotonic() + _OUTAGE_PAUSE
+            log.warning("cannot %s: %s", action, error)
+
+    async def _read_tenant(self) -> None:
+        me = await self._transport.request("/auth/me", expect="clusters", deadline=monotonic())
+        wanted = self._brokers.tenant and str(uuid.UUID(self._brokers.tenant))
+        actual = tenant_of(me, wanted)
+        if wanted and wanted != actual:
+            raise QueenError(f"the App names tenant {wanted}, but the broker gives its requests to "
+                             f"tenant {actual}; check the token and the option tenancy.header")
+        self._tenant = actual
+
+    async def _call(self, function: Callable[[Transport], Awaitable[T]]) -> T:
+        task = asyncio.current_task()
+        assert task
+        self._calls.add(task)
+        task.add_done_callback(self._calls.discard)
+        try:
+            if not self._closing:
+                return await function(self._transport)
+        except asyncio.CancelledError:
+            if not self._closing:
+                raise
+        raise QueenError("the App has been closed")
+
+    async def _close(self) -> None:
+        self._closing = True
+        for call in self._calls:
+            call.cancel()
+        await asyncio.gather(*self._calls, return_exceptions=True)
+        await asyncio.gather(*self._tasks)
+        await self._transport.close()

@@ -1,0 +1,1 @@
+"""A job as its handler sees it, and what an application declares."""

@@ -1,0 +1,29 @@
+"""The option that makes a handler take many jobs in one call."""
+from dataclasses import dataclass
+
+from ..base.durations import Duration, seconds
+from ..base.options import checked_constructor
+
+MAX_SIZE = 10_000  # of a pop; the broker's limit
+_MAX_WAIT = 3600
+
+
+@checked_constructor
+@dataclass(frozen=True)
+class Batch:
+    """The handler receives a list of up to `size` jobs.
+
+    wait: How long the first job may wait in the worker for the batch to fill.
+    max_bytes: A batch is also full when its messages have about this size as JSON.
+    """
+
+    size: int
+    wait: Duration = 0
+    max_bytes: int = 8 * 2**20
+
+    def __post_init__(self) -> None:
+        if not (isinstance(self.size, int) and 1 <= self.size <= MAX_SIZE):
+            raise ValueError(f"the size of a batch must be from 1 to {MAX_SIZE}, not {self.size!r}")
+        if not self.max_bytes >= 1:
+            raise ValueError(f"max_bytes must be positive, not {self.max_bytes}")
+        seconds("wait", self.wait, _MAX_WAIT)

@@ -1,0 +1,514 @@
+"""What a handler sees of its job, and what a worker knows of the handler."""
+import json
+import math
+import threading
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
+from contextvars import ContextVar
+from copy import copy
+from dataclasses import dataclass, field
+from datetime import datetime, timezone
+from functools import cached_property
+from typing import Any, Literal, NamedTuple, TypeVar, overload
+
+from ..base.arguments import to_json
+from ..base.background import blocking
+from ..base.durations import MAX_WAIT, Backoff, Duration, Time, check_retries, limit
+from ..base.iso import parse_time
+from ..base.options import Mistakes, checked
+from ..errors import ArgumentError, Retry, StepError, StepOverrunError, leaves
+from ..protocol.compat import takes_retry_limit
+from ..protocol.identity import Resets, idempotency_key
+from ..protocol.message import Call, Id, NewJob, check_priority
+from ..protocol.queues import QueueSettings
+from .batch import Batch
+from .steps.children import Children
+from .steps.races import Winner
+from .steps.rules import TASK, WORKFLOW, Rules
+from .steps.states import Attempt
+from .steps.steps import JoinTimeout, StepOptions, Steps
+
+T = TypeVar("T")
+Scalar = TypeVar("Scalar", str, bool, int, float)
+Calls = Iterable[Call[Any]]
+Errors = type[BaseException] | Collection[type[BaseException]]
+Interruption = Literal["timeout", "lease_lost", "shutdown", "cancelled"]
+"""Why a running job is asked to stop."""
+
+DEFAULT_TIMEOUT = 3600
+MAX_EMITTED = 9999  # a transaction has at most 10,000 messages and acks
+_NO_OPTIONS = StepOptions()
+_STEP_BACKOFF = _NO_OPTIONS.backoff
+
+
+class Signal(NamedTuple):
+    """The result of `Job.wait_for_any`."""
+
+    name: str
+    value: Any
+
+
+class ReceivedMessage(NamedTuple):
+    """The result of `Job.receive`."""
+
+    topic: str
+    value: Any
+
+
+@checked
+@dataclass(eq=False)
+class Job:
+    """One delivery of a message.
+
+    A tracked job can have steps, each with a name of its own. After a retry or a wait, the handler
+    runs again from the top, and the steps that have finished return at once.
+    """
+
+    id: str
+    """The id that the producer chose. It is the same in every attempt, retry and replay."""
+    queue: str
+    partition: str
+    payload: Any = field(repr=False)  # an error tracker stores the jobs in log records
+    headers: Mapping[str, Any] = field(repr=False)
+    attempt: int
+    """The number of this delivery, from 1."""
+    job_id: str | None = None
+    """The id under which the broker tracks the job, if it does."""
+    task: str | None = None
+    """The task's name, or None in a consumer."""
+    failures: int = 0
+    """How many earlier attempts have failed."""
+    last_attempt: bool = False
+    """Whether the job becomes a dead letter if this attempt fails."""
+    has_steps: bool = False
+    """Whether the job had stored steps when this attempt began."""
+    _settings: QueueSettings = field(default=QueueSettings(), repr=False)
+    _created_at: str = field(default="", repr=False)
+    _message_id: str | None = field(default=None, repr=False)
+    """The broker's `transactionId`. The test mode has none."""
+    _origin: str | None = field(default=None, repr=False)
+    """The broker's id of the job's first message."""
+    _resets: Resets = field(default=Resets(), init=False, repr=False)
+    interruption: Interruption | None = field(default=None, init=False)
+    """Why the handler should stop."""
+    stopping: Interruption | None = field(default=None, init=False)
+    """Why the job has been asked to stop. A workflow then starts no further top-level step, and its
+    running steps have the grace period before they are interrupted, unless it is `interruptible`.
+    """
+    result: Any = field(default=None, init=False, repr=False)
+    """What the handler has returned, for middleware."""
+    batch: Sequence["Job"] = field(default=(), init=False, repr=False)
+    """The jobs of a batch. Middleware and `current_job` get a copy of the first, with this list."""
+    _attempt: Attempt | None = field(default=None, init=False, repr=False)
+    _failure: BaseException | None = field(default=None, init=False, repr=False)
+    _emitted: list[NewJob] | None = field(default=None, init=False, repr=False)
+    # With a factory, the constructor sets these. Adding an attribute later is slow.
+    _is_in_batch: bool = field(default_factory=bool, init=False, repr=False)
+    _has_ended: bool = field(default_factory=bool, init=False, repr=False)
+
+    @cached_property
+    def args(self) -> Any:
+        """The task's arguments as JSON, or None in a consumer."""
+        return self.payload.get("args") if self.task else None
+
+    @property
+    def interrupted(self) -> threading.Event:
+        """Set when the handler should stop. An `async` handler is also cancelled.
+
+        In the function of a step with a timeout, it is an event that this timeout sets too.
+        """
+        return (self._steps and self._steps.functions.interrupted()) or self._attempt_interrupted
+
+    @property
+    def _attempt_interrupted(self) -> threading.Event:
+        # Few jobs need an event, and it is expensive. With `setdefault`, all threads get the same.
+        event: threading.Event | None = vars(self).get("_interrupted")
+        return event or vars(self).setdefault("_interrupted", threading.Event())
+
+    @property
+    def enqueued_at(self) -> datetime:
+        """When the job was enqueued, or when its schedule fired."""
+        if (time := self._time_in_payload("enqueuedAt")) is None:
+            return parse_time(self._created_at)
+        return datetime.fromtimestamp(time, timezone.utc)
+
+    def idempotency_key(self, name: str) -> str:
+        """Returns a UUID by which another service recognizes a repeated request of step `name`.
+
+        It is the same in every attempt and in the failure hook, and differs for every other job.
+        Only a retry with `forget` or `restart` changes it.
+        """
+        return idempotency_key(self._origin, self._resets, name)
+
+    def emit(self, queue: str, payload: object, *, partition: Id | None = None,
+             headers: Mapping[str, object] | None = None) -> None:
+        """Pushes a message in the transaction that completes this job, or not at all.
+
+        partition: The default is the job's own.
+        """
+        if self.batch or self._has_ended:
+            raise RuntimeError("call emit on a job that the handler has received, before it ends")
+        self._require_no_steps()
+        emitted = vars(self).setdefault("_emitted", [])
+        if len(emitted) >= MAX_EMITTED:
+            raise ValueError(f"a job can emit at most {MAX_EMITTED} messages")
+        # The handler may change the payload afterwards.
+        emitted.append(NewJob(queue, json.loads(to_json(payload)), headers=dict(headers or {}),
+                              partition=self.partition if partition is None else partition))
+
+    def fail(self, error: BaseException | str) -> None:
+        """Treats one job of a batch as if it had raised `error`, once the handler has returned."""
+        if not self._is_in_batch or self._has_ended:
+            raise RuntimeError("fail is for the jobs of a running batch; raise the error instead")
+        self._failure = error if isinstance(error, BaseException) else Exception(error)
+
+    def _require_no_steps(self) -> None:
+        """A replay would skip the messages that a step has emitted."""
+        is_workflow = self._attempt and self._attempt.handler.is_workflow
+        if is_workflow or self._steps and self._steps.branches.reached:
+            raise StepError("a job with steps cannot emit; push the message in a step, with an id")
+
+    def _time_in_payload(self, name: str) -> float | None:
+        value = self.payload.get(name) if self.task else None
+        return value / 1000 if type(value) in (int, float) and 0 <= value < 10**14 else None
+
+    @property
+    def _is_invoked(self) -> bool:
+        """Whether a parent waits for the job's result or error."""
+        return bool(self.job_id and self.task and self.payload.get("invoked"))
+
+    @property
+    def _steps(self) -> Steps | None:
+        """None until the job uses steps."""
+        return getattr(self, "_used_steps", None)  # `vars` would give every job a dictionary
+
+    @property
+    def _mistakes(self) -> Mistakes | None:
+        return self._attempt.handler.mistakes if self._attempt else None
+
+    @property
+    def waits_for(self) -> str | None:
+        """The name of the step for which the job is about to be suspended."""
+        suspension = self._attempt.suspension if self._attempt else None
+        return suspension[0] if suspension else None
+
+    @overload
+    def step(self, name: str, function: Callable[[], T], *, returns: type[T],
+             retries: int = ..., backoff: Backoff = ...,
+             timeout: Duration | None = ...) -> T: ...
+
+    @overload
+    def step(self, name: str, function: Callable[[], Scalar], *,
+             retries: int = ..., backoff: Backoff = ...,
+             timeout: Duration | None = ...) -> Scalar: ...
+
+    @overload
+    def step(self, name: str, function: Callable[[], object], *, returns: object = ...,
+             retries: int = ..., backoff: Backoff = ...,
+             timeout: Duration | None = ...) -> Any: ...
+
+    def step(self, name: str, function: Callable[[], Any], *, returns: object = None,
+             retries: int = 0, backoff: Backoff = _STEP_BACKOFF,
+             timeout: Duration | None = None) -> Any:
+        """Calls `function` unless its result is saved, and saves it.
+
+        returns: The type to which the saved JSON is converted. The default is the function's return
+            annotation. A lambda has none, so its result stays JSON.
+        retries, backoff: As for a task, but for this step alone, before the handler sees a failure.
+        timeout: Each call is then interrupted. If it raises, the step fails with StepOverrunError.
+        """
+        options = _step_options(retries, backoff, timeout)
+        return blocking(self._tracked().step(name, function, options, returns))
+
+    @overload
+    async def step_async(self, name: str, function: Callable[[], Awaitable[T] | T], *,
+                         returns: type[T], retries: int = ..., backoff: Backoff = ...,
+                         timeout: Duration | None = ...) -> T: ...
+
+    @overload
+    async def step_async(self, name: str, function: Callable[[], Awaitable[Scalar]], *,
+                         retries: int = ..., backoff: Backoff = ...,
+                         timeout: Duration | None = ...) -> Scalar: ...
+
+    @overload
+    async def step_async(self, name: str, function: Callable[[], object], *, returns: object = ...,
+                         retries: int = ..., backoff: Backoff = ...,
+                         timeout: Duration | None = ...) -> Any: ...
+
+    async def step_async(self, name: str, function: Callable[[], Any], *, returns: object = None,
+                         retries: int = 0, backoff: Backoff = _STEP_BACKOFF,
+                         timeout: Duration | None = None) -> Any:
+        options = _step_options(retries, backoff, timeout)
+        return await self._tracked().step(name, function, options, returns)
+
+    @overload
+    def invoke(self, name: str, call: Call[Awaitable[T]], timeout: Duration | None = ..., *,
+               cancel_on_timeout: bool = ...) -> T: ...
+
+    @overload
+    def invoke(self, name: str, call: Call[T], timeout: Duration | None = ..., *,
+               cancel_on_timeout: bool = ...) -> T: ...
+
+    def invoke(self, name: str, call: Call[Any], timeout: Duration | None = None, *,
+               cancel_on_timeout: bool = False) -> Any:
+        """Runs a task as a child, and returns its result or raises a copy of its error.
+
+        Raises ChildFailedError if the child has ended in another way, such as a cancellation.
+
+        cancel_on_timeout: StepTimeoutError is raised only when the child has been cancelled and has
+            stopped. If it completes instead, its result is returned.
+        """
+        return blocking(self.invoke_async(name, call, timeout, cancel_on_timeout=cancel_on_timeout))
+
+    @overload
+    async def invoke_async(self, name: str, call: Call[Awaitable[T]],
+                           timeout: Duration | None = ..., *, cancel_on_timeout: bool = ...) -> T:
+        ...
+
+    @overload
+    async def invoke_async(self, name: str, call: Call[T], timeout: Duration | None = ..., *,
+                           cancel_on_timeout: bool = ...) -> T: ...
+
+    async def invoke_async(self, name: str, call: Call[Any], timeout: Duration | None = None, *,
+                           cancel_on_timeout: bool = False) -> Any:
+        return await self._tracked().invoke(name, call, JoinTimeout(timeout, cancel_on_timeout))
+
+    def children(
+        self, name: str, calls: Calls | Callable[[], Calls], timeout: Duration | None = None, *,
+        cancel_on_timeout: bool = False,
+    ) -> Children:
+        """Creates a job for each `task.call(...)` once, and suspends until all have finished.
+
+        A function that returns the calls is not called again once its list is stored.
+        """
+        return blocking(
+            self.children_async(name, calls, timeout, cancel_on_timeout=cancel_on_timeout))
+
+    async def children_async(
+        self, name: str, calls: Calls | Callable[[], Calls | Awaitable[Calls]],
+        timeout: Duration | None = None, *, cancel_on_timeout: bool = False,
+    ) -> Children:
+        return await self._tracked().children(name, calls, JoinTimeout(timeout, cancel_on_timeout))
+
+    def race(self, name: str, branches: Mapping[str, Callable[[], object]]) -> Winner:
+        """Returns the name and value of the first function to return, or raises the first error.
+
+        The others take no further message and start no further step.
+        """
+        return blocking(self.race_async(name, branches))
+
+    async def race_async(self, name: str, branches: Mapping[str, Callable[[], object]]) -> Winner:
+        return await self._tracked().race(name, branches)
+
+    def progress(self, value: object, *, wait: bool = False) -> None:
+        """Overwrites the `progress` in the job's status. The worker writes it in the background.
+
+        wait: Returns only when the broker has stored the value, and raises if the write fails.
+        """
+        blocking(self._tracked().progress(value, wait))
+
+    async def progress_async(self, value: object, *, wait: bool = False) -> None:
+        await self._tracked().progress(value, wait)
+
+    def wait_for(self, name: str, timeout: Duration = MAX_WAIT) -> Any:
+        """Suspends until `JobHandle.signal`, and returns its value. Raises StepTimeoutError."""
+        return blocking(self.wait_for_async(name, timeout))
+
+    async def wait_for_async(self, name: str, timeout: Duration = MAX_WAIT) -> Any:
+        return (await self.wait_for_any_async(name, [name], timeout)).value
+
+    def wait_for_any(
+        self, name: str, signals: Collection[str], timeout: Duration = MAX_WAIT
+    ) -> Signal:
+        """Like `wait_for`, for the first of several signals."""
+        return blocking(self.wait_for_any_async(name, signals, timeout))
+
+    async def wait_for_any_async(
+        self, name: str, signals: Collection[str], timeout: Duration = MAX_WAIT
+    ) -> Signal:
+        if isinstance(signals, str):
+            raise StepError(f"the signals of {name} must be a list of names, not a string")
+        entry = await self._tracked().wait(name, list(signals), timeout, False)
+        return Signal(entry.get("signal") or name, entry["value"])
+
+    def receive(
+        self, name: str, topic: str | Collection[str], timeout: Duration = MAX_WAIT
+    ) -> ReceivedMessage:
+        """Waits for the oldest unread message of `JobHandle.send`, of one topic or several.
+
+        Raises StepTimeoutError.
+        """
+        return blocking(self.receive_async(name, topic, timeout))
+
+    async def receive_async(
+        self, name: str, topic: str | Collection[str], timeout: Duration = MAX_WAIT
+    ) -> ReceivedMessage:
+        topics = [topic] if isinstance(topic, str) else list(topic)
+        entry = await self._tracked().receive(name, topics, timeout)
+        return ReceivedMessage(entry["topic"], entry["value"])
+
+    def sleep(self, name: str, duration: Duration) -> None:
+        """Suspends the job for up to ten years. A signal of this name ends the sleep early."""
+        blocking(self.sleep_async(name, duration))
+
+    async def sleep_async(self, name: str, duration: Duration) -> None:
+        await self._tracked().wait(name, [name], duration, True)
+
+    def sleep_until(self, name: str, time: Time) -> None:
+        """Like `sleep`, until a time with a zone. A time in the past means now."""
+        blocking(self.sleep_until_async(name, time))
+
+    async def sleep_until_async(self, name: str, time: Time) -> None:
+        await self._tracked().wait(name, [name], time, True)
+
+    def _tracked(self) -> Steps:
+        if self._is_in_batch or self.batch:
+            raise StepError("a batch handler cannot have steps or report progress")
+        if self._attempt is None:
+            raise StepError("only a tracked job can have steps; declare its task with app.workflow")
+        if steps := self._steps:
+            return steps
+        first: Steps = vars(self).setdefault("_used_steps", Steps(self, self._attempt))
+        self._attempt.on_change = first.replay.changed
+        return first
+
+    def _count(self, handler: "Handler", failures: int, deliveries: int) -> None:
+        """Applies the retry limits to what the job has used of them."""
+        settings, self.failures = self._settings, failures
+        self.last_attempt = handler.retries is not None and failures >= handler.retries
+        if handler.retries is None or not takes_retry_limit(settings.is_current):
+            self.last_attempt |= (failures >= settings.retry_limit
+                                  or 0 < settings.max_deliveries <= deliveries)
+
+    def _stop(self, reason: Interruption) -> None:
+        """Lets a workflow's running steps finish. Any thread may call this and `_interrupt`."""
+        if self.stopping is None or reason == "cancelled":
+            self.stopping = reason
+        for job in self.batch:
+            job._stop(reason)
+        if self._attempt and self._attempt.handler.rules.finishes_steps:
+            self._attempt.enter("stopping")
+            if reason != "shutdown" and not (self._steps and self._steps.replay.operations):
+                self._interrupt(reason)
+
+    def _interrupt(self, interruption: Interruption) -> None:
+        if self.interruption is None:
+            self.interruption = interruption
+            self.stopping = self.stopping or interruption
+            if self._attempt:
+                self._attempt.enter("halted")
+            if self._steps:
+                self._steps.functions.interrupt()
+            self._attempt_interrupted.set()
+            for job in self.batch:
+                job._interrupt(interruption)
+
+    def __str__(self) -> str:
+        task = f" (task {self.task})" if self.task else ""
+        if len(self.batch) > 1:
+            return f"a batch of {len(self.batch)} jobs of queue {self.queue}{task}"
+        return f"job {self.job_id or self.id} of queue {self.queue}{task}"
+
+
+AnyJob = TypeVar("AnyJob", bound=Job)
+
+
+def as_batch(jobs: Sequence[AnyJob]) -> AnyJob:
+    """Returns the job that stands for one call of a batch handler."""
+    call = copy(jobs[0])
+    call.batch = jobs
+    for job in jobs:
+        job._is_in_batch = True
+    return call
+
+
+CURRENT_JOB: ContextVar[Job] = ContextVar("queen_broker.job")
+
+
+def current_job() -> Job:
+    """Returns the job that the calling handler runs. Raises LookupError outside a handler."""
+    return CURRENT_JOB.get()
+
+
+def _step_options(retries: int, backoff: Backoff, timeout: Duration | None) -> StepOptions:
+    if not retries and timeout is None:
+        return _NO_OPTIONS
+    check_retries(retries, backoff)
+    if not (length := limit("timeout", timeout)):
+        raise ValueError("the timeout of a step must be positive")
+    return StepOptions(retries, backoff, length if length < math.inf else None)
+
+
+def task_name(payload: Any) -> str | None:
+    """Returns None if the payload is not a task."""
+    is_task = isinstance(payload, dict) and isinstance(payload.get("args"), dict)
+    return name if is_task and isinstance(name := payload.get("task"), str) else None
+
+
+class DeclaredHook(NamedTuple):
+    """A failure hook."""
+
+    function: Callable[[Any], object]
+    compensates: bool
+
+
+@dataclass(frozen=True, eq=False)
+class Handler:
+    run: Callable[[Job], object]
+    is_async: bool
+    timeout: float
+    task: str | None = None
+    stores_result: bool = False
+    retries: int | None = None
+    backoff: Backoff | None = None
+    expires: float | None = None
+    group: str | None = None
+    is_workflow: bool = False
+    interruptible: bool = False
+    saves_failures: bool = True
+    is_hook: bool = False
+    at_most_once: bool = False
+    mistakes: Mistakes | None = None
+    decode: Callable[[Any], Any] = dict
+    """Converts a task's arguments."""
+    find_job: Callable[[str, str], object] | None = None
+    """Returns the handle for a queue and a job id."""
+    retry_on: tuple[type, ...] = (BaseException,)
+    no_retry_on: tuple[type, ...] = ()
+    on_failure: list[DeclaredHook] = field(default_factory=list)
+    batch: Batch | None = None
+    guesses_races: bool = True
+    resume_priority: int = 0
+
+    def __post_init__(self) -> None:
+        check_priority(self.resume_priority)
+        if not isinstance(self.batch, Batch | None):
+            raise TypeError(f"batch must be a Batch, such as Batch(100), not {self.batch!r}")
+        if self.batch and self.at_most_once:
+            raise ValueError("a task with at_most_once cannot have a batch, because the jobs of a "
+                             "batch that fails run again")
+        if not self.timeout > 0:
+            raise ValueError(f"timeout must be positive, not {self.timeout}")
+        check_retries(self.retries, self.backoff)
+        if self.at_most_once and (self.retries or not self.stores_result):
+            raise ValueError("a task with at_most_once must be tracked, and cannot have retries")
+        for kind in (*self.retry_on, *self.no_retry_on):
+            if not (isinstance(kind, type) and issubclass(kind, BaseException)):
+                raise TypeError(f"retry_on and no_retry_on take exception classes, not {kind!r}")
+
+    @property
+    def rules(self) -> Rules:
+        return WORKFLOW if self.is_workflow else TASK
+
+    def warn(self, text: str) -> None:
+        """Logs each text once."""
+        if self.mistakes:
+            self.mistakes.warn(f"in task {self.task}, {text}" if self.task else text)
+
+    def may_retry(self, error: BaseException) -> bool:
+        """An exception group is retried if its own class, or that of each member, allows that."""
+        retried = (*self.retry_on, StepOverrunError)
+        return isinstance(error, (Retry, ArgumentError)) or not self.forbids_retry(error) and (
+            isinstance(error, retried) or all(isinstance(each, retried) for each in leaves(error)))
+
+    def forbids_retry(self, error: BaseException) -> bool:
+        return any(isinstance(each, self.no_retry_on) for each in (error, *leaves(error)))

@@ -1,0 +1,185 @@
+"""Failure hooks. The broker enqueues a notice for each job that dies or is cancelled."""
+import inspect
+import re
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from time import time
+from typing import Any, Literal, NamedTuple
+from urllib.parse import urlencode
+
+from ..base.arguments import to_json
+from ..base.background import complete, result_of
+from ..errors import ArgumentError, Postpone, QueenError, UnknownTask, ValidationError
+from ..protocol import compat
+from ..protocol.identity import Resets, first_ids, idempotency_key
+from .job import DEFAULT_TIMEOUT, DeclaredHook, Handler, Job, task_name
+from .steps.journal import FAILURES, lacks_key
+
+SUFFIX = "$failures"
+"""Of the queue that has another's notices."""
+NO_HOOK = Handler(lambda _: None, False, DEFAULT_TIMEOUT)
+
+# About four hours. The TypeScript library has the same values.
+_RETRIES = 15
+_BACKOFF = (1, 3600)
+_PAUSES = (0.1, 2)  # seconds, while a retry is in progress or children are stopping; a guess
+
+
+class InvokedChild(NamedTuple):
+    """What has become of the child of `Job.invoke`."""
+
+    job_id: str
+    state: str
+    result: Any
+    """As JSON, if it has completed."""
+    error: str | None
+
+
+@dataclass(frozen=True)
+class FailedJob:
+    """A job that has ended as dead or cancelled."""
+
+    id: str
+    job_id: str | None
+    task: str | None
+    """The task's current name, or None if the payload was not a task."""
+    queue: str
+    args: Mapping[str, Any] = field(repr=False)
+    """As the handler would get them or, if they are not valid, as JSON."""
+    state: Literal["dead", "cancelled"]
+    cause: Literal["failed", "expired", "cancelled"]
+    error: str | None
+    error_type: str | None
+    attempts: int
+    failed_step: str | None
+    steps: Mapping[str, Any] = field(repr=False)
+    """The values of the finished steps and waits by their names, as JSON."""
+    uncertain: Sequence[str] = ()
+    """The steps that may have had their effect: they were cut off, or their value is unstorable."""
+    timed_out: Sequence[str] = ()
+    """The waits that have timed out. Their value in `steps` is None."""
+    superseded: bool = False
+    """Whether the job has been retried, or a newer job with its `job_id` may have started."""
+    _origin: str | None = field(default=None, repr=False)
+    _resets: Resets = field(default=Resets(), repr=False)
+    children: Mapping[str, InvokedChild] = field(default_factory=dict, repr=False)
+    """By the names of their steps. For a hook that compensates, all have stopped."""
+
+    def idempotency_key(self, name: str) -> str:
+        """Returns what `Job.idempotency_key` has returned in the job."""
+        return idempotency_key(self._origin, self._resets, name)
+
+    @property
+    def error_message(self) -> str | None:
+        """The first line of the error's message, without the class and traceback of `error`."""
+        if self.error is None:
+            return None
+        lines = self.error.split("\n")
+        if "Traceback (" in self.error:  # the error comes last, after its causes
+            named = re.compile(rf"[ |]*(\S+\.)?{re.escape(self.error_type or '')}(: |$)")
+            lines = list(filter(named.match, reversed(lines))) or lines[-1:]
+        return re.sub(r"^[ |]*[\w.<>]+( \[\w+\])?(: |$)", "", lines[0])
+
+
+FailureHook = Callable[[FailedJob], object]
+
+
+def route(
+    notice: Any, tasks: Mapping[str, Handler], of_app: Sequence[DeclaredHook], may_wait: bool
+) -> Handler:
+    """Returns a handler that calls the hooks. Raises UnknownTask.
+
+    may_wait: The App's hooks wait for a worker that knows the task, which may have hooks too.
+    """
+    name = task_name(notice.get("data")) if isinstance(notice, dict) else None
+    task = None if name is None else tasks.get(name)
+    hooks = [*(task.on_failure if task else ()), *of_app]
+    if (may_wait or not hooks) and not task and name is not None:
+        raise UnknownTask(name)
+    if not hooks or not isinstance(notice, dict):
+        return NO_HOOK
+    is_async = all(inspect.iscoroutinefunction(each.function) for each in hooks)
+
+    async def call(job: Job) -> Any:
+        """A plain handler leaves the async hooks to the worker's event loop."""
+        status = await _start(job, any(each.compensates for each in hooks), is_async)
+        listing = await _read(job, compat.steps_query(job._settings.features), is_async)
+        failed = replace(_to_job(notice, name, task, listing, status != "saved"),
+                         children=await _read_children(job, listing, is_async))
+        due = [each.function for each in hooks if not (each.compensates and status == "retried")]
+        later = [hook for hook in due if inspect.iscoroutinefunction(hook)]
+        results = [hook(failed) for hook in due if hook not in later]
+
+        async def finish() -> None:
+            for result in filter(inspect.isawaitable, results):  # of a plain decorator
+                await result
+            for hook in later:
+                await hook(failed)
+
+        if is_async:
+            return await finish()
+        return finish() if later or any(map(inspect.isawaitable, results)) else None
+
+    return Handler(lambda job: call(job) if is_async else complete(call(job)), is_async,
+                   DEFAULT_TIMEOUT, retries=_RETRIES, backoff=_BACKOFF, is_hook=True,
+                   mistakes=task.mistakes if task else None,
+                   guesses_races=all(each.guesses_races for each in tasks.values()))
+
+
+async def _start(job: Job, compensates: bool, is_async: bool) -> str:
+    """Reports the start of the hooks to the broker. Returns "saved", "superseded" or "retried"."""
+    job_id = job.payload.get("jobId")
+    is_recorded = compensates or compat.records_hooks(job._settings.features)
+    if not (job_id and job._attempt and is_recorded):
+        return "saved"
+    write = to_json({"op": "hook", "name": job_id, "compensates": compensates})
+    response = await result_of(job._attempt.link(job, "write", write), is_async)
+    if (status := response["status"]) == "again":
+        age = time() - job.enqueued_at.timestamp()
+        raise Postpone(min(max(age / 4, _PAUSES[0]), _PAUSES[1]))
+    if status not in ("saved", "superseded", "retried"):
+        raise QueenError(f"cannot start the failure hooks: {response.get('error', status)}")
+    return str(status)
+
+
+async def _read_children(job: Job, listing: Any, is_async: bool) -> dict[str, InvokedChild]:
+    if not compat.lists_children_for_hooks(job._settings.features):
+        return {}
+    children = {}
+    for name in (each["name"] for each in listing.get("children", ()) if each["created"] == 1):
+        page = await _read(job, f"children?{urlencode({'name': name})}", is_async)
+        for child in page.get("children", ()):
+            result = child.get("result") if child["state"] == "completed" else None
+            children[name] = InvokedChild(
+                child["jobId"], child["state"] or "removed", result, child.get("error"))
+    return children
+
+
+async def _read(job: Job, query: str, is_async: bool) -> Any:
+    if not (job.payload.get("uid") and job._attempt):
+        return {}
+    listing = await result_of(job._attempt.link(job, "notice", query), is_async)
+    if lacks_key(listing):
+        job._tracked().journal.wait_for_key()
+    if "children" not in listing and not listing.get("notFound"):
+        raise QueenError(f"cannot read the job's steps: {listing.get('error', listing['status'])}")
+    return listing
+
+
+def _to_job(
+    notice: Any, name: str | None, task: Handler | None, listing: Any, superseded: bool
+) -> FailedJob:
+    steps = {each["name"]: each["value"] for each in listing.get("steps", ())
+             if each["kind"] not in (*FAILURES, "unstorable")}
+    chosen_id, origin = first_ids(notice)
+    args = {} if name is None else notice["data"]["args"]
+    with suppress(ArgumentError, ValidationError):
+        args = task.decode(args) if task else args
+    get = notice.get
+    has_expired = get("errorType") == "Expired" and get("state") == "dead"
+    return FailedJob(chosen_id, get("jobId"), task.task if task else name, get("queue"),
+                     args, get("state"), "expired" if has_expired else get("cause"), get("error"),
+                     get("errorType"), get("attempts") or 0, get("failedStep"), steps,
+                     listing.get("uncertain", []), listing.get("timedOut", []), superseded, origin,
+                     Resets.of(listing))

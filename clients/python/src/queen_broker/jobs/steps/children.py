@@ -1,0 +1,114 @@
+"""Creates the children of a step, and reports how they have finished."""
+import uuid
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import Any, Literal
+
+from ...base.arguments import to_json
+from ...base.background import blocking, running_loop
+from ...errors import ChildFailedError, StepError
+from ...protocol.message import Call
+from .failures import rebuild
+from .journal import Journal
+
+COUNTS = ("total", "completed", "dead", "cancelled", "removed")
+_MAX_CHILDREN = 1000  # in a request; the broker's limit
+_MAX_BYTES = 2**20  # of a request; a guess
+
+
+@dataclass(frozen=True)
+class ChildOutcome:
+    """How a child had finished when its parent continued."""
+
+    index: int
+    queue: str | None
+    """None if the queue has been deleted."""
+    job_id: str
+    state: Literal["completed", "dead", "cancelled", "removed"]
+    result: Any
+    """As JSON."""
+    error: str | None
+
+
+@dataclass(frozen=True)
+class Children:
+    """The number of children that have finished in each way."""
+
+    total: int
+    completed: int
+    dead: int
+    cancelled: int
+    removed: int
+    _read: Callable[[int], Awaitable[Any]] = field(repr=False, compare=False)
+
+    @property
+    def failed(self) -> int:
+        """Those that have not completed."""
+        return self.total - self.completed
+
+    def outcomes(self) -> Iterator[ChildOutcome]:
+        """Yields the outcomes in the order of the calls, and reads them page by page."""
+        after: int | None = -1
+        while after is not None:
+            page, after = blocking(self._page(after))
+            yield from page
+
+    async def outcomes_async(self) -> AsyncIterator[ChildOutcome]:
+        after: int | None = -1
+        while after is not None:
+            page, after = await self._page(after)
+            for each in page:
+                yield each
+
+    async def _page(self, after: int) -> tuple[list[ChildOutcome], int | None]:
+        page = await self._read(after)
+        return [ChildOutcome(each["index"], each["queue"], each["jobId"], each["outcome"],
+                             each.get("result"), each.get("error"))
+                for each in page["children"]], page["next"]
+
+
+def to_error(name: str, child: ChildOutcome) -> BaseException | None:
+    """Returns the error that `invoke` raises, if any."""
+    if child.state == "completed":
+        return None
+    if isinstance(child.result, dict) and "classes" in child.result:
+        return rebuild(child.result)
+    text = f"the child {child.job_id} of step {name} is {child.state}"
+    return ChildFailedError(f"{text}: {child.error}" if child.error else text, child.state)
+
+
+async def create(
+    journal: Journal, join: dict[str, Any], given: Iterable[Call[Any]], encrypted: bool,
+    priority: int,
+) -> int:
+    """Stores the list, unless another has won. Returns its length."""
+    name, calls = join["name"], list(given)
+    if not all(isinstance(each, Call) for each in calls):
+        raise StepError("a child must be the result of a task's method call")
+    # With the older request, the broker says where an earlier attempt has ended.
+    as_list = journal.dialect.stores("join") and name not in journal.older_lists
+    list_id = str(uuid.uuid4()) if as_list else None
+
+    async def send(first: int, items: list[str]) -> int:
+        fields = {"list": list_id, "last": first + len(items) == len(calls)} if list_id else {}
+        head = to_json(join | {"first": first} | fields)[:-1]
+        request = journal.send("create", f'{head},"items":[{",".join(items)}]}}')
+        try:
+            response = await journal.response(request)
+        except StepError:
+            if not request.result().get("tooLarge") or not (half := len(items) // 2):
+                raise
+            return max(await send(first, items[:half]), await send(first + half, items[half:]))
+        is_over = response.get("status") in ("exists", "cancelled")
+        return len(calls) if is_over else int(response["created"])
+
+    created = await send(0, []) if list_id and not calls else 0
+    while created < len(calls):
+        items, size = [], 0
+        for call in calls[created:created + _MAX_CHILDREN]:
+            message = await call.encode(bool(running_loop()), encrypted, call.is_invoked, priority)
+            items.append(message.json)
+            if (size := size + message.size) > _MAX_BYTES:
+                break
+        created = await send(created, items)
+    return len(calls)

@@ -1,0 +1,138 @@
+"""Stores the error of a step as JSON, and rebuilds it from the classes that are loaded."""
+import inspect
+import math
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import Any, NoReturn
+
+from ...errors import describe, members
+
+_MAX_TEXT = 10_000  # characters; a guess
+_MAX_MEMBERS = 20  # of an exception group; a guess
+_MAX_DROPPED = 50  # names; a guess
+# Where requests, httpx and botocore keep the status. Headers, URLs and bodies can hold credentials.
+_RESPONSE_ATTRIBUTES = ("status_code", "status", "reason", "reason_phrase", "ok")
+_RESPONSE_KEYS = {"Error": ("Code", "Message"), "ResponseMetadata": ("HTTPStatusCode", "RequestId")}
+_URL = re.compile(r"(https?://)(?:[^\s/?]*@)?([^\s?'\"]*)(?:\?[^\s'\"]*)?")
+
+
+class _Response:
+    """What is left of an error's `response`."""
+
+    def __init__(self, attributes: dict[str, Any]) -> None:
+        vars(self).update(attributes)
+
+    def __getattr__(self, name: str) -> NoReturn:
+        raise AttributeError(advice_on_dropped(f"response.{name}"))
+
+    def __bool__(self) -> bool:
+        return bool(vars(self).get("ok", True))  # as in requests
+
+
+class _ResponseKeys(dict[str, Any]):
+    def __missing__(self, key: str) -> NoReturn:
+        raise KeyError(advice_on_dropped(f"key {key} in its response"))
+
+
+def advice_on_dropped(name: str) -> str:
+    return (f"the saved error of a step has no {name}; catch the error inside the step, and return "
+            "or raise what the handler needs")
+
+
+def to_failure(error: BaseException) -> dict[str, Any]:
+    classes = [each for each in type(error).__mro__ if issubclass(each, BaseException)]
+    # A slot such as OSError.filename changes the message once it is set, even to None.
+    slots = {name: value for each in classes for name, slot in vars(each).items()
+             if inspect.ismemberdescriptor(slot) and not name.startswith("__")
+             and (value := getattr(error, name, None)) is not None}
+    values = {**slots, **vars(error)}
+    attributes = _scalars(values) | {name: None for name in values if values[name] is None}
+    details = {} if "response" in attributes else _to_details(values.get("response"))
+    to_text = _without_credentials if details else _scalar
+    return {
+        "classes": [each.__name__ for each in classes],
+        "modules": [each.__module__ for each in classes],
+        "message": to_text(describe(error, default="")),
+        "args": [to_text(each) for each in error.args],
+        "attributes": attributes,
+        "details": details,
+        "dropped": [name for name in values if name not in attributes][:_MAX_DROPPED],
+        "errors": [to_failure(each) for each in members(error)[:_MAX_MEMBERS]],
+    }
+
+
+def _without_credentials(value: object) -> object:
+    """The message of a failed request has its URL, which loses its user, password and query."""
+    value = _scalar(value)
+    return _URL.sub(r"\1\2", value) if isinstance(value, str) else value
+
+
+def _to_details(response: Any) -> dict[str, Any]:
+    with suppress(Exception):  # it is not the response of a request
+        if isinstance(response, dict):
+            keys = {part: _scalars({name: response[part].get(name) for name in names})
+                    for part, names in _RESPONSE_KEYS.items() if part in response}
+            return {"response": {"keys": keys}} if keys else {}
+        if found := _scalars({each: getattr(response, each, None)
+                              for each in _RESPONSE_ATTRIBUTES}):
+            return {"response": {"attributes": found}}
+    return {}
+
+
+def _from_details(stored: dict[str, Any]) -> object:
+    if "keys" in stored:
+        return _ResponseKeys({part: _ResponseKeys(each) for part, each in stored["keys"].items()})
+    return _Response(stored["attributes"])
+
+
+def rebuild(failure: dict[str, Any]) -> BaseException:
+    """Calls no constructor. A class that is not loaded is replaced by its nearest base."""
+    names, message = failure["classes"], failure["message"]
+    if "modules" not in failure:  # it comes from JavaScript, and many modules have a class Error
+        names = [*(name for name in names if name != "Error"), "Exception"]
+    errors = [rebuild(each) for each in failure.get("errors", ())]
+    loaded = list(dict.fromkeys(_subclasses(BaseException)))
+    for name, module in zip(names, failure.get("modules") or [None] * len(names)):
+        named = [each for each in loaded if each.__name__ == name]
+        # The class may have moved, and a function that defines it does so in each call.
+        bases = [each for each in named if each.__module__ == module] or named
+        with suppress(Exception):  # the class is missing, or cannot be created in this way
+            if len(bases) == 1 and name == names[0]:
+                if str(error := _create(bases[0], failure, errors)) == message:
+                    return error
+        with suppress(Exception):
+            return _create(type(names[0], (bases[-1], *bases[:-1]), {
+                "__module__": module, "__str__": lambda _: message, "_rebuilt": True,
+            }), failure, errors)
+    return Exception(message)
+
+
+def _create(kind: Any, failure: dict[str, Any], errors: list[BaseException]) -> BaseException:
+    builtin = next(each for each in kind.__mro__ if each.__module__ == "builtins")
+    error: BaseException = builtin.__new__(kind, *([failure["attributes"]["message"], errors]
+                                                   if errors else []))
+    error.args = tuple(failure.get("args", [failure["message"]]))
+    details = {name: _from_details(each) for name, each in failure.get("details", {}).items()}
+    for name, value in (failure["attributes"] | details).items():
+        with suppress(AttributeError):
+            object.__setattr__(error, name, value)
+    return error
+
+
+def _subclasses(kind: type) -> Iterator[type]:
+    yield kind
+    for each in type.__subclasses__(kind):
+        if "_rebuilt" not in vars(each):
+            yield from _subclasses(each)
+
+
+def _scalars(values: dict[str, Any]) -> dict[str, object]:
+    return {name: value for name in values if (value := _scalar(values[name])) is not None}
+
+
+def _scalar(value: object) -> object:
+    if isinstance(value, str):
+        return value[:_MAX_TEXT].encode(errors="replace").decode()
+    is_number = isinstance(value, int) or (isinstance(value, float) and math.isfinite(value))
+    return value if is_number else None

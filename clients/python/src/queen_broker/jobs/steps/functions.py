@@ -1,0 +1,215 @@
+"""Calls the function of a step, with its span and its timeout."""
+import asyncio
+import inspect
+import threading
+from collections.abc import Callable
+from typing import Any
+
+from ...base.background import running_loop
+from ...errors import StepOverrunError, Unwind, causes
+from ..tracing import step_span
+from .journal import Journal
+from .replay import Replay
+from .states import ENCLOSING, Attempt, Operation
+
+_STOP_TIME = 3  # seconds for a step to stop after its timeout, before the attempt ends; a guess
+
+
+class Detached(asyncio.CancelledError):
+    """The handler has cancelled a step whose function is now in `Replay.detached`."""
+
+
+class Functions:
+    def __init__(self, job: Any, attempt: Attempt, journal: Journal, replay: Replay) -> None:
+        self._job = job
+        self._attempt = attempt
+        self._journal = journal
+        self._replay = replay
+
+    def interrupted(self) -> threading.Event | None:
+        """Returns the event of the nearest enclosing step that has a timeout."""
+        step = self._replay.enclosing()
+        while step and not step.interrupted:
+            step = step.parent
+        return step.interrupted if step else None
+
+    def interrupt(self, within: Operation | None = None) -> None:
+        """Records running steps as cut off before they end, which they may never do.
+
+        Any thread may call this.
+        """
+        for step in list(self._replay.operations):
+            if step.state == "running" and within in (None, step, *step.ancestors()):
+                self._journal.record_cut_off(step)
+                if step.interrupted:
+                    step.interrupted.set()
+
+    async def call(
+        self, step: Operation, function: Callable[[], Any], timeout: float | None = None,
+        will_retry: bool = False,
+    ) -> Any:
+        """Returns the function's value, or leaves its failure in the operation."""
+        step.error = step.timeout_error = step.inner = value = None
+        step.move("running")
+        timer = None if timeout is None else _Timer(self, step, timeout)
+        token = ENCLOSING.set(step)
+        try:
+            try:
+                with step_span(self._job, step):
+                    value = function()
+                    if (step.task or step.sort == "fan-out") and inspect.isawaitable(value):
+                        value = await (self._await_apart(step, value, timer)
+                                       if self._runs_apart(step) else value)
+            except Exception as error:
+                step.error = step.timeout_error or error
+                if step.error is not error:
+                    step.error.__cause__ = error
+            if step.inner and step.error and (will_retry or step.timeout_error):
+                await self._join(step, step.error)
+        except Detached:
+            raise
+        except BaseException:
+            self.cut_off(step)
+            raise
+        finally:
+            ENCLOSING.reset(token)
+            if timer:
+                timer.cancel_after(self._replay.detached.get(step))
+        self.leave(step)
+        return value
+
+    def leave(self, step: Operation) -> None:
+        """Follows the function. Raises if the attempt has ended in it, whatever it has caught."""
+        if step.inner:
+            self._journal.drop_failures_in(step)
+            if any(each.state == "stopped" and not each.has_lost for each in step.inner):
+                self.cut_off(step)
+                raise Unwind(f"the attempt ends in step {step.name}")
+        if step.error and self._job.interruption:
+            self._journal.record_cut_off(step)
+        step.move("active")
+
+    def cut_off(self, step: Operation) -> None:
+        if not self._attempt.suspension:  # the step of a task may wait
+            self._journal.record_cut_off(step)
+        step.move("active")
+
+    def time_out(self, step: Operation, error: Exception) -> None:
+        step.timeout_error = error
+        self.interrupt(step)
+        self._replay.changed()
+
+    def give_up(self, step: Operation) -> None:
+        self._attempt.link(self._job, "overrun", f"{step.timeout_error}, and has not stopped")
+
+    async def _join(self, step: Operation, error: BaseException) -> None:
+        """No retry or fallback may run beside the steps that the function has left behind.
+
+        A branch may still go on from a failure that it has caught, which must then be saved.
+        """
+        chain = set(map(id, causes(error, implicit=True)))
+        fatal = {each.name for each in step.inner or () if id(each.error) in chain}
+        self._journal.drop_failures_in(step, None if step.timeout_error else fatal)
+        await self._replay.join(step)
+
+    def _runs_apart(self, step: Operation) -> bool:
+        """Whether a timeout or a sibling may cancel the function. Another task is expensive."""
+        return step.task is not None and step.sort == "step" and bool(
+            step.interrupted or self.interrupted()
+            or self._attempt.handler.rules.finishes_steps and step.task is not self._attempt.task)
+
+    async def _await_apart(self, step: Operation, awaitable: Any, timer: "_Timer | None") -> Any:
+        """Runs the function in a task of its own, and decides what a cancellation does to it."""
+        function, replay, is_cancelled = asyncio.ensure_future(awaitable), self._replay, False
+        if timer:
+            timer.function = function
+        while not function.done():
+            try:
+                await asyncio.wait([function])
+            except asyncio.CancelledError:
+                is_cancelled = True
+                if step.overrun and not self._job.interruption:
+                    _cancel_after_threads(function)
+                elif self._may_detach():
+                    replay.detached[step] = function
+                    raise Detached from None
+                elif not function.cancel():
+                    replay.cancelled_late.add(step.task)
+        if function.cancelled() and step.timeout_error and not is_cancelled:
+            raise step.timeout_error
+        try:
+            return function.result()
+        finally:
+            del function  # its error would form a cycle with this frame
+
+    def _may_detach(self) -> bool:
+        """A TaskGroup cancels the siblings of a failed step. If the handler then fails, they must
+        finish, or its retry would repeat them."""
+        return bool(self._attempt.handler.rules.finishes_steps and self._replay.reacting_to
+                    and self._attempt.phase not in ("halted", "closed"))
+
+
+class _Timer:
+    """The timeout of one call. It interrupts the function, and later ends the attempt."""
+
+    def __init__(self, functions: Functions, step: Operation, seconds: float) -> None:
+        self.function: asyncio.Future[Any] | None = None
+        self._functions = functions
+        self._step = step
+        self._seconds = seconds
+        self._lock = threading.Lock()
+        self._pending: asyncio.TimerHandle | threading.Timer | None
+        step.interrupted = threading.Event()
+        with self._lock:
+            self._pending = self._after(seconds, self._expire)
+
+    def cancel_after(self, function: asyncio.Future[Any] | None) -> None:
+        if function:
+            return function.add_done_callback(lambda _: self.cancel_after(None))
+        with self._lock:
+            if self._pending:
+                self._pending.cancel()
+            self._pending = self.function = None
+
+    def _after(
+        self, seconds: float, action: Callable[[], None]
+    ) -> asyncio.TimerHandle | threading.Timer:
+        def run() -> None:
+            with self._lock:
+                if self._pending:
+                    action()
+
+        if loop := running_loop():
+            return loop.call_later(seconds, run)
+        timer = threading.Timer(seconds, run)
+        timer.daemon = True
+        timer.start()
+        return timer
+
+    def _expire(self) -> None:
+        step = self._step
+        self._functions.time_out(
+            step, StepOverrunError(f"step {step.name} timed out after {self._seconds:g} s"))
+        if self.function:
+            _cancel_after_threads(self.function)
+        self._pending = self._after(_STOP_TIME, lambda: self._functions.give_up(step))
+
+
+def _cancel_after_threads(function: asyncio.Future[Any]) -> None:
+    """Cancelling `to_thread` would leave its thread running, and lose its value."""
+    if thread := _awaited_thread(function):
+        thread.add_done_callback(lambda _: _cancel_after_threads(function))
+    else:
+        function.cancel()
+
+
+def _awaited_thread(future: Any) -> asyncio.Future[Any] | None:
+    """Only the private attributes of tasks and of `gather` show what they wait for."""
+    if future is None or future.done():
+        return None
+    if any(getattr(callback, "__qualname__", "").startswith("_chain_future")
+           for callback, _ in getattr(future, "_callbacks", None) or ()):
+        found: asyncio.Future[Any] = future
+        return found
+    awaited = [getattr(future, "_fut_waiter", None), *getattr(future, "_children", ())]
+    return next(filter(None, map(_awaited_thread, awaited)), None)

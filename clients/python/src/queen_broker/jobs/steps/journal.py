@@ -1,0 +1,230 @@
+"""What the broker has stored of a job's steps, and the requests that add to it."""
+import asyncio
+import json
+import math
+import threading
+from collections.abc import Callable
+from concurrent.futures import Future
+from typing import Any, NoReturn
+
+from ...base.arguments import to_json
+from ...base.background import Mailbox, running_loop
+from ...errors import QueenError, StepError, Unwind
+from ...protocol.compat import StepDialect
+from ...protocol.identity import Resets
+from .states import Attempt, Halt, Operation
+
+MAX_NAMES = 1000  # of a job; the broker's limit
+FAILURES = ("failure", "abandoned")
+
+
+class Journal:
+    """An entry is a finished step as the broker lists it."""
+
+    def __init__(self, job: Any, attempt: Attempt) -> None:
+        self.dialect = StepDialect(job._settings.features)
+        self.unreached: dict[str, Any] = {}
+        """The entries that the handler has not reached, by name."""
+        self.pending: dict[str, Any] = {}
+        self.ahead: set[str] = set()
+        """What a workflow has yet to replay. Until that is empty, its progress is old."""
+        self.signals: set[str] = set()
+        self.names: set[str] = set()
+        self.older_lists: set[str] = set()
+        """The fan-outs that began with the older request, whose children start at once."""
+        self.unsaved: list[Any] = []
+        """The failures and abandoned steps that the handler has seen, as entries."""
+        self.requests: set[Future[Any]] = set()
+        self.on_response: Callable[[], None] = lambda: None
+        self._job = job
+        self._attempt = attempt
+        self._handler = attempt.handler
+        self._cut_off: set[str] = set()
+        self._cutting_off = threading.RLock()
+        self._mailboxes: dict[object, Mailbox] = {}
+        self._seen = self._highest = 0
+
+    @property
+    def may_suspend(self) -> bool:
+        """For a back-off."""
+        return self.dialect.stores("attempt") and not self._job._settings.ordered
+
+    async def load(self) -> None:
+        listing = await self.request("read", self.dialect.listing_path)
+        self._job._resets = Resets.of(listing)
+        if listing.get("holderCancelled"):
+            self._interrupt("cancelled")
+        self.dialect.learn(listing)
+        self.unreached = {each["name"]: {"seq": None, **each} for each in listing["steps"]}
+        for each in () if self._handler.saves_failures else listing["steps"]:
+            if each["kind"] in FAILURES:  # it was saved before the task had that option
+                await self.report_failure(each["name"], forget=True)
+                del self.unreached[each["name"]]
+        self.pending = {each["name"]: each for each in listing.get("pending", ())}
+        self.signals = {*(each["name"] for each in listing.get("signals", ())),
+                        *(each.get("signal") for each in listing["steps"])}
+        self.names = {*self.unreached, *self.pending}
+        self.older_lists = {each["name"] for each in listing["children"]} - self.names
+        self._highest = max((each.get("seq") or 0 for each in listing["steps"]), default=0)
+        if self._handler.rules.resumes:
+            self.ahead = {name for name, each in (self.unreached | self.pending).items()
+                          if not each.get("parent")}
+
+    def reach(self, operation: Operation) -> Any:
+        """Returns the operation's entry, if it has one."""
+        self.names.add(name := operation.name)
+        # A wait may have finished after the last attempt, but a saved step has not.
+        if operation.sort != "step" or name in self.pending:
+            self.ahead.discard(name)
+        return self.unreached.pop(name, None)
+
+    def may_finish(self, wait: Any) -> bool:
+        """Whether a poll is likely to save the job a suspension."""
+        return (wait["name"] in self.pending or wait.get("timeoutMs") == 0 or "until" in wait
+                or "topics" in wait or not self.signals.isdisjoint(wait.get("signals", ())))
+
+    def position(self, entry: Any) -> tuple[float, float]:
+        """A failure is saved later than it is seen, so its value has its place in the order."""
+        if entry["kind"] not in FAILURES:
+            return entry.get("seq") or 0, 0
+        return entry["value"].get("after", self._highest), entry.get("seq") or math.inf
+
+    def note_seen(self, entry: Any) -> None:
+        if entry["kind"] not in FAILURES:
+            self._seen = max(self._seen, entry.get("seq") or 0)
+        elif "seq" not in entry and self.dialect.stores("failure") and self._handler.saves_failures:
+            entry["value"]["after"] = self._seen
+            self.unsaved.append(entry)
+
+    def drop_failures_in(self, step: Operation, only: set[str] | None = None) -> None:
+        """The step's own outcome stands for those in its function."""
+        self.unsaved = [each for each in self.unsaved if each.get("parent") != step.name
+                        or (only is not None and each["name"] not in only)]
+
+    def record_cut_off(self, step: Operation) -> None:
+        """Lists a step as uncertain for the failure hooks, until its value is saved.
+
+        Any thread may call this. The request is under way when it returns, so it precedes the ack.
+        """
+        if step.sort != "step" or not self.dialect.stores("interrupted"):
+            return
+        with self._cutting_off:
+            if step.name not in self._cut_off:
+                self._cut_off.add(step.name)
+                write = to_json({"op": "save", "kind": "interrupted", "name": step.name})
+                self.send("write", write).add_done_callback(self._answered)
+
+    def send_save(
+        self, value: str, name: str, kind: str, parent: str | None = None, **numbers: int
+    ) -> Future[Any]:
+        renews = self._handler.rules.resumes and kind != "attempt"  # or retries never end
+        fields = self.dialect.save_fields(kind, parent, numbers, renews)
+        return self.send("write", f'{{"op":"save","value":{value},"name":{to_json(name)}{fields}}}')
+
+    async def saved(self, request: Future[Any], kind: str, value: str) -> Any:
+        """Returns the entry, with the value as every attempt gets it."""
+        response = await self.response(request)
+        self._highest = max(self._highest, response.get("seq") or 0)
+        if self._handler.rules.resumes:  # the save has renewed its retries
+            self._job._count(self._handler, 0, 1)
+        return {"seq": None, **response} if "value" in response else {  # an earlier write has won
+            "kind": kind, "seq": response.get("seq"), "value": json.loads(value)}
+
+    async def save_failures(self, following: dict[str, str]) -> None:
+        """`following` names what is about to start or to wait."""
+        entries, self.unsaved = self.unsaved, []
+        requests = []
+        for entry in entries:
+            value, entry["seq"] = entry["value"], None
+            if entry.get("parent") == following.get("parent"):
+                value["next"] = following["name"]
+            fields = {key: each for key, each in entry.items() if key not in ("value", "seq")}
+            requests.append(self.send_save(to_json(value), **fields))
+        try:
+            for request in requests:
+                await self.saved(request, "failure", "null")
+        finally:
+            for request in requests:
+                request.add_done_callback(self._answered)
+
+    async def report_failure(self, name: str, forget: bool) -> None:
+        if self.dialect.stores("failure"):
+            await self.request("write", to_json({"op": "fail", "name": name, "forget": forget}))
+
+    async def poll(self, waits: list[Any]) -> tuple[dict[str, Any], dict[str, float]]:
+        """Returns the entries of the finished waits, and the milliseconds that the others have."""
+        request = self.send("write", to_json({"op": "await", "waits": waits, "suspend": False}))
+        try:
+            response = await self.response(request)
+        except StepError as error:
+            if name := request.result().get("name"):  # only this wait fails
+                return {name: {"kind": "rejected", "value": str(error)}}, {}
+            raise StepError(f"the job cannot wait for {waits[0]['name']}: {error}") from None
+        if response["status"] == "cancelled":
+            return {}, {}
+        self._highest = max([self._highest, *(each["seq"] or 0 for each in response["steps"])])
+        return ({each["name"]: each for each in response["steps"]},
+                {each["name"]: each["remainingMs"] for each in response["pending"]})
+
+    async def request(self, kind: str, text: str) -> Any:
+        return await self.response(self.send(kind, text))
+
+    def send(self, kind: str, text: str) -> Future[Any]:
+        """Follow it with `response`."""
+        self.requests.add(request := self._attempt.link(self._job, kind, text))
+        return request
+
+    async def response(self, request: Future[Any]) -> Any:
+        try:
+            if not request.done() and (loop := running_loop()):  # cheaper than asyncio.wrap_future
+                if loop not in self._mailboxes:
+                    self._mailboxes[loop] = Mailbox(loop)
+                post, waiter = self._mailboxes[loop].post, loop.create_future()
+                request.add_done_callback(lambda _: post(_wake, waiter))
+                await waiter
+            response = request.result()
+        except BaseException:  # the caller is cancelled, but the request goes on
+            request.add_done_callback(self._answered)
+            raise
+        self._answered(request)
+        if lacks_key(response):
+            self.wait_for_key()
+        status = response.get("status")
+        if status == "cancelled" and self._handler.rules.finishes_steps:
+            self._job._stop("cancelled")
+        elif status in ("lost", "unavailable", "cancelled"):
+            self._interrupt("cancelled" if status == "cancelled" else "lease_lost")
+        if status in ("rejected", "failed", "cancelled") and response.get("error"):
+            raise (QueenError if status == "failed" else StepError)(response["error"])
+        if status == "cancelled" and self._handler.interruptible:
+            self._interrupt("cancelled")
+        return response
+
+    def wait_for_key(self) -> NoReturn:
+        self._attempt.halt(Halt("undecryptable"))
+        raise Unwind(f"{self._job} waits for a decryption key")
+
+    def _interrupt(self, interruption: str) -> NoReturn:
+        self._job._interrupt(interruption)
+        raise Unwind(f"{self._job} must stop: {self._job.interruption}")
+
+    def _answered(self, request: Future[Any]) -> None:
+        self.requests.discard(request)
+        self.on_response()
+
+
+def lacks_key(response: Any) -> bool:
+    """Whether the response would hold a value that the broker cannot decrypt."""
+    return bool(response.get("code") == "undecryptable")
+
+
+def _wake(waiter: asyncio.Future[None]) -> None:
+    if not waiter.done():
+        waiter.set_result(None)
+
+
+def new_response() -> Future[Any]:
+    """A request cannot be taken back, so a cancelled handler does not cancel its response."""
+    future: Future[Any] = Future()
+    future.set_running_or_notify_cancel()
+    return future

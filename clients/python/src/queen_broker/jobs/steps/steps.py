@@ -1,0 +1,527 @@
+"""The operations of one attempt. `Job` has the public methods, and `Replay` orders them.
+
+Each operation is one coroutine for plain and async handlers. Outside an event loop it blocks
+instead of suspending, so `blocking` can run it to its end.
+"""
+import asyncio
+import inspect
+import logging
+import math
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from copy import deepcopy
+from dataclasses import replace
+from time import monotonic
+from typing import Any, NamedTuple, NoReturn
+from urllib.parse import urlencode
+
+from ...base.arguments import as_annotated, to_json, to_stored
+from ...base.background import running_loop
+from ...base.durations import Backoff, Duration, retry_delay
+from ...errors import (
+    Postpone,
+    QueenError,
+    StepError,
+    StepTimeoutError,
+    Unwind,
+    decisive,
+    describe,
+    drop_tracebacks,
+    is_permanent,
+)
+from ...protocol.message import Call, check_name
+from . import children
+from .branches import Branches
+from .failures import rebuild, to_failure
+from .functions import Detached, Functions
+from .journal import MAX_NAMES, Journal
+from .races import Race, Winner
+from .replay import Replay
+from .rules import Rules
+from .states import Attempt, Halt, Operation, Sort
+from .waits import to_wait
+
+log = logging.getLogger(__name__)
+
+_MARGIN = 2  # seconds by which a replay may be late in cancelling an abandoned step; a guess
+_KINDS = {"step": ("step", "unstorable"), "wait": ("signal", "timeout"),
+          "receive": ("message", "timeout"), "fan-out": ("children", "timeout")}
+_NO_CHILDREN = dict.fromkeys(children.COUNTS, 0)
+# Handlers catch it as either class. Its name is the job's error type, which hooks and metrics show.
+_InvalidWait = type("StepError", (StepError, ValueError), {})
+
+
+class StepOptions(NamedTuple):
+    retries: int = 0
+    backoff: Backoff = (1, 60)
+    timeout: float | None = None
+
+
+class JoinTimeout(NamedTuple):
+    length: Duration | None
+    cancels: bool
+
+
+class Steps:
+    def __init__(self, job: Any, attempt: Attempt) -> None:
+        self._job = job
+        self._attempt = attempt
+        self._rules: Rules = attempt.handler.rules
+        self._raised: BaseException | None = None
+        self.journal = Journal(job, attempt)
+        self.replay = Replay(job, attempt, self.journal)
+        self.functions = Functions(job, attempt, self.journal, self.replay)
+        self.branches = Branches(job, self.journal, self._rules)
+
+    def free_frames(self) -> None:
+        """Follows the attempt. An asyncio task has its own reference to its error's traceback."""
+        for error in (self._raised, *self.branches.child_errors.values()):
+            drop_tracebacks(error)
+        for operation in list(self.branches.reached.values()):
+            drop_tracebacks(operation.error)
+            if operation not in self.replay.operations:
+                operation.task = None
+
+    async def end(self, error: BaseException | None) -> BaseException | None:
+        """Follows the handler. Returns the error with which the attempt ends."""
+        self._raised = error
+        job, attempt, branches = self._job, self._attempt, self.branches
+        # A task may catch the error of a halt and return, unless it has tried another step.
+        catches = self._rules.catches_halts
+        halt = attempt.halted if error or not catches or attempt.phase == "closed" else None
+        await self._drain(error)
+        if not catches and attempt.halted and isinstance(attempt.halted.error, StepError):
+            halt = attempt.halted  # of a step that was running
+        if attempt.lacks_key or attempt.suspension:
+            return None
+        if job.interruption:
+            if job.interruption == "timeout" and branches.ended_at:
+                await branches.report(branches.ended_at)
+            return error or (Unwind() if attempt.phase == "closed" else None)
+        error = (halt.error if halt else None) or error or branches.deviation()
+        if error:
+            branches.explain(error)
+            await branches.record_failure(error)
+        if not error or branches.is_final or job.last_attempt or is_permanent(error):
+            branches.warn_of_unreached()
+        return error
+
+    async def step(
+        self, name: str, function: Callable[[], Any], options: StepOptions, returns: Any
+    ) -> Any:
+        with self._operation(name, "step") as operation:
+            if not operation.entry:
+                await self._run(operation, function, options)
+            elif operation.entry["kind"] == "unstorable":
+                await self._halt(operation, _unstorable(name, operation.entry["value"]["message"]))
+            return as_annotated(function, returns, (await self._result(operation))["value"])
+
+    async def wait(self, name: str, signals: list[str], until: Any, is_sleep: bool) -> Any:
+        """Returns the entry. `until` is a datetime or a duration."""
+        with self._operation(name, "wait") as operation:
+            await self._wait(operation, signals, until, {"sleep": True} if is_sleep else {})
+            return await self._result(operation, None if is_sleep else (
+                f"the signal {' or '.join(signals)} has not arrived in time"))
+
+    async def receive(self, name: str, topics: list[str], timeout: Duration) -> Any:
+        """Returns the entry."""
+        with self._operation(name, "receive") as operation:
+            if guesser := self.replay.guesser:
+                guesser.add(operation, topics)
+            await self._wait(operation, topics, timeout, {})
+            return await self._result(
+                operation, f"no message of the topic {' or '.join(topics)} has arrived in time")
+
+    async def race(self, name: str, branches: Mapping[str, Callable[[], object]]) -> Winner:
+        if not (isinstance(branches, Mapping) and branches and all(
+                isinstance(key, str) and callable(each) for key, each in branches.items())):
+            raise StepError(f"the race {name} needs a dictionary of names and functions")
+        saved = self.journal.unreached.get(name, {}).get("value")
+        if saved not in (None, *branches):
+            raise StepError(f"the race {name} no longer has its saved winner {saved}")
+        winner = await Race(self.replay, self._attempt, branches, saved).run()
+        await self.step(name, lambda: winner.name, StepOptions(), None)
+        return winner
+
+    async def invoke(self, name: str, call: Call[Any], timeout: JoinTimeout) -> Any:
+        if isinstance(call, Call):  # or else `children` rejects it
+            call = replace(call, is_invoked=True)
+        outcomes, _ = await (await self.children(name, [call], timeout))._page(-1)
+        if len(outcomes) != 1:
+            raise StepError(f"{name} invokes one child now, but is saved as a fan-out")
+        if error := children.to_error(name, outcomes[0]):
+            self.branches.child_errors[name] = error
+            self.branches.ended_at = name
+            raise error
+        return call.decode(outcomes[0].result)
+
+    async def children(self, name: str, calls: Any, timeout: JoinTimeout) -> children.Children:
+        with self._operation(name, "fan-out") as operation:
+            if not operation.entry and name not in self.journal.pending:
+                await self._create(operation, calls, timeout)
+            elif not operation.entry:
+                await self._start_wait(operation)
+            if not operation.entry:
+                await self._await(operation, {**operation.names, "join": True})
+            entry = await self._result(
+                operation, f"the children of step {name} have not finished in time")
+        total, completed, dead, cancelled, removed = map(entry["value"].get, children.COUNTS)
+        path = f"children?{urlencode({'name': name, 'limit': 100})}&after="
+        return children.Children(total, completed, dead, cancelled, removed,
+                                 lambda after: self._request("read", f"{path}{after}"))
+
+    async def progress(self, value: object, wait: bool) -> None:
+        is_in_step = self._rules.finishes_steps and self.replay.enclosing()
+        if self._job.interruption or (self._attempt.suspension and not is_in_step):
+            raise Unwind(f"{self._job} must stop")
+        try:
+            text = f'{{"op":"progress","value":{to_stored(value)}}}'
+        except Exception as error:
+            raise StepError(f"the value of progress cannot be stored: {describe(error)}") from None
+        await self._request("write" if wait else "progress", None if self.journal.ahead else text)
+
+    async def _request(self, kind: str, text: str | None) -> Any:
+        """Without `text`, it only takes the turn that the request took in an earlier attempt."""
+        operation = self.replay.open(kind, "request")
+        try:
+            if operation.task:  # the response may be immediate
+                await asyncio.sleep(0)
+            response = text and await self.journal.request(kind, text)
+            if not operation.parent:
+                await self.replay.finish(operation)
+            return response
+        except QueenError as error:
+            # A handler that caught this would take a branch that a replay does not.
+            if kind == "read" and not (self._rules.catches_halts or operation.parent):
+                self._attempt.halt(Halt("failed", error))
+            raise
+        finally:
+            self.replay.close(operation)
+
+    async def _drain(self, error: BaseException | None) -> None:
+        job, journal, replay = self._job, self.journal, self.replay
+        operations = list(replay.operations)
+        if error:  # a step that still runs may have survived a failure in its function
+            running = {each.name for each in operations}
+            journal.unsaved = [each for each in journal.unsaved if each.get("parent") in running]
+        owes_steps = not error and any(
+            each.state == "queued" and replay.is_held_back(each) for each in operations)
+        try:
+            if not job.interruption and (
+                    error or self._rules.finishes_steps or self._attempt.suspension):
+                await replay.drain()
+            if owes_steps:
+                job._interrupt(job.stopping)
+        finally:
+            if job.interruption:
+                try:
+                    await replay.abort()
+                except asyncio.CancelledError:
+                    # The handler can end before the cancellation of its interruption arrives.
+                    await replay.abort()
+                    raise
+
+    @contextmanager
+    def _operation(self, name: str, sort: Sort) -> Iterator[Operation]:
+        operation, replay = self._reach(name, sort), self.replay
+        try:
+            if (task := operation.task) in replay.cancelled_late:
+                replay.cancelled_late.remove(task)
+                if getattr(task, "cancelling", bool)():
+                    raise asyncio.CancelledError
+            yield operation
+        except Detached:
+            raise asyncio.CancelledError from None
+        except (asyncio.CancelledError, Unwind):
+            self._cancelled(operation)
+            raise
+        finally:
+            self.journal.ahead.discard(name)
+            if operation.task is task:  # or else the task of `_detach` has taken it over
+                replay.close(operation)
+
+    def _reach(self, name: str, sort: Sort) -> Operation:
+        journal, branches = self.journal, self.branches
+        if self._rules.resumes:
+            journal.dialect.require_workflows()
+        if self._job.interruption:
+            self._attempt.enter("closed")
+            raise Unwind(f"{self._job} must stop: {self._job.interruption}")
+        try:
+            check_name("the name of a step", name)
+        except ValueError as error:
+            raise StepError(str(error)) from None
+        if name in branches.reached:
+            raise StepError(f"the step name {name} is used twice in one attempt")
+        if name not in journal.names and len(journal.names) >= MAX_NAMES:
+            raise StepError(f"a job can have at most {MAX_NAMES} steps, so {name} cannot run")
+        if entry := journal.unreached.get(name):
+            self._check_kind(entry, name, sort)
+        operation = branches.reached[name] = self.replay.open(name, sort)
+        operation.entry = journal.reach(operation)
+        if parent := operation.parent:
+            parent.inner = parent.inner or []
+            parent.inner.append(operation)
+        if entry and entry["kind"] == "abandoned":
+            operation.due = monotonic() + entry["value"]["elapsedMs"] / 1000 + _MARGIN
+        if sort in ("step", "fan-out") and not self._attempt.ended:
+            branches.ended_at = None
+        return operation
+
+    def _check_kind(self, entry: Any, name: str, sort: Sort) -> None:
+        if entry["kind"] in ("failure", "abandoned", *_KINDS[sort]):
+            return
+        if sort == "fan-out" and entry["value"] == _NO_CHILDREN:  # as an older library saves it
+            return
+        if sort == "fan-out" or self.journal.dialect.kind_of(entry):
+            raise StepError(f"{name} is a {sort} now, but is saved as a {entry['kind']}")
+
+    def _cancelled(self, operation: Operation) -> None:
+        """The end of the attempt, or else the handler, has cancelled an operation."""
+        if self._job.interruption:
+            self.branches.ended_at = operation.name
+            self._attempt.enter("closed")
+        is_wait = operation.sort in ("wait", "receive") or operation.wait
+        has_lost_race = is_wait and self.replay.reacting_to
+        if operation.has_lost or self.replay.must_stop(operation):
+            operation.stop()
+        elif not (operation.is_saved or operation.state == "saving" or has_lost_race
+                  or operation.overrun):
+            elapsed = math.ceil((monotonic() - self._attempt.began_at) * 1000)
+            operation.entry = {
+                **operation.names, "kind": "abandoned", "value": {"elapsedMs": elapsed}}
+            self.journal.note_seen(operation.entry)
+
+    async def _start(self, operation: Operation) -> None:
+        failures = len(self.branches.failed)
+        await self.replay.start(operation)
+        if failures and (error := self.branches.deviation(failures)):
+            await self._halt(operation, error)
+
+    async def _start_wait(self, operation: Operation) -> None:
+        """No handler catches the error of a wait in a step, because it might take that for a
+        timeout. A wait that the job began as a task keeps the worker instead."""
+        if operation.parent and not (
+                self._rules.waits_in_steps or operation.name in self.journal.pending):
+            await self._halt(operation, StepError(
+                f"step {operation.parent.name} cannot wait for {operation.name}, because its "
+                "function would run again; move the wait out of the step"))
+        await self._start(operation)
+
+    async def _run(
+        self, step: Operation, function: Callable[[], Any], options: StepOptions
+    ) -> None:
+        """Gives the operation its entry."""
+        record = self.journal.pending.get(step.name, {})
+        attempts = record.get("attempts") or 0
+        rest = record.get("remainingMs") if attempts else None
+        await self._start(step)
+        while True:
+            if rest is not None:
+                step.due = monotonic() + rest / 1000
+                await self.replay.pause(step, "resting")
+            if overrun := step.overrun:
+                raise overrun
+            started_at = monotonic()
+            try:
+                value = await self.functions.call(
+                    step, function, options.timeout, attempts < options.retries)
+            except Detached:
+                self._detach(step, started_at)
+                raise
+            if not (error := step.error):
+                return await self._save(step, value, started_at)
+            await self._check_failure(step, error)
+            if isinstance(postponed := decisive(error), Postpone):  # in a step of a workflow
+                rest = postponed.delay * 1000
+            elif (attempts := attempts + 1) <= options.retries and self._may_retry(error):
+                log.warning("step %s of %s failed in attempt %d: %s", step.name, self._job,
+                            attempts, describe(error), exc_info=error)
+                rest = await self._save_attempt(step, error, started_at, attempts, options.backoff)
+            else:
+                return self._fail(step, error, started_at)
+            self.branches.reset_inner(step)
+
+    async def _check_failure(self, operation: Operation, error: BaseException) -> None:
+        """Raises if the function's error is not a failure of its own."""
+        if self._job.interruption:
+            raise error if self._rules.catches_halts else Unwind()
+        if operation.overrun:
+            raise operation.overrun
+        if isinstance(postponed := decisive(error), Postpone):
+            if self._rules.catches_halts:
+                raise error
+            if operation.parent not in self.replay.operations:  # or that would run again
+                operation.due = monotonic() + postponed.delay
+                await self.replay.pause(operation, "postponed")
+
+    def _may_retry(self, error: BaseException) -> bool:
+        return not (is_permanent(decisive(error)) or self._attempt.handler.forbids_retry(error)
+                    or self.branches.saved_causes(error))
+
+    def _detach(self, step: Operation, started_at: float) -> None:
+        """Saves a cancelled step if it returns before the handler goes on without it."""
+        function = self.replay.detached[step]
+
+        async def finish() -> None:
+            try:
+                value = await function
+                self.functions.leave(step)
+                await self._save(step, value, started_at)
+            except (Exception, asyncio.CancelledError, Unwind):
+                if step.state == "running":
+                    self.functions.cut_off(step)
+                self._cancelled(step)
+            finally:
+                self.replay.detached.pop(step, None)
+
+        step.task = asyncio.create_task(finish())
+        step.task.add_done_callback(lambda _: self.replay.close(step))
+
+    async def _save(self, operation: Operation, value: object, started_at: float) -> None:
+        journal, name, parent = self.journal, operation.name, operation.parent
+        try:
+            text = to_stored(value, journal.dialect.max_value)
+        except Exception as error:
+            await self._save_unstorable(operation, describe(error), started_at)
+        request = journal.send_save(text, name, "step", parent.name if parent else None,
+                                    durationMs=_since(started_at))
+        operation.move("saving")
+        try:
+            operation.entry = await self.replay.despite_timers(
+                operation, journal.saved, request, "step", text)
+        except QueenError as error:
+            operation.move("active")
+            if isinstance(error, StepError):
+                await self._save_unstorable(operation, str(error), started_at)
+            journal.record_cut_off(operation)
+            await self._halt(operation, error)
+        operation.move("active")
+
+    async def _save_unstorable(self, step: Operation, cause: str, started_at: float) -> NoReturn:
+        """Records that the step has run."""
+        cause = cause[:500].encode(errors="replace").decode()
+        is_recorded = self.journal.dialect.stores("unstorable")
+        error = _unstorable(step.name, cause, is_recorded)
+        self._attempt.halt(Halt("failed", error))
+        if is_recorded:
+            with suppress(QueenError):
+                await self.journal.response(self.journal.send_save(
+                    to_json({"message": cause}), **_fields(step, "unstorable", started_at)))
+        await self._halt(step, error)
+
+    async def _save_attempt(
+        self, step: Operation, error: BaseException, started_at: float, attempts: int,
+        backoff: Backoff,
+    ) -> int:
+        """Returns the milliseconds for which the step must rest."""
+        rest = retry_delay(backoff, attempts - 1)
+        if self.journal.dialect.stores("attempt"):
+            request = self.journal.send_save(
+                to_json(to_failure(error)), **_fields(step, "attempt", started_at),
+                attempts=attempts, timeoutMs=rest)
+            try:
+                rest = (await self.journal.response(request)).get("remainingMs", rest)
+            except QueenError as failure:
+                await self._halt(step, failure)
+        return rest
+
+    def _fail(self, operation: Operation, error: BaseException, started_at: float) -> None:
+        value, operation.error = to_failure(error), error
+        operation.entry = {**_fields(operation, "failure", started_at), "value": value}
+        if self._rules.keeps_failures and all(
+                error is not each.error for each in self.branches.failed):
+            operation.error = rebuild(value).with_traceback(error.__traceback__)
+            operation.error.__cause__ = error.__cause__
+
+    async def _halt(self, operation: Operation, error: BaseException) -> NoReturn:
+        """An `app.task` may catch the error, but can start no further step."""
+        self._attempt.halt(Halt("failed", error))
+        operation.error = error
+        self.branches.failed.append(operation)
+        if not self._rules.catches_halts or isinstance(error, Postpone):
+            await self.replay.pause(operation, "blocked")
+        raise error
+
+    async def _create(self, operation: Operation, calls: Any, timeout: JoinTimeout) -> None:
+        """Stores the children, or else gives the operation its entry."""
+        journal = self.journal
+        with self._checking(operation):
+            head = {"name": operation.name} | journal.dialect.join_timeout(*timeout)
+
+        async def create() -> int:
+            given = calls() if callable(calls) else calls
+            if running_loop() and inspect.isawaitable(given):
+                given = await given
+            return await children.create(journal, head, given, self._job._settings.encrypted,
+                                         self._attempt.handler.resume_priority)
+
+        await self._start_wait(operation)
+        started_at = monotonic()
+        count = await self.functions.call(operation, create)
+        if error := operation.error:
+            await self._check_failure(operation, error)
+            if type(error) is QueenError:  # the list may have won
+                await self._halt(operation, error)
+            self._fail(operation, error, started_at)
+        elif not count and journal.dialect.stores("join"):
+            journal.pending[operation.name] = operation.names  # its join can finish at once
+        elif not count:
+            await self._save(operation, _NO_CHILDREN, started_at)
+
+    @contextmanager
+    def _checking(self, operation: Operation) -> Iterator[None]:
+        """Encloses the checks of a wait's arguments."""
+        try:
+            yield
+        except ValueError as error:
+            if self._rules.catches_halts:  # it may try again with another duration
+                del self.branches.reached[operation.name]
+            raise _InvalidWait(str(error)) from None
+
+    async def _wait(
+        self, operation: Operation, sources: list[str], until: Any, fields: dict[str, bool]
+    ) -> None:
+        if not operation.entry:
+            with self._checking(operation):
+                wait = to_wait(self.journal, operation, sources, until) | fields
+            await self._start_wait(operation)
+            await self._await(operation, wait)
+
+    async def _await(self, operation: Operation, wait: dict[str, Any]) -> None:
+        operation.wait = wait
+        await self.replay.wait(operation)
+        if operation.entry["kind"] == "rejected":
+            self._fail(operation, StepError(operation.entry["value"]), monotonic())
+
+    async def _result(self, operation: Operation, timeout: str | None = None) -> Any:
+        """Returns the entry in its turn, or raises its error. `timeout` is the text of one."""
+        entry, replay = operation.entry, self.replay
+        if operation.is_saved and entry["kind"] != "abandoned":
+            await replay.despite_timers(operation, replay.finish, operation)
+        else:
+            await replay.finish(operation)
+        if entry["kind"] == "failure":
+            operation.error = operation.error or rebuild(entry["value"])
+            self.branches.failed.append(operation)
+            raise operation.error
+        if entry["kind"] == "timeout" and timeout:
+            self.branches.ended_at = operation.name
+            raise StepTimeoutError(timeout)
+        if operation.parent:  # another try of that step needs it unchanged
+            return deepcopy(entry)
+        operation.entry = None
+        return entry
+
+
+def _unstorable(name: str, cause: str, is_recorded: bool = True) -> StepError:
+    advice = "; the step has run, and runs again only if the job is retried with `forget`"
+    return StepError(f"the value of step {name} cannot be stored: {cause}{advice * is_recorded}")
+
+
+def _fields(operation: Operation, kind: str, started_at: float) -> dict[str, Any]:
+    return {**operation.names, "kind": kind, "durationMs": _since(started_at)}
+
+
+def _since(started_at: float) -> int:
+    return round((monotonic() - started_at) * 1000)

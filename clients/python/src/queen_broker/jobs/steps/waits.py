@@ -1,0 +1,33 @@
+"""Describes waits to the broker."""
+from datetime import datetime
+from typing import Any
+
+from ...base.durations import Duration, Time, is_time, to_time
+from ...errors import StepError
+from ...protocol.message import check_name
+from .journal import Journal
+from .states import Operation
+
+_MAX_SOURCES = 100  # the signals or topics of a wait; the broker's limit
+
+
+def to_wait(
+    journal: Journal, operation: Operation, sources: list[str], until: Duration | Time
+) -> dict[str, Any]:
+    """`sources` are signals, or the topics of a receive. Raises StepError or ValueError."""
+    name, noun = operation.name, "topic" if operation.sort == "receive" else "signal"
+    if not 0 < len(sources) <= _MAX_SOURCES:
+        raise StepError(f"the wait {name} needs 1 to {_MAX_SOURCES} {noun}s")
+    for each in sources:
+        check_name(f"the name of a {noun}", each)
+    wait: dict[str, Any] = {**operation.names, f"{noun}s": sources}
+    journal.dialect.check_wait(wait)
+    if isinstance(until, str) and is_time(until):
+        until = to_time("the time of a sleep", until)
+    if isinstance(until, datetime):
+        if until.utcoffset() is None:
+            raise ValueError("the time of a sleep needs a time zone")
+        return wait | journal.dialect.deadline(until)
+    if name in journal.pending:  # its deadline is fixed
+        return wait
+    return wait | journal.dialect.timeout(until)

@@ -1,0 +1,146 @@
+"""Hooks that create spans, if the application has OpenTelemetry's API."""
+import logging
+import os
+from collections.abc import Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from functools import cache
+from importlib import import_module
+from types import SimpleNamespace
+from typing import TYPE_CHECKING, Any
+
+from ..errors import Postpone, decisive, describe
+from ..protocol.message import NewJob
+from .steps.states import Operation
+
+if TYPE_CHECKING:
+    from .job import Job
+
+log = logging.getLogger(__name__)
+
+_NO_SPAN = nullcontext()
+
+
+@cache
+def _api() -> Any:
+    try:
+        api = SimpleNamespace(**{name: import_module(f"opentelemetry.{name}")
+                                 for name in ("context", "propagate", "trace")})
+    except ImportError:
+        return None
+    except Exception as error:  # such as an unknown name in OTEL_PROPAGATORS
+        log.warning("jobs are not traced, because OpenTelemetry failed: %s", describe(error))
+        return None
+    api.tracer = api.trace.get_tracer("queen-broker")
+    return api
+
+
+def available() -> bool:
+    return _api() is not None
+
+
+@contextmanager
+def send_span(job: NewJob) -> Iterator[None]:
+    """Carries the trace context and the baggage in the job's headers."""
+    with _span("send", _api().trace.SpanKind.PRODUCER, job):
+        carrier: dict[str, object] = {}
+        _api().propagate.inject(carrier)
+        job.headers = {**carrier, **job.headers}
+        yield
+
+
+@contextmanager
+def process_span(job: "Job") -> Iterator[None]:
+    api = _api()
+    # A span has one parent, so that of a batch links to its producers instead.
+    producers = (api.trace.get_current_span(_context_of(each)).get_span_context()
+                 for each in job.batch)
+    links = [api.trace.Link(each) for each in producers if each.is_valid]
+    token = api.context.attach(api.context.Context() if job.batch else _context_of(job))
+    try:
+        with _span("process", api.trace.SpanKind.CONSUMER, job, len(job.batch), links):
+            vars(job)["_trace"] = api.context.get_current()
+            yield
+    finally:
+        api.context.detach(token)
+
+
+def _context_of(job: "Job") -> Any:
+    carrier = {key: value for key, value in job.headers.items() if isinstance(value, str)}
+    return _api().propagate.extract(carrier, _api().context.Context())
+
+
+def step_span(job: "Job", step: Operation) -> AbstractContextManager[None]:
+    """Encloses one call of a step's function. A replay makes no call, and has no span."""
+    return _step_span(job, step) if "_trace" in vars(job) and step.sort == "step" else _NO_SPAN
+
+
+@contextmanager
+def _step_span(job: "Job", step: Operation) -> Iterator[None]:
+    api = _api()
+    # A thread of the handler may lack its context.
+    has_parent = api.trace.get_current_span().get_span_context().is_valid
+    with api.tracer.start_as_current_span(
+        _name("step", job.task, step.name),
+        None if has_parent else vars(job)["_trace"],
+        attributes={"queen.task.name": job.task or "", "queen.step.name": step.name},
+        record_exception=False, set_status_on_exception=False,
+    ) as span:
+        try:
+            yield
+        except Exception as error:
+            if not job.interruption and not isinstance(decisive(error), Postpone):
+                cause = step.timeout_error or error
+                _mark(span, type(cause).__qualname__, describe(cause))
+                span.record_exception(error)
+            raise
+
+
+@contextmanager
+def in_trace_of(job: "Job") -> Iterator[None]:
+    """Gives a log record the ids of the job's span, which has ended by then."""
+    token = _api().context.attach(context) if (context := vars(job).get("_trace")) else None
+    try:
+        yield
+    finally:
+        if token:
+            _api().context.detach(token)
+
+
+@contextmanager
+def _span(operation: str, kind: object, job: "Job | NewJob", batch_size: int = 0,
+          links: Sequence[object] = ()) -> Iterator[None]:
+    subject: dict[str, object] = ({"messaging.batch.message_count": batch_size} if batch_size
+                                  else {"messaging.message.id": str(job.id)})
+    attributes = {
+        "messaging.system": "queen",
+        "messaging.operation.name": operation,
+        "messaging.operation.type": operation,
+        "messaging.destination.name": job.queue,
+        **subject,
+        **({"queen.task.name": job.task} if job.task else {}),
+    }
+    with _api().tracer.start_as_current_span(
+        _name(operation, job.queue, job.task), kind=kind, attributes=attributes,
+        links=links, record_exception=False, set_status_on_exception=False,
+    ) as span:
+        try:
+            yield
+        except BaseException as error:
+            if (interruption := getattr(job, "interruption", None)) == "timeout":
+                _mark(span, "timeout", "the job timed out")
+            elif not interruption and not isinstance(decisive(error), Postpone):
+                _mark(span, type(error).__qualname__, describe(error))
+                span.record_exception(error)
+            raise
+
+
+def _name(operation: str, subject: str | None, detail: str | None) -> str:
+    """OpenTelemetry's convention has few distinct names, and leaves the detail to attributes."""
+    is_standard = os.environ.get("QUEEN_SPAN_NAMES") == "standard"
+    return " ".join(filter(None, (operation, subject, None if is_standard else detail)))
+
+
+def _mark(span: Any, error_type: str, description: str) -> None:
+    trace = _api().trace
+    span.set_attribute("error.type", error_type)
+    span.set_status(trace.Status(trace.StatusCode.ERROR, description))

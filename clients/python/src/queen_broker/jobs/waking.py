@@ -1,0 +1,46 @@
+"""Converts the arguments of a job that has run before, and reports what has changed since."""
+import logging
+from contextlib import suppress
+from copy import deepcopy
+from typing import Any
+
+from ..base.arguments import Signature, to_json
+from ..errors import ValidationError
+from .job import Job
+
+log = logging.getLogger(__name__)
+
+_MAX_COMPARED = 100  # jobs of a workflow in one process; a guess
+
+
+class Arguments:
+    def __init__(self, signature: Signature, is_workflow: bool) -> None:
+        self._signature = signature
+        self._comparisons = _MAX_COMPARED if is_workflow else 0
+
+    def of(self, job: Job) -> dict[str, Any]:
+        given = job.payload["args"]
+        if not job.has_steps:
+            return self._signature.arguments(given)
+        copy = deepcopy(given) if self._comparisons > 0 else None
+        try:
+            arguments = self._signature.arguments(given)
+        except ValidationError as error:
+            cause = f" ({', '.join(dict.fromkeys(error._raised))})" if error._raised else ""
+            raise ValidationError(
+                f"{error}{cause}; the arguments are converted again whenever the job wakes, so "
+                "move any check that depends on the time or on other data into a step, and retry "
+                "the job") from None
+        if copy is not None:
+            self._compare(job, arguments, copy)
+        return arguments
+
+    def _compare(self, job: Job, first: dict[str, Any], given: dict[str, Any]) -> None:
+        self._comparisons -= 1
+        with suppress(Exception):  # the values cannot be compared
+            second = self._signature.arguments(given)
+            if names := [name for name in first if to_json(first[name]) != to_json(second[name])]:
+                self._comparisons = 0
+                log.warning("the arguments of workflow %s convert differently each time (%s), so a "
+                            "job sees other values when it wakes; create random values and times "
+                            "in the producer or in a step", job.task, ", ".join(names))

@@ -1,0 +1,165 @@
+"""A message on its way to the broker."""
+import re
+import uuid
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass, field
+from datetime import datetime, timezone
+from typing import Any, Generic, TypeVar
+from urllib.parse import quote
+
+from ..base.arguments import to_json
+from ..base.durations import Duration, milliseconds, seconds
+from ..base.options import checked_constructor
+
+_NAME = re.compile(r"(?!\.\.?\Z)[^\x00-\x1f\x7f-\x9f]+")
+START_RECORD = "$start"
+"""The name under which a job that runs at most once records its start."""
+ONCE = "$once:"
+"""The start of the id of a message whose job does not take the id of a finished job."""
+
+R = TypeVar("R", covariant=True)
+Id = str | int | uuid.UUID
+
+
+@checked_constructor
+@dataclass(frozen=True)
+class Debounce:
+    """Of the calls of a task with one `key`, only the last runs, after `delay` without another.
+
+    Further calls cannot postpone it for longer than `max_wait` after the first.
+    """
+
+    key: Id
+    delay: Duration
+    max_wait: Duration | None = None
+
+    def __post_init__(self) -> None:
+        if not seconds("delay", self.delay):
+            raise ValueError("the delay of debounce must be positive")
+        seconds("max_wait", self.max_wait or 0)
+
+
+@dataclass
+class NewJob:
+    """A job that is about to be enqueued. An `around_enqueue` hook may change it.
+
+    `Task.options` describes the options.
+    """
+
+    queue: str
+    payload: Any
+    task: str | None = None
+    """The task's name, or None for `push`."""
+    id: Id | None = None
+    job_id: str | None = None
+    partition: Id | None = None
+    priority: int = 0
+    delay: Duration = 0
+    headers: dict[str, Any] = field(default_factory=dict)
+    connection: object = None
+    track: bool = False
+    after_commit: Callable[[Callable[[], object]], Callable[[], bool]] | None = None
+    """Set by a hook to hold the job back until a transaction commits. It receives the function that
+    sends the job, and returns one that reports whether that call is still pending."""
+    debounce: Debounce | None = None
+    _delay_from: float | None = field(default=None, repr=False)
+    """For a job with `at`, the Unix time from which `delay` counts."""
+
+    def __post_init__(self) -> None:
+        if self.debounce and (self.id is not None or self.delay):
+            raise ValueError("a debounced job cannot have an id or another delay")
+        self.id = uuid.uuid4() if self.id is None else self.id
+        self.delay = seconds("delay", self.delay)
+        self.headers = dict(self.headers or {})
+        check_priority(self.priority)
+
+
+@dataclass(frozen=True)
+class Receipt:
+    """The result of a push."""
+
+    id: str
+    duplicate: bool
+    """Whether the broker had this message or job, possibly from a resend. Never when staged."""
+    job_id: str | None = None
+    staged_at: float | None = None
+    """The Unix time at which a transaction or the broker's spool took the message, if one did."""
+
+
+@dataclass(slots=True)
+class Message:
+    queue: str
+    id: str
+    job_id: str | None
+    json: str
+    """An item of a push, or of queen.enqueue_batch."""
+    size: int
+
+    def staged(self, at: float) -> Receipt:
+        return Receipt(self.id, False, self.job_id, at)
+
+
+@dataclass(frozen=True)
+class Call(Generic[R]):
+    """A task with its arguments, for `Job.children` and `Job.invoke`."""
+
+    encode: Callable[[bool, bool, bool, int], Awaitable[Message]]
+    """Applies the hooks. Takes whether they may be async, whether the parent is encrypted,
+    `is_invoked`, and the least priority."""
+    decode: Callable[[Any], R]
+    """Converts the result."""
+    is_invoked: bool = False
+    """Whether the parent needs the child's result or error, even if its task stores none."""
+
+
+def check_priority(priority: int) -> None:
+    if not isinstance(priority, int) or not 0 <= priority <= 5:
+        raise ValueError(f"priority must be an integer from 0 to 5, not {priority!r}")
+
+
+def _is_name(name: object, max_bytes: int = 255) -> bool:
+    return isinstance(name, str) and bool(_NAME.fullmatch(name)) and len(name.encode()) <= max_bytes
+
+
+def check_name(subject: str, name: str, max_bytes: int = 255) -> None:
+    """The broker would ignore an invalid job id, and a name must be usable in a path."""
+    if not _is_name(name, max_bytes):
+        raise ValueError(f"{subject} must have 1 to {max_bytes} bytes and no control characters, "
+                         f"and cannot be . or ..: {name!r}")
+
+
+def job_path(queue: str, job_id: str) -> str:
+    return f"jobs/{quote(queue, safe='')}/{quote(job_id, safe='')}"
+
+
+def encode(job: NewJob) -> Message:
+    """Serializes a message in the caller's thread, so that a bad payload fails its own call."""
+    message_id = str(job.id)
+    item = {"queue": job.queue, "transactionId": message_id, "payload": job.payload}
+    key = None
+    if debounce := job.debounce:
+        key = f"{job.task}:{debounce.key}" if job.task else str(debounce.key)
+        check_name("a debounce key, with its task's name,", key, 200)
+        item.update(debounceKey=key, delayMs=milliseconds("delay", debounce.delay))
+        if debounce.max_wait is not None:
+            item["maxWaitMs"] = milliseconds("max_wait", debounce.max_wait)
+    elif job.delay and job._delay_from:
+        due = datetime.fromtimestamp(job._delay_from + seconds("delay", job.delay), timezone.utc)
+        item.update(deliverAt=due.isoformat(), deduplicate=True)
+    elif job.delay:
+        item.update(delayMs=milliseconds("delay", job.delay), deduplicate=True)
+    # The calls that replace each other share an id, so each handle follows the job that runs.
+    job_id = (key or message_id) if job.track and job.job_id is None else job.job_id
+    if _is_name(job.task):  # an invalid one would abort the caller's transaction
+        item["taskName"] = job.task
+    if job_id is not None:
+        check_name("a job id", job_id)
+        item["jobId"] = job_id
+    if job.partition is not None:
+        item["partition"] = str(job.partition)
+    if job.priority:
+        item["priority"] = int(job.priority)
+    if job.headers:
+        item["headers"] = job.headers
+    data = to_json(item).encode(errors="backslashreplace")  # surrogates become JSON escapes
+    return Message(job.queue, message_id, job_id, data.decode(), len(data))

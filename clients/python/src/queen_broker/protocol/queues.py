@@ -1,0 +1,182 @@
+"""Reads the settings of a queue, and applies those that the application declares."""
+import logging
+import math
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+from urllib.parse import quote
+
+from ..base.arguments import to_json
+from ..errors import BrokerError, QueenError
+from . import compat
+from .transport import Transport
+
+log = logging.getLogger(__name__)
+
+# Ten attempts over about 40 minutes. The TypeScript library has the same values.
+TASK_QUEUE = {
+    "ordering": "none",
+    "leaseTime": 30,
+    "retryLimit": 9,
+    "maxDeliveries": 10,
+    "retryDelay": 5000,
+    "retryBackoff": 2,
+    "retryDelayMax": 3_600_000,
+    "retentionEnabled": True,
+    "completedRetentionSeconds": 86_400,
+}
+TASK_BACKOFF = (5, 3600)
+"""The same delays in seconds, for the consumers of a queue that sets none."""
+# The broker removes these from a declaration only if the next one names their defaults.
+_NAMED_DEFAULTS = {"rateWindow": "bucket", "partitionRateWindow": "bucket", "weights": {}}
+
+
+@dataclass
+class Declaration:
+    """What the application's code says about a queue."""
+
+    queue: str
+    defaults: Mapping[str, Any] = field(default_factory=dict)
+    options: Mapping[str, Any] | None = None
+    """From `App.queue`, in the broker's names and units."""
+    concurrency: int | None = None
+    limits: Collection[str] = ()
+    """The options that come from a Limit."""
+    keyed: bool = False
+
+    @property
+    def is_empty(self) -> bool:
+        return not self.defaults and self.options is None
+
+    @property
+    def merged(self) -> dict[str, Any]:
+        return {**self.defaults, **(self.options or {})}
+
+    @property
+    def implied(self) -> dict[str, Any]:
+        """Ordered tasks and limits need individual acks. That is not declared as an option,
+        because the declaration of an older library would then undo it."""
+        is_ordered = self.merged.get("ordering") == "partition"
+        is_implied = is_ordered and (self.defaults or self.limits) and "ackMode" not in self.merged
+        return {"ackMode": "individual"} if is_implied else {}
+
+
+@dataclass(frozen=True)
+class QueueSettings:
+    """The options that a worker depends on. By default, those of a queue that a pop creates."""
+
+    ordered: bool = True
+    lease_seconds: int = 60
+    retry_limit: int = 3
+    max_deliveries: int = 0
+    counts_failures: bool = False
+    """Whether pops report a message's failures."""
+    is_current: bool = True
+    """From `compat.read_queue`, for the other functions of that module."""
+    encrypted: bool = False
+    features: compat.Features = frozenset()
+    """The broker's. Only a worker asks for them."""
+    keyed: bool = False
+    has_notices: bool = False
+    """Whether the queue is subscribed to failure notices."""
+    cumulative: bool = True
+    has_retry_delay: bool = False
+    max_running: int = 0
+    max_in_flight: int = 0
+
+
+async def load_settings(
+    transport: Transport, declared: Declaration, *, declare: bool = False, apply: bool = False,
+    encrypt: bool = False, deadline: float = math.inf,
+) -> QueueSettings:
+    """Creates a missing queue as it is declared.
+
+    declare: The broker remembers the declaration, in case the queue is deleted.
+    apply: An existing queue takes the declared options that have changed. This is for a worker
+        whose version the broker cannot record.
+    encrypt: A missing queue is encrypted, unless its options say otherwise.
+    """
+    queue, wanted = declared.queue, declared.options
+    defaults = {**declared.defaults, **declared.implied}
+
+    async def configure(**fields: object) -> Any:
+        body = to_json(dict(fields, queue=queue))
+        response = await transport.request("configure", body, expect="options", deadline=deadline)
+        if applied := options and response.get("applied"):
+            log.info("queue %s has new values for %s", queue, ", ".join(applied))
+        found["unsetOptions"] = response.get("unsetOptions", ())
+        return response["options"]
+
+    found, is_current = await compat.read_queue(transport, queue_path(queue), deadline)
+    options = found.get("options")
+    if declared.is_empty:
+        missing = QueueSettings(is_current=is_current)
+        return _to_settings(options, is_current, found) if options else missing
+    if encrypt and not options:
+        defaults = {**defaults, "encryptionEnabled": True}
+    if options and not declare:
+        return _to_settings(options, is_current, found)
+    needs_features = declared.keyed or wanted is not None
+    known = await compat.features(transport, deadline) if needs_features else frozenset()
+    keyed = compat.known_options(known, {"keyed": True}) if declared.keyed else {}
+    if wanted is not None:
+        wanted = compat.supported_options(known, queue, wanted, declared.limits, apply)
+        defaults |= compat.known_options(known, _NAMED_DEFAULTS)
+    # Without App.queue, a declaration of options would erase that of another program.
+    defaults, wanted = {**defaults, **keyed}, None if wanted is None else {**wanted, **keyed}
+    obstacle = compat.obstacle_to_declaring(is_current)
+    if not obstacle:
+        extra = {"options": wanted} if wanted is not None and (apply or not options) else {}
+        try:
+            if apply and declared.implied and options and options["ackMode"] == "cumulative":
+                await configure(mode="merge", options=declared.implied)
+                log.info("queue %s now has individual acks", queue)
+            options = await configure(mode="declare", defaults=defaults, **extra)
+            if apply and keyed and wanted is None and not options["keyed"]:
+                options = await configure(mode="merge", options=keyed)
+        except BrokerError as error:
+            if error.status != 403:
+                raise
+            obstacle = str(error)
+    # This changes nothing if the queue has been created meanwhile.
+    options = options or await configure(mode="create", options={**defaults, **(wanted or {})})
+    if apply and obstacle:
+        _check_unapplied(declared, {**declared.implied, **(wanted or keyed)}, options, obstacle)
+    return _to_settings(options, is_current, found)
+
+
+def _check_unapplied(declared: Declaration, wanted: Any, options: Any, obstacle: str) -> None:
+    """A limit with another value is no reason to stop, because an operator may have set it."""
+    differing = [name for name, value in wanted.items() if options.get(name) != value]
+    for name in differing:
+        is_unset = not options.get(name) or options[name] == _NAMED_DEFAULTS.get(name)
+        if is_unset and (name in declared.limits or name == "encryptionEnabled"):
+            kind = "limit" if name in declared.limits else "option"
+            raise QueenError(
+                f"cannot store the {kind} {name} of queue {declared.queue}: {obstacle}")
+    if differing:
+        log.warning("cannot set %s of queue %s: %s", ", ".join(differing), declared.queue, obstacle)
+
+
+async def subscribe(transport: Transport, queue: str, deadline: float = math.inf) -> bool:
+    """Asks for the queue's failure notices. Returns False if the broker has none."""
+    if has_notices := compat.has_notices(await compat.features(transport, deadline)):
+        await transport.request(f"{queue_path(queue)}/notices", "", expect="queue",
+                                deadline=deadline)
+    return has_notices
+
+
+def queue_path(queue: str) -> str:
+    return f"resources/queues/{quote(queue, safe='')}"
+
+
+def _to_settings(options: Mapping[str, Any], is_current: bool, found: Any) -> QueueSettings:
+    ordered = options["ordering"] != "none"
+    return QueueSettings(
+        ordered, options["leaseTime"], options["retryLimit"], options["maxDeliveries"],
+        is_current=is_current, encrypted=options.get("encryptionEnabled", False),
+        keyed=options.get("keyed", False), has_notices=found.get("failureHooks", False),
+        cumulative=ordered and options.get("ackMode") != "individual",
+        has_retry_delay=("retryDelay" not in found.get("unsetOptions", ())
+                         or options.get("retryBackoff", 1) != 1),
+        max_running=options.get("maxRunning", 0), max_in_flight=options.get("maxInFlight", 0))

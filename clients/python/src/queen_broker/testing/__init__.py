@@ -1,0 +1,526 @@
+"""A test mode that needs no broker. It records jobs, and runs them on request."""
+import asyncio
+import json
+import sys
+from collections import Counter
+from collections.abc import Awaitable, Callable, Iterator
+from concurrent.futures import Future
+from contextlib import contextmanager, suppress
+from contextvars import copy_context
+from functools import partial
+from threading import RLock
+from typing import Any
+from urllib.parse import parse_qs
+from uuid import uuid4
+
+from ..app import App
+from ..base.arguments import to_json
+from ..base.durations import MAX_WAIT, Duration, milliseconds
+from ..client.handle import JobHandle, JobStatus
+from ..client.producer import resolved
+from ..errors import (
+    BrokerError,
+    JobFailedError,
+    JobNotFoundError,
+    StepError,
+    UnknownTask,
+    WaitTimeoutError,
+    describe,
+)
+from ..jobs.job import Handler, Job, as_batch
+from ..jobs.middleware import run_hooks
+from ..jobs.notices import NO_HOOK, SUFFIX
+from ..jobs.registry import Subscription
+from ..protocol.compat import ALL_FEATURES
+from ..protocol.message import ONCE, Message, NewJob, Receipt
+from ..protocol.queues import QueueSettings
+from ..worker.execution import Execution
+from ..worker.outcome import RELEASED, Outcome, failed, is_failure
+from . import loop as testing_loop
+from .calls import call_as_job
+from .job import DUE, UNFINISHED, RecordedJob, count_children
+from .queue import RecordedQueue
+from .timers import RecordedTimers
+
+__all__ = ["RecordedJob", "Recorder", "capture"]
+
+_MAX_DEPTH = 10  # of children; the broker's limit
+
+
+@contextmanager
+def capture(app: App, *, eager: bool = False) -> Iterator["Recorder"]:
+    """Records what any thread enqueues through `app`, instead of sending it.
+
+    eager: An enqueue runs its job, unless that has a delay or a connection. It raises
+        JobFailedError if the job dies.
+    """
+    previous = app._producer.captured_by
+    recorder = app._producer.captured_by = Recorder(app, eager)
+    try:
+        yield recorder
+    finally:
+        app._producer.captured_by = previous
+
+
+class Recorder:
+    """The value of `capture`. It lists and runs the jobs that the App has enqueued since."""
+
+    def __init__(self, app: App, eager: bool = False) -> None:
+        self._eager = eager
+        self._only_due = False
+        self._runs = 0  # in progress
+        self._error: BaseException | None = None  # to be raised after the failure hooks
+        self._holds: set[tuple[str, str | None, str | None]] = set()
+        """Queues with their groups and keys, until the next run."""
+        self._paused: set[str] = set()
+        self._registry = app._registry
+        self._producer = app._producer
+        self._jobs: list[RecordedJob] = []
+        self._ids: set[str] = set()
+        self._lock = RLock()  # a handler may run steps in several threads
+        self._now = 0  # the milliseconds that have been skipped
+        self._timers = RecordedTimers(
+            lambda item: self._is_duplicate(item) or self._add(item, item["taskName"], None))
+
+    @property
+    def enqueued(self) -> list[RecordedJob]:
+        """The jobs in their order, without those that are duplicates, replaced or rolled back."""
+        jobs = [job for job in self._jobs if job._exists()]
+        newest = {(job.queue, job._debounce_key): job for job in jobs if job._debounce_key}
+        return [job for job in jobs
+                if not job._debounce_key or newest[job.queue, job._debounce_key] is job]
+
+    def clear(self) -> None:
+        """Forgets the recorded jobs and schedules."""
+        self._jobs.clear()
+        self._timers.clear()
+
+    def skip(self, duration: Duration) -> None:
+        """Lets time pass for the jobs that sleep or wait. They continue in the next `run`."""
+        self._now += milliseconds("duration", duration)
+        self._wake()
+
+    def run(self, *, raise_errors: bool = True) -> None:
+        """Runs the jobs that have a handler, their retries and the jobs that they enqueue.
+
+        It skips delays, but a job that is postponed or given a delay meanwhile waits for the next
+        call. With `raise_errors`, it raises the error of a job that becomes a dead letter.
+        """
+        hooks = run_hooks(self._registry.around_run, self._registry.encode)
+        for recorded, execution in self._executions():
+            if execution.handler.is_async:
+                outcome = _wait(execution, execution.run_async(hooks))
+            else:
+                outcome = copy_context().run(execution.run, hooks, _wait)
+            self._finish_call(recorded, execution, outcome, raise_errors)
+
+    async def run_async(self, *, raise_errors: bool = True) -> None:
+        """Like `run`, for async tests. Async handlers run in the caller's event loop."""
+        hooks = run_hooks(self._registry.around_run, self._registry.encode)
+        for recorded, execution in self._executions():
+            if execution.handler.is_async:
+                outcome = await asyncio.create_task(execution.run_async(hooks))
+            else:
+                asgiref = sys.modules.get("asgiref.sync")
+                wait = partial(_wait, loop=asyncio.get_running_loop())
+                outcome = await (asgiref.sync_to_async(execution.run)(hooks, wait) if asgiref
+                                 else asyncio.to_thread(execution.run, hooks, wait))
+            self._finish_call(recorded, execution, outcome, raise_errors)
+
+    def record(self, job: NewJob, message: Message) -> Receipt:
+        """The producer calls this instead of sending the job."""
+        item = json.loads(message.json)
+        if "deliverAt" in item:
+            item["delayMs"] = milliseconds("delay", job.delay)
+        if max(item.get("delayMs", 0), item.get("maxWaitMs", 0)) > MAX_WAIT * 1000:
+            raise BrokerError("a delay must not exceed 90 days (status 400)", 400, "bad_request")
+        if self._is_duplicate(item):
+            return Receipt(message.id, True, message.job_id)
+        recorded = self._add(item, job.task, job.connection)
+        if job.after_commit:
+            committed: list[None] = []
+            is_pending = job.after_commit(lambda: committed.append(None))
+            recorded._exists = lambda: bool(committed) or is_pending()
+        return Receipt(message.id, False, message.job_id)
+
+    async def after_enqueue(self, is_async: bool) -> None:
+        if not self._eager or self._runs:
+            return
+        self._only_due = True
+        try:
+            if is_async:
+                await self.run_async()
+            else:
+                self.run()
+        except Exception as error:
+            raise JobFailedError(f"a job is dead: {describe(error)}") from error
+        finally:
+            self._only_due = False
+
+    def handle(self, *arguments: Any) -> JobHandle[Any]:
+        handle = _RecordedHandle(self._producer, *arguments)
+        handle.recorder = self
+        return handle
+
+    def call(self, queue: str, handler: Handler, args: Any, function: Callable[[], Any]) -> Any:
+        """Gives a task that a test calls directly a job, which is not among the enqueued ones."""
+        name, payload = str(uuid4()), {"task": handler.task, "args": args}
+        recorded = RecordedJob(queue, handler.task, payload, name,
+                               name if handler.stores_result else None, None, 0, 0, {}, None,
+                               "running", attempts=1)
+        job = self._delivery(recorded, handler, payload)
+        return call_as_job(job, handler, partial(self._link, recorded), function)
+
+    def queue(self, name: str) -> RecordedQueue:
+        """A Queue calls this instead of a broker."""
+        return RecordedQueue(self, name)
+
+    def timers(self, path: str, body: str | None) -> Any:
+        """`Task.schedules` calls this instead of a broker."""
+        return self._timers.respond(path, body)
+
+    def _is_duplicate(self, item: dict[str, Any]) -> bool:
+        message_id, job_id = item["transactionId"], item.get("jobId")
+        return "debounceKey" not in item and bool({message_id, job_id} & self._ids) and any(
+            other.queue == item["queue"] and (
+                (other.id, other.partition) == (message_id, item.get("partition"))
+                or (job_id and other.job_id == job_id and (
+                    other.state in UNFINISHED or str(message_id).startswith(ONCE))))
+            for other in self.enqueued)
+
+    def _add(self, item: Any, task: str | None, connection: object, depth: int = 0) -> RecordedJob:
+        delay = item.get("delayMs", 0) / 1000
+        job = RecordedJob(
+            item["queue"], task, item["payload"], item["transactionId"], item.get("jobId"),
+            item.get("partition"), item.get("priority", 0), delay, item.get("headers", {}),
+            connection, "scheduled" if delay else "waiting", _depth=depth,
+            _debounce_key=item.get("debounceKey"))
+        self._jobs.append(job)
+        self._ids |= {job.id, job.job_id or job.id}
+        return job
+
+    def _settings(self, job: RecordedJob, handler: Handler | None = None) -> QueueSettings:
+        options = self._registry.queue(job.queue.removesuffix(SUFFIX)).merged
+        default = "partition" if handler and handler.batch else None
+        ordered = options.get("ordering", default) == "partition" and not job.queue.endswith(SUFFIX)
+        return QueueSettings(ordered, counts_failures=True,
+                             retry_limit=options.get("retryLimit", 3), features=ALL_FEATURES)
+
+    def _link(self, job: RecordedJob, delivery: Job, kind: str, text: str) -> Future[Any]:
+        if kind == "overrun":
+            job._overrun = text
+            delivery._interrupt("timeout")
+            return resolved({})
+        try:
+            with self._lock:
+                return resolved(json.loads(json.dumps(self._respond(job, kind, text))))
+        except StepError as error:
+            return resolved({"status": "rejected", "error": str(error)})
+
+    def _respond(self, job: RecordedJob, kind: str, text: str) -> Any:
+        """Stands in for the broker's routes of steps."""
+        name = kind in ("notice", "read") and parse_qs(text.partition("?")[2]).get("name")
+        if kind == "notice":
+            ended = job._failed
+            lists = [{"name": step, "created": len(each)} for step, each in ended.children.items()]
+            return {**ended._steps.listing(self._now),
+                    "children": ended._child_rows(name[0]) if name else lists}
+        if kind == "read":
+            return ({"next": None, "children": job._outcomes.get(name[0], [])} if name
+                    else job._steps.listing(self._now))
+        write = json.loads(text)
+        if job.state == "cancelled" and write.get("op") == "save":
+            return self._save_late(job, write)
+        if job.state != "running":
+            return {"status": "cancelled" if job.state == "cancelled" else "lost"}
+        if (kind == "create" or write.get("suspend")) and self._settings(job).ordered:
+            raise StepError("waiting needs a queue with ordering none")
+        if kind == "create":
+            return self._create(job, write)
+        if write["op"] == "hook":
+            return self._start_hook(job, write["compensates"])
+        if write["op"] == "progress":
+            job.progress = write["value"]
+            return {"status": "saved"}
+        job.priority = max(job.priority, write.get("priority", 0))
+        response = job._steps.write(write, self._now)
+        job.failures = 0 if write.get("renew") else job.failures
+        return response
+
+    def _save_late(self, job: RecordedJob, write: Any) -> Any:
+        try:
+            response = job._steps.write(write, self._now)
+        except StepError as error:
+            return {"status": "cancelled", "error": str(error)}
+        if response["status"] == "saved":
+            job._notice = None  # the hooks run again
+        return {**response, "status": "cancelled"}
+
+    def _start_hook(self, notice: RecordedJob, compensates: bool) -> Any:
+        ended = notice._failed
+        if ended._notice is not notice:
+            return {"status": "retried"}
+        notice._compensates |= compensates
+        if compensates:
+            ended._undo()
+        is_late = any((each.queue, each.job_id) == (ended.queue, ended.job_id)
+                      and (each.attempts or each.waits_for or each.state not in UNFINISHED)
+                      for each in self._jobs[self._jobs.index(ended) + 1:])
+        return {"status": "superseded" if is_late else "saved"}
+
+    def _create(self, job: RecordedJob, chunk: Any) -> Any:
+        job._list[chunk["first"]:] = chunk["items"]
+        if job._depth >= _MAX_DEPTH:
+            raise StepError(f"children can be nested at most {_MAX_DEPTH} deep")
+        if chunk["last"]:
+            ids = Counter((item["queue"], item["jobId"]) for item in job._list)
+            for item in job._list:
+                if ids[item["queue"], item["jobId"]] > 1 or self._is_duplicate(
+                        {**item, "transactionId": None}):
+                    raise StepError(f"the job id {item['jobId']} is in use")
+            job.children[chunk["name"]] = [
+                self._add(item, item.get("taskName"), None, job._depth + 1) for item in job._list]
+            timeout = chunk.get("timeoutMs", MAX_WAIT * 1000)
+            job._steps.add_wait({"name": chunk["name"], "join": True, "timeoutMs": timeout,
+                                 "cancelOnTimeout": chunk.get("cancelOnTimeout")}, self._now)
+        return {"status": "saved", "created": len(job._list)}
+
+    def _wake(self) -> None:
+        for job in self._jobs:
+            if job.waits_for and job._steps.finish_waits(job._steps.suspension, self._now):
+                job.state, job.waits_for = "waiting", None
+
+    def _finish_call(
+        self, jobs: list[RecordedJob], execution: Execution, outcome: Outcome, raise_errors: bool
+    ) -> None:
+        is_split = len(jobs) > 1 and is_failure(outcome)
+        deliveries = execution.job.batch or [execution.job]
+        for job, delivery, own in zip(jobs, deliveries, outcome.get("each", [outcome] * len(jobs))):
+            delivery._has_ended = True
+            job._max_batch = (len(jobs) + 1) // 2 if is_split else None
+            if is_split or "each" in outcome and own is RELEASED:
+                job.attempts -= 1
+                job.state = "waiting" if job.state == "running" else job.state
+            else:
+                self._finish(job, delivery, delivery._failure or execution.error, own, raise_errors)
+            self._show_groups(job._original)
+
+    def _show_groups(self, job: RecordedJob) -> None:
+        if job._copies and not self._subscription(job):
+            job._follow_groups()
+
+    def _finish(self, job: RecordedJob, delivery: Job, error: BaseException | None,
+                outcome: Outcome, raise_errors: bool) -> None:
+        if job._overrun:
+            outcome, job._overrun = failed(delivery, job._overrun, "Timeout"), None
+        name, write = outcome.get("wait", (None, None))
+        if write and "timeoutMs" in write:  # a step has postponed the job until the next run
+            outcome, name, write = RELEASED, None, None
+        if write and job.state == "running":
+            response = self._link(job, delivery, "write", to_json(write)).result()
+            if "error" in response:
+                outcome = failed(delivery, f"the job cannot wait for {name}: "
+                                 f"{response['error']}", "StepError", permanent=True)
+            elif response["status"] != "suspended":
+                outcome = RELEASED
+        status = outcome["status"]
+        if hold := outcome.get("hold"):
+            key = None if hold == "queue" else delivery.partition
+            self._holds.add((job.queue, job._group, key))
+        elif status == "postponed" and not name and delivery._settings.ordered:
+            self._holds.add((job.queue, job._group, delivery.partition))
+        if status == "completed":
+            job.state, job.result = "completed", json.loads(outcome.get("result", "null"))
+            for item in json.loads(f"[{outcome.get('emits', '')}]"):
+                self._add(item, None, None)
+        elif job.state == "cancelled":
+            pass
+        elif status in ("postponed", "suspended"):
+            job.state, job.attempts = "scheduled", job.attempts - 1
+            job.waits_for = name if status == "suspended" else None
+            if name and status == "postponed":  # its wait has finished meanwhile
+                job.state = "waiting"
+        else:
+            job.failures += 1
+            job.last_error, job._error_type = outcome["error"], outcome["errorType"]
+            job._failure = json.loads(outcome.get("result", "null"))
+            job.error = error or JobFailedError(outcome["error"])
+            job.state = "dead" if status == "dlq" or delivery.last_attempt else "retrying"
+            if job.state == "dead" and raise_errors and not delivery._is_invoked:
+                self._error = self._error or job.error
+
+    def _due(self, skipped: set[RecordedJob]) -> Iterator[tuple[RecordedJob, list[RecordedJob]]]:
+        """Yields by priority, with all jobs of the scan. A scan for each would be quadratic."""
+        while True:
+            self._wake()
+            jobs = self.enqueued
+            notices = filter(None, [job._due_notice() for job in jobs])
+            due = [job for job in [*notices, *(() if self._error else self._with_copies(jobs))]
+                   if job.state in DUE and job not in skipped]
+            if not due:
+                return
+            before = len(self._jobs), self._error
+            due.sort(key=self._rank)
+            for job in due:
+                if self._is_held(job):
+                    skipped.add(job)
+                while job.state in DUE and job not in skipped and before == (
+                        len(self._jobs), self._error):
+                    yield job, due
+
+    def _with_copies(self, jobs: list[RecordedJob]) -> Iterator[RecordedJob]:
+        """Each consumer group receives the message."""
+        for job in jobs:
+            yield job
+            for each in () if job.state in ("cancelled", "removed") else self._registry.consumers:
+                if each.group and each.queue == job.queue:
+                    yield job._in_group(each.group)
+
+    def _is_held(self, job: RecordedJob) -> bool:
+        keys = (None, job.partition or "Default")
+        return (job.queue in self._paused or self._only_due and job.connection is not None
+                or any((job.queue, job._group, key) in self._holds for key in keys))
+
+    def _rank(self, job: RecordedJob) -> tuple[bool, int]:
+        """Hooks come first, because a job that reuses an id waits for them."""
+        has_priority = job.priority and not self._settings(job).ordered
+        return not job.queue.endswith(SUFFIX), -job.priority if has_priority else 0
+
+    def _executions(self) -> Iterator[tuple[list[RecordedJob], Execution]]:
+        self._holds = self._holds if self._only_due else set()
+        self._runs += 1
+        try:
+            yield from self._deliveries()
+        finally:
+            self._runs -= 1
+            error, self._error = self._error, None
+        if error:
+            raise error
+
+    def _deliveries(self) -> Iterator[tuple[list[RecordedJob], Execution]]:
+        current = set(self.enqueued)
+        skipped: set[RecordedJob] = set()
+        notices = filter(None, (each._notice for each in self._jobs))
+        for job in () if self._only_due else [*self._with_copies(self._jobs), *notices]:
+            if job._debounce_key and job not in current:
+                job._exists = lambda: False
+            job._debounce_key = None  # a later call causes another run
+            if job.state == "scheduled" and not job.waits_for:
+                job.state = "waiting"
+        for first, due in self._due(skipped):
+            if not (handler := self._handler(first)):  # another program runs it
+                skipped.add(first)
+                continue
+            jobs = self._batch(first, handler, due) if handler.batch else [first]
+            for job in jobs:
+                job.state, job.attempts = "running", job.attempts + 1
+            deliveries = [self._delivery(job, handler, json.loads(json.dumps(job.payload)))
+                          for job in jobs]
+            call = as_batch(deliveries) if handler.batch else deliveries[0]
+            yield jobs, Execution(call, handler, partial(self._link, first))
+
+    def _subscription(self, job: RecordedJob) -> Subscription | None:
+        return next((each for each in self._registry.subscriptions
+                     if (each.queue, each.group or None) == (job.queue, job._group)), None)
+
+    def _handler(self, job: RecordedJob) -> Handler | None:
+        with suppress(UnknownTask):
+            if (subscription := self._subscription(job)) and (
+                    handler := subscription.route(job.payload)) is not NO_HOOK:
+                return handler
+        return None
+
+    def _batch(
+        self, first: RecordedJob, handler: Handler, due: list[RecordedJob]
+    ) -> list[RecordedJob]:
+        assert handler.batch
+        jobs, stopped_partitions = [], set()
+        for job in due[due.index(first):]:
+            if (job.queue, job._group) != (first.queue, first._group) or job.state not in DUE:
+                continue
+            if self._handler(job) is not handler or job._max_batch != first._max_batch:
+                stopped_partitions.update([job.partition] * self._settings(job, handler).ordered)
+            elif job.partition not in stopped_partitions and not self._is_held(job):
+                jobs.append(job)
+            if len(jobs) == (first._max_batch or handler.batch.size):
+                break
+        return jobs or [first]
+
+    def _delivery(self, job: RecordedJob, handler: Handler, payload: Any) -> Job:
+        delivery = job._delivery = Job(
+            job.id, job.queue, job.partition or "Default", payload, job.headers, job.attempts,
+            job.job_id, handler.task,
+            has_steps=not job._steps.is_empty, _origin=job._origin,
+            _settings=self._settings(job, handler), _created_at=job._created_at)
+        delivery._count(handler, job.failures, job.attempts)
+        return delivery
+
+
+def _wait(
+    _: Execution, awaitable: Awaitable[Any], loop: asyncio.AbstractEventLoop | None = None
+) -> Any:
+    return testing_loop.wait(awaitable, loop)
+
+
+class _RecordedHandle(JobHandle[Any]):
+    """Its `result` runs the recorded jobs, because nothing else would."""
+
+    recorder: Recorder
+
+    def _job(self) -> RecordedJob:
+        for job in reversed(self.recorder.enqueued):
+            if (job.queue, job.job_id) == (self.queue, self.job_id):
+                return job
+        raise JobNotFoundError(f"{self} has not been recorded")
+
+    def _status(self) -> Future[JobStatus]:
+        job = self._job()
+        return resolved(JobStatus(
+            job.state, job.attempts, job.result, job.last_error, progress=job.progress,
+            waits_for=job.waits_for, suspended=bool(job.waits_for),
+            failed_step=job._steps.failed_step,
+            children=count_children(job._all_children()) if job.children else None,
+            job_id=job.job_id, task=job.task, compensation=job._compensation,
+            hook_state=job._notice.state if job._notice and job._notice.attempts else None,
+            hook_ran=bool(job._notice and job._notice.state != "waiting")))
+
+    def _listing(self) -> Future[Any]:
+        return resolved(json.loads(json.dumps(self._job()._steps.listing(self.recorder._now))))
+
+    def _post(self, route: str, name: str, body: str) -> Future[bool]:
+        job, sent, now = self._job(), json.loads(body), self.recorder._now
+        if route == "messages":
+            stored = job._steps.send(name, sent, now, job.state not in UNFINISHED)
+        elif job.state in ("completed", "cancelled", "removed"):
+            raise BrokerError(f"{self} is {job.state} (status 409)", 409, "conflict")
+        else:
+            stored = job._steps.signal(name, sent["value"], now, job.state == "dead")
+        self.recorder._wake()
+        return resolved(stored)
+
+    def _change(self, method: str, suffix: str = "", repair: Any = None) -> Future[JobStatus]:
+        job = self._job()
+        if method == "DELETE":
+            job._cancel()
+        elif job.state == "dead":
+            job._revive(self.recorder._now, **(repair or {}))
+        elif job.state in ("scheduled", *DUE) and not job.waits_for and not repair:
+            job.state = "waiting"
+        else:
+            raise BrokerError(f"{self} is {job.state} (status 409)", 409, "conflict")
+        return self._status()
+
+    def _wait(self, timeout: Duration | None) -> JobStatus:
+        if self._job().state in UNFINISHED:
+            self.recorder.run(raise_errors=False)
+        return self._finished()
+
+    async def _wait_async(self, timeout: Duration | None) -> JobStatus:
+        if self._job().state in UNFINISHED:
+            await self.recorder.run_async(raise_errors=False)
+        return self._finished()
+
+    def _finished(self) -> JobStatus:
+        if (state := self._job().state) in UNFINISHED:
+            raise WaitTimeoutError(f"{self} is still {state}")
+        return self._status().result()

@@ -1,0 +1,195 @@
+"""The broker's rules for the steps of one job, in memory. Only the test mode uses it."""
+import itertools
+from collections import Counter
+from collections.abc import Callable
+from time import time
+from typing import Any
+
+from ..base.arguments import to_json
+from ..base.durations import LONGEST_WAIT, MAX_WAIT
+from ..base.iso import parse_time
+from ..errors import BrokerError, StepError
+from ..jobs.steps.journal import FAILURES
+
+_MAX_BYTES = 64 * 2**20  # of all values; the broker's limit
+_MAX_SIGNALS = 1000  # the broker's limit
+_events = itertools.count()  # orders those of one millisecond
+
+
+class StoredSteps:
+    """`now` is the test mode's clock in milliseconds. A StepError is a rejection."""
+
+    def __init__(self, join: Callable[[str], Any], stop: Callable[[str], None],
+                 restarts: int = 0) -> None:
+        """`join` returns the counts of a step's children, once all have finished, and `stop`
+        cancels them."""
+        self.entries: dict[str, Any] = {}
+        self.pending: dict[str, Any] = {}
+        self.signals: dict[str, Any] = {}
+        self.failed_step: str | None = None
+        self.suspension: list[str] = []
+        self.restarts = restarts
+        self._forgotten = Counter[str]()
+        self._interrupted: set[str] = set()
+        self._message_ids: set[str] = set()
+        self._unread: dict[str, Any] = {}
+        self._join = join
+        self._stop = stop
+        self._seq = itertools.count(1)
+
+    @property
+    def is_empty(self) -> bool:
+        return not any([self.entries, self.pending, self.signals, self.restarts, self._forgotten,
+                        self._interrupted, self._message_ids])
+
+    def listing(self, now: int) -> Any:
+        def names(kind: str) -> set[str]:
+            return {name for name, each in self.entries.items()
+                    if each["kind"] == kind and not each.get("sleep")}
+
+        return {"steps": list(self.entries.values()), "signals": list(self.signals.values()),
+                "pending": self._remaining(list(self.pending), now), "children": [],
+                "messages": list(self._unread.values()), "timedOut": sorted(names("timeout")),
+                "uncertain": sorted((self._interrupted - names("step")) | names("unstorable")),
+                "restarts": self.restarts, "forgotten": self._forgotten}
+
+    def write(self, item: Any, now: int) -> Any:
+        if item["op"] == "await":
+            return self._await(item["waits"], item["suspend"], now)
+        name = item["name"]
+        if item["op"] == "fail":
+            self.failed_step = name
+            if self.pending.get(name, {}).get("kind") == "attempt":
+                del self.pending[name]
+            if item["forget"] and self.entries.get(name, {}).get("kind") in FAILURES:
+                del self.entries[name]
+            return {"status": "saved"}
+        if item["kind"] == "interrupted":
+            self._interrupted.add(name)
+            return {"status": "saved"}
+        if name in self.entries:
+            return {**self.entries[name], "status": "exists"}
+        if item["kind"] == "attempt":  # the test mode skips every back-off
+            self.pending[name] = {**item, "deadline": now}
+            return {"status": "saved", "remainingMs": 0}
+        size = 0 if item["kind"] == "unstorable" else len(to_json(item["value"]).encode())
+        if size + sum(each.get("bytes", 0) for each in self.entries.values()) > _MAX_BYTES:
+            raise StepError(f"the steps of a job can hold at most {_MAX_BYTES} bytes")
+        return {"status": "saved", "seq": self._finish(item, bytes=size)["seq"]}
+
+    def add_wait(self, wait: Any, now: int) -> None:
+        length = wait.get("timeoutMs", MAX_WAIT * 1000)
+        if "until" in wait:
+            length = max(int((parse_time(wait["until"]).timestamp() - time()) * 1000) - now, 0)
+        if length > LONGEST_WAIT * 1000:
+            raise StepError("a wait can last at most ten years")
+        kind = "join" if wait.get("join") else "receive" if "topics" in wait else "wait"
+        self.pending[wait["name"]] = {**wait, "kind": kind, "deadline": now + length,
+                                      "event": next(_events)}
+
+    def finish_waits(self, names: list[str], now: int) -> bool:
+        """Finishes them in the order of their events. Returns whether any is finished."""
+        while events := [event for name in names if name in self.pending
+                         for event in self._events(self.pending[name], names, now)]:
+            _, wait, fields = min(events, key=lambda event: event[0])
+            if fields["kind"] == "message":
+                if any(name in self.entries for name in names):  # the receive may have lost a race
+                    break
+                del self._unread[fields.pop("id")]
+            if fields["kind"] == "timeout" and wait.get("cancelOnTimeout"):
+                self._stop(wait["name"])
+            self._finish(wait, **fields)
+        return any(name in self.entries for name in names)
+
+    def signal(self, name: str, value: object, now: int, is_dead: bool) -> bool:
+        is_late = self.entries.get(name, {}).get("kind") == "timeout" and not is_dead and all(
+            name not in each.get("signals", ()) for each in self.pending.values())
+        if name in self.signals or is_late:
+            return False
+        self._require_room()
+        self.signals[name] = {"name": name, "value": value, "at": (now, next(_events))}
+        return True
+
+    def send(self, topic: str, message: Any, now: int, is_finished: bool) -> bool:
+        if message["id"] in self._message_ids:
+            return False
+        if is_finished:
+            raise BrokerError("a finished job cannot get a message (status 409)", 409, "conflict")
+        self._require_room()
+        self._message_ids.add(message["id"])
+        self._unread[message["id"]] = {**message, "topic": topic, "at": (now, next(_events))}
+        return True
+
+    def repair(self, forget: list[str], now: int) -> None:
+        """Prepares the retry of a dead job."""
+        known = {*self.entries, *self.pending, *self.signals, *self._interrupted, self.failed_step}
+        if unknown := [name for name in forget if name not in known]:
+            raise BrokerError(f"the job has no step {unknown[0]} (status 400)", 400)
+        self._forgotten.update(set(forget))
+        self._interrupted -= set(forget)
+        for name in forget:
+            record = self.entries.pop(name, None) or self.pending.pop(name, None)
+            self.signals.pop(record.get("signal", "") if record else name, None)
+        for name, entry in reversed(list(self.entries.items())):
+            if entry["kind"] in ("step", "unstorable", *FAILURES):
+                break
+            has_killed = entry["kind"] == "timeout" and name == self.failed_step
+            if has_killed or entry["kind"] == "children":
+                del self.entries[name]
+                if entry.get("join"):
+                    self.add_wait({"name": name, "join": True}, now)
+
+    def _require_room(self) -> None:
+        if len(self.signals) + len(self._message_ids) >= _MAX_SIGNALS:
+            raise BrokerError(
+                f"a job can have at most {_MAX_SIGNALS} signals and messages (status 409)", 409)
+
+    def _await(self, waits: list[Any], suspend: bool, now: int) -> Any:
+        names, taken = [each["name"] for each in waits], self._taken()
+        for wait in (each for each in waits if each["name"] not in self.entries):
+            if used := taken.intersection(wait.get("signals", ())):
+                return {"status": "rejected", "name": wait["name"],
+                        "error": f"another wait has taken the signal {min(used)}"}
+            if wait["name"] not in self.pending:
+                self.add_wait(wait, now)
+        if not self.finish_waits(names, now) and suspend:
+            self.suspension = names
+            return {"status": "suspended"}
+        return {"status": "saved", "pending": self._remaining(names, now),
+                "steps": [each for name, each in self.entries.items() if name in names]}
+
+    def _events(
+        self, wait: Any, names: list[str], now: int
+    ) -> list[tuple[tuple[int, int], Any, Any]]:
+        """Each has its time, its wait, and the fields of the entry that it would write."""
+        deadline = wait["deadline"], wait["event"]
+        events = [(each["at"], wait, dict(kind="signal", signal=name, value=each["value"]))
+                  for name in wait.get("signals", ())
+                  if (each := self.signals.get(name)) and name not in self._taken()]
+        if each := "topics" in wait and self._next_message(wait, names):
+            fields = {key: each[key] for key in ("id", "topic", "value")}
+            events.append((each["at"], wait, dict(fields, kind="message")))
+        if counts := wait.get("join") and self._join(wait["name"]):
+            events.append(((now, wait["event"]), wait, dict(kind="children", value=counts)))
+        # A signal counts even after the deadline, because its sender has been told so.
+        if not events and wait["deadline"] <= now:
+            events.append((deadline, wait, dict(kind="timeout", value=None)))
+        return events
+
+    def _next_message(self, wait: Any, names: list[str]) -> Any:
+        """A topic belongs to the last of the named waits that has it."""
+        newer = (self.pending.get(name, {}) for name in names[names.index(wait["name"]) + 1:])
+        topics = set(wait["topics"]).difference(*(each.get("topics", ()) for each in newer))
+        return next((each for each in self._unread.values() if each["topic"] in topics), None)
+
+    def _finish(self, item: Any, **fields: Any) -> Any:
+        self.pending.pop(item["name"], None)
+        entry = self.entries[item["name"]] = {**item, **fields, "seq": next(self._seq)}
+        return entry
+
+    def _taken(self) -> set[str]:
+        return {each["signal"] for each in self.entries.values() if "signal" in each}
+
+    def _remaining(self, names: list[str], now: int) -> list[Any]:
+        return [{**each, "remainingMs": max(each["deadline"] - now, 0)}
+                for name in names if (each := self.pending.get(name))]

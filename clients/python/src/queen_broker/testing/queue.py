@@ -1,0 +1,179 @@
+"""The methods of a Queue and a Group in the test mode, where they act on the recorded jobs."""
+import json
+from collections import Counter
+from datetime import datetime
+from typing import TYPE_CHECKING
+
+from ..base.arguments import to_json
+from ..base.iso import parse_time
+from ..client.groups import DeadLetter, GroupCounts
+from ..client.handle import JobState, JobStatus
+from ..client.queue_state import (
+    NO_JOBS,
+    FoundJob,
+    ListedJob,
+    QueueCounts,
+    Removal,
+    Search,
+    State,
+    WorkerInfo,
+    to_counts,
+)
+from .job import DUE, UNFINISHED, RecordedJob
+
+if TYPE_CHECKING:
+    from . import Recorder
+
+
+class RecordedQueue:
+    def __init__(self, recorder: "Recorder", name: str) -> None:
+        self._recorder = recorder
+        self._name = name
+
+    def group(self, name: str) -> "RecordedGroup":
+        return RecordedGroup(self._recorder, name, [
+            job for job in self._select() if job.state not in ("cancelled", "removed")])
+
+    async def pause(self) -> None:
+        self._recorder._paused.add(self._name)
+
+    async def resume(self) -> None:
+        self._recorder._paused.discard(self._name)
+
+    async def is_paused(self) -> bool:
+        return self._name in self._recorder._paused
+
+    async def purge(self) -> None:
+        _remove([job for job in self._select()
+                 if job.state in ("waiting", "retrying", "scheduled")])
+
+    async def remove_waiting(self) -> int:
+        return (await self.remove_matching(Search(None, None, None), False)).removed
+
+    async def remove_matching(self, search: Search, dry_run: bool) -> Removal:
+        jobs = [job for job in self._search(search) if job.state in UNFINISHED]
+        waiting = [job for job in jobs
+                   if job.state == "waiting" and not job.attempts and not job._steps.entries]
+        scheduled = sum(job.state == "scheduled" for job in jobs)
+        _remove([] if dry_run else waiting)
+        return Removal(len(waiting), len(jobs) - len(waiting) - scheduled, scheduled)
+
+    async def find(self, search: Search, state: str | None, limit: int) -> list[FoundJob]:
+        found = []
+        for job in reversed(self._search(search)):
+            fields = {**vars(self._status(job)), "args": job.args if job.task else None}
+            if job.state == "completed" and not job.job_id:
+                fields["state"] = "finished"
+            if state in (None, fields["state"], job.waits_for and "suspended"):
+                found.append(FoundJob(**fields))
+        return found[:limit]
+
+    async def counts(self) -> QueueCounts:
+        states = Counter[str](_listed_state(job) for job in self._select() if _is_kept(job))
+        ready = 0 if await self.is_paused() else states["waiting"]
+        waiting = states["waiting"] + states["retrying"]
+        return to_counts({**NO_JOBS, **states, "waiting": waiting, "ready": ready})
+
+    async def jobs(
+        self, state: State | None, task: str | None, limit: int, with_args: bool
+    ) -> list[ListedJob]:
+        newest = {job.job_id: job for job in self._select() if job.job_id}
+        jobs = [job for job in reversed(self._select(state, task))
+                if (newest[job.job_id] is job if job.job_id else with_args and _is_kept(job))]
+        return [ListedJob(**vars(self._status(job)),
+                          args=job.args if with_args and job.task else None)
+                for job in jobs[:limit]]
+
+    async def workers(self) -> list[WorkerInfo]:
+        return []
+
+    async def retry_failed(self, task: str | None) -> int:
+        groups = {name for job in self._select() for name in job._copies if task is None}
+        count = sum([await self.group(name).retry_failed() for name in groups])
+        dead = [job for job in self._select("dead", task) if not job._compensation]
+        for job in dead:
+            job._revive(self._recorder._now)
+        return count + len(dead)
+
+    async def clear_failed(self, task: str | None) -> int:
+        for job in (dead := self._select("dead", task)):
+            job._exists = lambda: False
+        return len(dead)
+
+    def _search(self, search: Search) -> list[RecordedJob]:
+        wanted = json.loads(to_json(search.args or {})).items()
+        return [job for job in self._select(task=search.task) if all(
+            _has(job.args if job.task else job.payload, name, value) for name, value in wanted)]
+
+    def _status(self, job: RecordedJob) -> JobStatus:
+        if job.job_id:
+            return self._recorder.handle(self._name, job.job_id).status()
+        return JobStatus(job.state, job.attempts, last_error=job.last_error, task=job.task)
+
+    def _select(self, state: State | None = None, task: str | None = None) -> list[RecordedJob]:
+        return [job for job in self._recorder.enqueued
+                if job.queue == self._name and task in (None, job.task)
+                and state in (None, job.state, _listed_state(job))]
+
+
+class RecordedGroup:
+    def __init__(self, recorder: "Recorder", name: str, jobs: list[RecordedJob]) -> None:
+        self._recorder = recorder
+        self._jobs = [job._in_group(name) for job in jobs]
+        self._dead = [job for job in self._jobs if job.state == "dead"]
+
+    async def counts(self) -> GroupCounts:
+        lag, ready, running = (sum(job.state in states for job in self._jobs)
+                               for states in (UNFINISHED, DUE, ["running"]))
+        return GroupCounts(lag - running, running, ready, len(self._dead), lag, 0)
+
+    async def dead_letters(self, limit: int) -> list[DeadLetter]:
+        return [DeadLetter(job.id, job.partition or "Default", job.payload, job.headers,
+                           job.last_error, job._error_type, parse_time(job._created_at))
+                for job in self._dead[::-1][:limit]]
+
+    async def retry_failed(self) -> int:
+        return self._move(self._dead, "waiting")
+
+    async def clear_failed(self) -> int:
+        return self._move(self._dead, "completed")
+
+    async def seek(self, time: datetime | None) -> None:
+        for job in self._jobs:
+            if time and parse_time(job._created_at) >= time:
+                self._move([job], "waiting")
+            elif job.state != "dead":
+                self._move([job], "completed")
+
+    def _move(self, jobs: list[RecordedJob], state: JobState) -> int:
+        for job in jobs:
+            job.state, job.attempts, job.failures = state, 0, 0
+            self._recorder._show_groups(job._original)
+        return len(jobs)
+
+
+def _has(stored: object, name: str, value: object, path: str = "") -> bool:
+    """The broker's rule for a search by argument."""
+    if isinstance(stored, dict):
+        return any(_has(each, name, value, f"{path}.{key}") for key, each in stored.items())
+    if isinstance(stored, list):
+        return any(_has(each, name, value, path) for each in stored)
+    return (not name or path.endswith(f".{name}")) and _to_text(stored) == _to_text(value)
+
+
+def _to_text(value: object) -> str:
+    return value if isinstance(value, str) else json.dumps(value).removesuffix(".0")
+
+
+def _is_kept(job: RecordedJob) -> bool:
+    return bool(job.job_id) or job.state not in ("completed", "cancelled", "removed")
+
+
+def _listed_state(job: RecordedJob) -> State:
+    return "suspended" if job.waits_for else job.state
+
+
+def _remove(jobs: list[RecordedJob]) -> int:
+    for job in jobs:
+        job.state, job.waits_for = "removed", None
+    return len(jobs)

@@ -1,0 +1,93 @@
+// The position and the state of a consumer group.
+import { toTime, type Time } from '../base/durations.js';
+import { checkInteger } from '../base/errors.js';
+import type { Warn } from '../base/logger.js';
+import { checkOptions } from '../base/options.js';
+
+/** `'all'` is the oldest stored message, `'new'` the next one to arrive, and a time the first at or after it. */
+export type Position = Time;
+
+/** The messages of one consumer group in each state. */
+export interface GroupCounts {
+  readonly waiting: number;
+  readonly running: number;
+  /** The waiting messages that can start now. */
+  readonly ready: number;
+  readonly dead: number;
+  /** The unfinished messages: `waiting` and `running`. */
+  readonly lag: number;
+  /** The age of the oldest of them. */
+  readonly lagSeconds: number;
+}
+
+/** A message that a consumer group has given up. */
+export interface DeadLetter {
+  /** The id of the dead letter, which `queenctl dlq replay` takes. */
+  readonly id: string;
+  readonly partition: string;
+  readonly payload: unknown;
+  readonly headers: Readonly<Record<string, unknown>>;
+  readonly error?: string;
+  readonly errorType?: string;
+  readonly failedAt: Date;
+}
+
+export type Eventually<Value> = Value | Promise<Value>;
+
+/** What a broker or the test mode does for a `Group`. */
+export interface GroupBackend {
+  counts(): Eventually<GroupCounts>;
+  deadLetters(limit: number): Eventually<DeadLetter[]>;
+  retryFailed(): Eventually<number>;
+  clearFailed(): Eventually<number>;
+  seek(time?: Date): Eventually<void>;
+}
+
+/** Returns `undefined` for `new`. */
+export function timeOf(name: string, position: Position): Date | undefined {
+  if (position === 'new') return undefined;
+  return new Date(position === 'all' ? 0 : toTime(`${name}, unless it is "all" or "new",`, position));
+}
+
+/** Controls one consumer group of a queue. `app.queues(name).group(name)` returns it. */
+export class Group {
+  readonly #backend: () => GroupBackend;
+  readonly #warn: Warn;
+
+  /** @internal */
+  constructor(
+    readonly name: string,
+    backend: () => GroupBackend,
+    warn: Warn,
+  ) {
+    this.#backend = backend;
+    this.#warn = warn;
+  }
+
+  /** Returns the number of messages in each state, and the group's lag. */
+  async counts(): Promise<GroupCounts> {
+    return this.#backend().counts();
+  }
+
+  /** Lists up to `limit` (100) of the group's dead letters, newest first. */
+  async deadLetters(options: { limit?: number } = {}): Promise<DeadLetter[]> {
+    const { limit = 100 } = checkOptions('deadLetters', options, { limit: 'number' }, this.#warn);
+    checkInteger('limit', limit, 1);
+    return this.#backend().deadLetters(limit);
+  }
+
+  /** Appends the dead letters to their partitions for this group, and returns their number. */
+  async retryFailed(): Promise<number> {
+    return this.#backend().retryFailed();
+  }
+
+  /** Deletes the group's dead letters, and returns their number. */
+  async clearFailed(): Promise<number> {
+    return this.#backend().clearFailed();
+  }
+
+  /** Moves the group to `all`, `new` or a time. Its running jobs lose their leases. */
+  async seek(to: Position): Promise<void> {
+    await this.#backend().seek(timeOf('the position of seek', to));
+  }
+}

@@ -1,0 +1,210 @@
+// Follows and controls a tracked job.
+import { randomUUID } from 'node:crypto';
+import type { Duration } from '../base/durations.js';
+import { checkRange, JobFailedError, JobNotFoundError, WaitTimeoutError } from '../base/errors.js';
+import { reject } from '../base/logger.js';
+import { checkOptions, type Table } from '../base/options.js';
+import { MAX_TIMER_MS, now, pause } from '../base/time.js';
+import { messagesOf } from '../protocol/compat.js';
+import type { RequestOptions } from '../protocol/http/transport.js';
+import { checkJobId, checkName, toStored, type Receipt } from '../protocol/message.js';
+import {
+  toStatus,
+  type JobAction,
+  type JobPost,
+  type JobReport,
+  type JobRequest,
+  type JobStatus,
+  type RetryOptions,
+  type UnreadMessage,
+} from '../protocol/status.js';
+import type { Producer } from './producer.js';
+
+// These are guesses.
+const MAX_WAIT_MS = 10_000;
+const FIRST_PAUSE_MS = 25;
+const MAX_PAUSE_MS = 1000;
+/** How long after its timeout `result` still waits for a broker. */
+const LAST_RESPONSE_MS = 1000;
+
+/** The options of `JobHandle.result`. */
+export interface ResultOptions {
+  /** The default is to wait without a limit. */
+  timeoutMs?: Duration;
+  /** Ends the wait, and not the job. */
+  signal?: AbortSignal;
+}
+
+/** The options of `JobHandle.send`. */
+export interface SendOptions {
+  /** The job stores one message for each id. The default is random. */
+  id?: string;
+}
+
+const STAGED = { state: 'staged', held: false, suspended: false, hookRan: false, attempts: 0, errors: [] } as const;
+
+const RESULT: Table<ResultOptions> = { timeoutMs: 'ms', signal: 'object' };
+
+const RETRY: Table<RetryOptions> = { forget: 'list', children: 'boolean', restart: 'boolean', force: 'boolean' };
+
+const SEND: Table<SendOptions> = { id: 'string' };
+
+/** A tracked job. Its methods throw a `JobNotFoundError` if the broker does not know the job. */
+export class JobHandle<Result = unknown> {
+  /** Whether the job existed already, possibly from a resend. */
+  readonly duplicate: boolean;
+  readonly #producer: Producer;
+  /** The receipt of a staged job, until a broker has reported the job. */
+  #staged?: Receipt;
+
+  /** @internal */
+  constructor(
+    producer: Producer,
+    readonly queue: string,
+    readonly jobId: string,
+    receipt?: Receipt,
+  ) {
+    checkJobId(jobId);
+    this.duplicate = receipt?.duplicate ?? false;
+    this.#producer = producer;
+    if (receipt?.stagedAt) this.#staged = receipt;
+  }
+
+  /** The state is `staged` until the job has reached its queue. */
+  status(): Promise<JobStatus<Result>> {
+    return this.#request('read', this.#producer.requestOptions());
+  }
+
+  /**
+   * Waits for the task's return value.
+   * @throws JobFailedError, WaitTimeoutError, or the reason of the signal
+   */
+  async result(options: ResultOptions = {}): Promise<Result> {
+    const { timeoutMs = Infinity, signal } = checkOptions('result', options, RESULT, this.#producer.warn);
+    const limited = timeoutMs !== Infinity;
+    if (limited) checkRange('timeoutMs', timeoutMs, 0, MAX_TIMER_MS - LAST_RESPONSE_MS);
+    // AbortSignal.any would leave a reference in the long-lived signals for each call.
+    const wait = new AbortController();
+    const signals = [signal, this.#producer.closed];
+    const abort = () => wait.abort(signals.find((each) => each?.aborted)?.reason);
+    const giveUp = () => wait.abort(new WaitTimeoutError(`no broker reported the state of ${this.toString()} in time`));
+    for (const each of signals) each?.throwIfAborted();
+    for (const each of signals) each?.addEventListener('abort', abort);
+    const timer = limited ? setTimeout(giveUp, timeoutMs + LAST_RESPONSE_MS) : undefined;
+    try {
+      return await this.#waitForResult(now() + timeoutMs, wait.signal);
+    } finally {
+      clearTimeout(timer);
+      for (const each of signals) each?.removeEventListener('abort', abort);
+    }
+  }
+
+  /** Cancels the job unless it has finished. Waits for a staged job to reach its queue. */
+  cancel(): Promise<JobStatus<Result>> {
+    return this.#change('cancel');
+  }
+
+  /** Runs a scheduled, retrying or dead job now. Throws a `BrokerError` with status 409 if it cannot. */
+  async retry(options: RetryOptions = {}): Promise<JobStatus<Result>> {
+    const {
+      forget = [],
+      children = false,
+      restart,
+      force,
+    } = checkOptions('retry', options, RETRY, this.#producer.warn);
+    if (typeof forget === 'string') throw new TypeError('forget must be a list of names');
+    for (const name of forget) checkName('the name of a step', name);
+    const repairs = forget.length > 0 || children || force;
+    if (restart && repairs) throw new TypeError('restart cannot be combined with forget, children or force');
+    const repair = { forget, children, ...(restart && { restart }), ...(force && { force }) };
+    return this.#change('retry', repairs || restart ? repair : undefined);
+  }
+
+  /**
+   * Stores the value for the job's `waitFor(name)`, which may begin later. Returns false if the job has that
+   * signal, possibly from a resend, or its wait has timed out.
+   * Throws a `BrokerError` with status 409 if the job is completed, cancelled or removed.
+   */
+  async signal(name: string, value?: unknown): Promise<boolean> {
+    checkName('the name of a signal', name);
+    return this.#post('signals', name, `{"value":${toStored(value)}}`);
+  }
+
+  /**
+   * Appends a message for the job's `receive`. Returns false if the job has one with this id, possibly from a resend.
+   * Throws a `BrokerError` with status 409 if the job has finished, or has 1,000 signals and messages.
+   */
+  async send(topic: string, value?: unknown, options: SendOptions = {}): Promise<boolean> {
+    const { id = randomUUID() } = checkOptions('send', options, SEND, reject);
+    checkName('a topic', topic);
+    checkName('the id of a message', id);
+    return this.#post('messages', topic, `{"id":${JSON.stringify(id)},"value":${toStored(value)}}`);
+  }
+
+  /** Returns the messages that the job has not received, oldest first. */
+  async unread(): Promise<UnreadMessage[]> {
+    const options = this.#producer.requestOptions();
+    await this.#untilQueued(options.deadline, options);
+    const listing = (await this.#producer.steps(this.queue, this.jobId)) ?? this.#notFound();
+    return messagesOf(listing).map(({ id, topic, value }) => ({ id, topic, value }));
+  }
+
+  /** Names the job and its queue. */
+  toString(): string {
+    return `job ${this.jobId} of queue ${this.queue}`;
+  }
+
+  #notFound(): never {
+    throw new JobNotFoundError(`${this.toString()} is not tracked, or has been forgotten`);
+  }
+
+  async #post(...post: JobPost): Promise<boolean> {
+    const options = this.#producer.requestOptions();
+    await this.#untilQueued(options.deadline, options);
+    return (await this.#producer.post(this.queue, this.jobId, post, options)) ?? this.#notFound();
+  }
+
+  async #change(action: JobAction, repair?: RetryOptions): Promise<JobStatus<Result>> {
+    const options = this.#producer.requestOptions();
+    await this.#untilQueued(options.deadline, options);
+    return this.#request(action, { ...options, repair });
+  }
+
+  async #waitForResult(until: number, signal: AbortSignal): Promise<Result> {
+    await this.#untilQueued(until, { signal });
+    for (;;) {
+      const waitMs = Math.ceil(Math.max(Math.min(until - now(), MAX_WAIT_MS), 0));
+      const { state, held, result, lastError } = await this.#request('read', { waitMs, signal });
+      if (state === 'completed') return result as Result;
+      if (state === 'dead' || (state === 'cancelled' && !held) || state === 'removed') {
+        throw new JobFailedError(
+          `${this.toString()} is ${state}${lastError ? `; last error: ${lastError}` : ''}`,
+          state,
+        );
+      }
+      if (now() >= until) throw new WaitTimeoutError(`${this.toString()} is still ${held ? 'running' : state}`);
+    }
+  }
+
+  /** Polls, because a broker cannot wait for a job that it does not know. */
+  async #untilQueued(until: number, options: RequestOptions): Promise<void> {
+    let ms = FIRST_PAUSE_MS;
+    while (this.#staged && (await this.#request('read', options)).state === 'staged') {
+      if (now() >= until) throw new WaitTimeoutError(`${this.toString()} is still staged`);
+      await pause(Math.min(ms, until - now()), options.signal);
+      ms = Math.min(2 * ms, MAX_PAUSE_MS);
+    }
+  }
+
+  async #request(action: JobAction, options: JobRequest): Promise<JobStatus<Result>> {
+    const staged = this.#staged;
+    const job = (await this.#producer.job(this.queue, this.jobId, action, options)) as JobReport<Result> | undefined;
+    if (!job) return staged ? STAGED : this.#notFound();
+    const status = toStatus(job);
+    const { finishedAt } = status;
+    // Until a staged job arrives, the broker reports the finished job that had its id before.
+    if (staged && job.transactionId !== staged.id && finishedAt && +finishedAt < staged.stagedAt!) return STAGED;
+    this.#staged = undefined;
+    return status;
+  }
+}

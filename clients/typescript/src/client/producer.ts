@@ -1,0 +1,290 @@
+import { randomUUID } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
+import { toTime, type Duration } from '../base/durations.js';
+import { BufferFullError, describe, hasStatus, QueenError } from '../base/errors.js';
+import type { Logger, Warn } from '../base/logger.js';
+import type { Checked } from '../base/options.js';
+import { now } from '../base/time.js';
+import type { Registry } from '../jobs/registry.js';
+import { featuresOf, isNotFound, lacksRoute, requireRepair } from '../protocol/compat.js';
+import { objectWith } from '../protocol/http/shapes.js';
+import { MAX_CONNECTIONS, type Request, type RequestOptions, type Transport } from '../protocol/http/transport.js';
+import {
+  encode,
+  jobPath,
+  toName,
+  type Message,
+  type OutgoingJob,
+  type PushOptions,
+  type Receipt,
+} from '../protocol/message.js';
+import { Queues } from '../protocol/queues.js';
+import { checkTransactional, stage, toFunction, type SqlConnection } from '../protocol/sql.js';
+import type { JobAction, JobPost, JobReport, JobRequest } from '../protocol/status.js';
+import { MAX_WAIT_MS, type ChildRow, type StepResponse } from '../protocol/steps.js';
+import { Tenant } from '../protocol/tenant.js';
+import { Outbox } from './outbox.js';
+import type { QueueBackend } from './queue-state.js';
+
+/** How long a request waits for a job while others wait for its connection. A guess. */
+const CROWDED_WAIT_MS = 250;
+
+export interface ProducerOptions {
+  /** How long a push, or a request about a job, is retried before it fails with an `UnavailableError`. The default is 30 s. */
+  pushTimeoutMs?: Duration;
+  /** The size of the unconfirmed messages above which a push fails with a `BufferFullError`. The default is 64 MiB. */
+  maxBufferBytes?: number;
+}
+
+/** Takes the place of the brokers in the test mode. */
+export interface Interceptor {
+  store(message: Message, job: OutgoingJob): Receipt | Promise<Receipt>;
+  queue(name: string): QueueBackend;
+  timers(path: string, body?: string): Promise<unknown>;
+  steps(queue: string, jobId: string, uid?: string): StepResponse | undefined;
+  children(uid: string, name: string): ChildRow[];
+  job(queue: string, jobId: string, action: JobAction, options: JobRequest): Promise<JobReport | undefined>;
+  post(queue: string, jobId: string, post: JobPost): boolean | undefined;
+}
+
+/** Sends messages. Each queue has its own outbox, because a full queue makes the broker reject a whole request. */
+export class Producer {
+  interceptor?: Interceptor;
+  readonly queues: Queues;
+  readonly #registry: Registry;
+  readonly log: Logger;
+  readonly #timeoutMs: number;
+  readonly #maxBytes: number;
+  readonly #tenant: Tenant;
+  readonly #outboxes = new Map<string, Outbox>();
+  /** The declared queues that need not be created again. */
+  readonly #checked = new Set<string>();
+  readonly #closed = new AbortController();
+  #bytes = 0;
+  #waits = 0;
+
+  constructor(
+    readonly transport: Transport,
+    registry: Registry,
+    options: Checked<ProducerOptions>,
+    log: Logger,
+    readonly warn: Warn,
+  ) {
+    this.queues = new Queues(transport, log);
+    this.#registry = registry;
+    this.log = log;
+    this.#timeoutMs = options.pushTimeoutMs ?? 30_000;
+    this.#maxBytes = options.maxBufferBytes ?? 64 * 2 ** 20;
+    this.#tenant = new Tenant(transport);
+    setMaxListeners(0, this.closed); // every request about a job listens
+  }
+
+  /** Aborted by `close`. */
+  get closed(): AbortSignal {
+    return this.#closed.signal;
+  }
+
+  /** The options for a request about a job. */
+  requestOptions(): { deadline: number; signal: AbortSignal } {
+    return { deadline: now() + this.#timeoutMs, signal: this.closed };
+  }
+
+  /** Every request about a job or a queue passes here. */
+  async request<Body>(path: string, request: Request): Promise<Body> {
+    if (this.interceptor) throw new QueenError('this call needs a broker, which the test mode does not use');
+    return this.transport.request(path, request);
+  }
+
+  async push(
+    queue: string,
+    payload: unknown,
+    options: Checked<PushOptions>,
+    task?: string,
+    track = false,
+  ): Promise<Receipt> {
+    const job = toOutgoing(queue, payload, options, this.warn, task);
+    const pushed = this.#registry.aroundEnqueue.call(job, () => {
+      const message = encode(job, track, this.warn);
+      const { connection } = job.options;
+      this.#registry.isInUse ||= !this.interceptor;
+      if (connection) return this.#stage(connection, message, job);
+      return this.interceptor ? this.interceptor.store(message, job) : this.#send(message);
+    });
+    return Number(job.options.at) > Date.now() + MAX_WAIT_MS ? Promise.resolve(pushed).catch(explainHorizon) : pushed;
+  }
+
+  /** Sends a request about timers. */
+  async timers<Body>(path: string, field: string, body?: object): Promise<Body> {
+    const text = body && JSON.stringify(body);
+    if (this.interceptor) return (await this.interceptor.timers(path, text)) as Body;
+    return this.request(path, { ...this.requestOptions(), body: text, expect: objectWith(field) });
+  }
+
+  /** The broker would create a missing queue without the options of its tasks. */
+  async prepareQueue(queue: string, isEncrypted?: () => Promise<boolean>): Promise<void> {
+    if (this.interceptor || this.#checked.has(queue)) return;
+    await this.createQueue(queue, this.requestOptions(), await isEncrypted?.());
+  }
+
+  /** For a child of `task`, or an emitted message. The middleware ends when it is encoded, before it is sent. */
+  async prepare(
+    queue: string,
+    payload: unknown,
+    options: Checked<PushOptions>,
+    task?: string,
+    isEncrypted?: () => Promise<boolean>,
+  ): Promise<Message> {
+    const job = toOutgoing(queue, payload, options, this.warn, task);
+    let message: Message | undefined;
+    await this.#registry.aroundEnqueue.call(job, () => {
+      const { id, jobId } = (message = encode(job, task !== undefined, this.warn));
+      return { id, jobId, duplicate: false };
+    });
+    if (!message) throw new QueenError(`middleware has not passed ${task ? 'a child' : 'an emitted message'} on`);
+    await this.prepareQueue(queue, isEncrypted);
+    return message;
+  }
+
+  /** Lists the records of a job, unless it is forgotten. `uid` names it also after its id has been used again. */
+  async steps(queue: string, jobId: string, uid?: string): Promise<StepResponse | undefined> {
+    if (this.interceptor) return this.interceptor.steps(queue, jobId, uid);
+    const path = `${jobPath(queue, jobId)}/steps?version=2&sagas=true${uid ? `&uid=${encodeURIComponent(uid)}` : ''}`;
+    const request = { ...this.requestOptions(), expect: objectWith('steps') };
+    return this.request<StepResponse>(path, request).catch(ignoreUnknownJob);
+  }
+
+  /** Reads the first children of a step, for the failure hook of the job `uid`. */
+  async children(queue: string, jobId: string, uid: string, name: string): Promise<ChildRow[]> {
+    if (this.interceptor) return this.interceptor.children(uid, name);
+    const path = `${jobPath(queue, jobId)}/children?name=${encodeURIComponent(name)}&uid=${encodeURIComponent(uid)}`;
+    const request = { ...this.requestOptions(), expect: objectWith('children') };
+    return (await this.request<{ children: ChildRow[] }>(path, request).catch(ignoreUnknownJob))?.children ?? [];
+  }
+
+  /** Returns whether the broker has stored the signal or message, or `undefined` if it does not know the job. */
+  async post(queue: string, jobId: string, post: JobPost, options: RequestOptions): Promise<boolean | undefined> {
+    if (this.interceptor) return this.interceptor.post(queue, jobId, post);
+    const [route, name, body] = post;
+    const path = `${jobPath(queue, jobId)}/${route}/${encodeURIComponent(name)}`;
+    const request = { ...options, body, expect: objectWith('stored') };
+    return (await this.request<{ stored: boolean }>(path, request).catch(ignoreUnknownJob))?.stored;
+  }
+
+  /** Reads or changes a tracked job. Returns `undefined` if the broker does not know it. */
+  async job(queue: string, jobId: string, action: JobAction, options: JobRequest): Promise<JobReport | undefined> {
+    if (this.interceptor) return this.interceptor.job(queue, jobId, action, options);
+    const body = options.repair && JSON.stringify(options.repair);
+    if (options.repair) requireRepair(await featuresOf(this.transport, options), options.repair);
+    let { waitMs = 0 } = options;
+    if (++this.#waits > MAX_CONNECTIONS / 2) waitMs = Math.min(waitMs, CROWDED_WAIT_MS);
+    const method = ({ read: 'GET', cancel: 'DELETE', retry: 'POST' } as const)[action];
+    const suffix = action === 'retry' ? '/retry' : waitMs > 0 ? `?wait=true&timeout=${waitMs}` : '';
+    const path = jobPath(queue, jobId) + suffix;
+    try {
+      return await this.request(path, { ...options, waitMs, method, body, expect: objectWith('state') });
+    } catch (error) {
+      return ignoreUnknownJob(error);
+    } finally {
+      this.#waits--;
+    }
+  }
+
+  /** Creates a declared queue before its first message, which would otherwise create an ordered queue. */
+  async createQueue(queue: string, request: RequestOptions, encrypted = false): Promise<void> {
+    const declaration = this.#checked.has(queue) ? undefined : this.#registry.declarationOf(queue);
+    if (!declaration) return;
+    try {
+      // Only a worker changes an existing queue, so that a producer with older code does not undo a deploy.
+      const defaults = {
+        ...declaration.defaults,
+        ...(encrypted && { encryptionEnabled: true }),
+        ...declaration.options,
+      };
+      await this.queues.declare({ queue, defaults }, request);
+      // A job may be cancelled before the first worker has started.
+      if (this.#registry.hasHooks(queue)) await this.queues.subscribe(queue, request);
+    } catch (error) {
+      // A write-only token may push, but may not read or create a queue.
+      if (!lacksRoute(error)) throw error;
+      this.log.info(`cannot check that queue ${queue} exists: ${describe(error)}`);
+    }
+    this.#checked.add(queue);
+  }
+
+  /** Ends the requests about jobs, and waits until every push has succeeded or failed. */
+  async close(): Promise<void> {
+    this.#closed.abort(new QueenError('the App has been closed'));
+    for (const outbox of this.#outboxes.values()) await outbox.done;
+    this.transport.close();
+  }
+
+  async #send(message: Message): Promise<Receipt> {
+    const size = Buffer.byteLength(message.json);
+    if (this.#bytes > 0 && this.#bytes + size > this.#maxBytes) {
+      throw new BufferFullError(`${this.#bytes} bytes of messages are waiting to be sent`);
+    }
+    this.#bytes += size;
+    try {
+      return await this.#outbox(message.queue).add(message, now() + this.#timeoutMs);
+    } finally {
+      this.#bytes -= size;
+    }
+  }
+
+  #outbox(queue: string): Outbox {
+    let outbox = this.#outboxes.get(queue);
+    if (!outbox) {
+      const prepare = (deadline: number) => this.createQueue(queue, { deadline });
+      outbox = new Outbox(this.transport, prepare, () => this.#outboxes.delete(queue));
+      this.#outboxes.set(queue, outbox);
+    }
+    return outbox;
+  }
+
+  async #stage(connection: SqlConnection, message: Message, job: OutgoingJob): Promise<Receipt> {
+    checkTransactional(connection, message, this.warn);
+    if (this.interceptor) return this.interceptor.store(message, job);
+    const run = toFunction(connection);
+    const tenant = await this.#tenant.get();
+    try {
+      await this.createQueue(message.queue, { deadline: now() });
+    } catch (error) {
+      // The caller's transaction needs neither a broker nor a token.
+      if (!(error instanceof QueenError) || hasStatus(error, 400)) throw error;
+      this.#checked.add(message.queue);
+      this.log.warn(`cannot check that queue ${message.queue} exists: ${describe(error)}`);
+    }
+    return { id: message.id, duplicate: false, jobId: message.jobId, stagedAt: await stage(run, message, tenant) };
+  }
+}
+
+function toOutgoing(
+  queue: string,
+  payload: unknown,
+  options: Checked<PushOptions>,
+  warn: Warn,
+  task?: string,
+): OutgoingJob {
+  if (options.debounce && (options.id !== undefined || options.delayMs || options.at)) {
+    throw new TypeError('a debounced job cannot have an id or another delay');
+  }
+  if (options.at && options.delayMs !== undefined) throw new TypeError('a job cannot have both a time and a delay');
+  const id = toName('id', options.id ?? randomUUID(), warn);
+  const partition = options.partition == null ? undefined : toName('partition', options.partition, warn);
+  const at = typeof options.at === 'string' ? new Date(toTime('at', options.at)) : options.at;
+  // A spread that is followed by new properties would triple the cost of encoding a job.
+  const copy = Object.assign({}, options, { id, partition, at, headers: { ...options.headers } });
+  return { queue, task, payload, options: copy };
+}
+
+function ignoreUnknownJob(error: unknown): undefined {
+  if (isNotFound(error)) return undefined;
+  throw error;
+}
+
+/** Only the broker knows its limit, and its error does not name the option. */
+function explainHorizon(error: Error): never {
+  if (hasStatus(error, 400))
+    error.message = `\`at\` is over 90 days ahead, the broker's default limit: ${error.message}`;
+  throw error;
+}

@@ -1,0 +1,199 @@
+import type { Duration } from '../base/durations.js';
+import { fixNames, type ErrorClasses } from '../base/error-names.js';
+import { checkInteger, checkRange, MAX_DELAY_MS } from '../base/errors.js';
+import type { Warn } from '../base/logger.js';
+import type { Checked, Table } from '../base/options.js';
+import { MAX_TIMER_MS } from '../base/time.js';
+import type { JobSteps, RaceBranches, Winner } from './steps/api.js';
+
+/** Why a running handler should stop. */
+export type Interruption = 'timeout' | 'lease_lost' | 'shutdown' | 'cancelled';
+
+/** The `reason` of a job's signal. */
+export class Interrupted extends Error {
+  override name = 'Interrupted';
+
+  constructor(readonly interruption: Interruption) {
+    super(`the job was interrupted: ${interruption}`);
+  }
+}
+
+fixNames({ Interrupted });
+
+/** One delivery of a message. */
+export interface Job<Payload = unknown> extends JobSteps {
+  /** The id that the producer chose. It is the same in every attempt, retry and replay. */
+  readonly id: string;
+  /** The id under which the broker tracks the job, if it does. */
+  readonly jobId?: string;
+  readonly queue: string;
+  /** The task's name, unless a consumer handles the message. */
+  readonly task?: string;
+  readonly partition: string;
+  readonly payload: Payload;
+  readonly headers: Readonly<Record<string, unknown>>;
+  /** When the job was enqueued. For an occurrence of a schedule or a plain message, when it entered the queue. */
+  readonly enqueuedAt: Date;
+  /** The number of this delivery, from 1. */
+  readonly attempt: number;
+  /** The number of earlier attempts that failed. In a workflow, saving a step resets it. */
+  readonly failures: number;
+  /** Whether the job becomes a dead letter if this attempt fails. */
+  readonly lastAttempt: boolean;
+  /** Aborted with an {@link Interrupted} when the handler should stop. In a step with a timeout, it is that step's. */
+  readonly signal: AbortSignal;
+  /**
+   * Why the job has been asked to stop. A workflow then starts no further top-level step, and its running steps have
+   * the grace period before `signal` aborts, unless it is `interruptible`.
+   */
+  readonly stopping?: Interruption;
+  /**
+   * Returns a UUID by which another service recognizes a repeated request of step `name`. It is the same in every
+   * attempt and in the failure hook, and differs for every other job. Only a retry with `forget` or `restart` changes it.
+   */
+  idempotencyKey(name: string): string;
+  /** The jobs of a batch. Middleware runs once for each call, and gets a copy of the first job with this list. */
+  readonly batch?: readonly BatchJob<Payload>[];
+}
+
+/** The options of `RunningJob.emit`. */
+export interface EmitOptions {
+  /** The default is the job's own. */
+  partition?: string | number;
+  headers?: Record<string, unknown>;
+}
+
+/** The job that a handler receives. */
+export interface RunningJob<Payload = unknown> extends Job<Payload> {
+  /** Pushes a message in the transaction that completes this job, or not at all. */
+  emit(queue: string, payload: unknown, options?: EmitOptions): void;
+  /**
+   * Returns the name and value of the first function to resolve, or rejects with the first error. The others take no
+   * further message and start no further step.
+   */
+  race<Branches extends RaceBranches>(name: string, branches: Branches): Promise<Winner<Branches>>;
+}
+
+/** One of the jobs that a batch handler receives. It has no steps. */
+export interface BatchJob<Payload = unknown, Args = unknown> extends Omit<
+  RunningJob<Payload>,
+  keyof JobSteps | 'batch' | 'race'
+> {
+  /** The task's arguments, unless a consumer handles the message. */
+  readonly args: Args;
+  /** Treats this job as if it had thrown `error`, once the handler has returned. */
+  fail(error: unknown): void;
+}
+
+/** Makes a handler take a list of jobs. */
+export interface Batch {
+  /** The most jobs in one call, up to 10,000. */
+  size: number;
+  /** How long the first job may wait in the worker for the batch to fill. The default is 0. */
+  waitMs?: Duration;
+  /** A batch is also full when its messages have about this size as JSON. The default is 8 MiB. */
+  maxBytes?: number;
+}
+
+export type BatchLimits = Readonly<Required<Checked<Batch>>>;
+
+/** The most messages of a pop, which is the broker's limit. */
+export const MAX_BATCH_SIZE = 10_000;
+
+/** Takes a value of `checkOptions`. */
+export function toBatchLimits(batch?: Batch): BatchLimits | undefined {
+  if (batch == null) return undefined;
+  const { size, waitMs = 0, maxBytes = 8 * 2 ** 20 } = batch as Checked<Batch>;
+  checkInteger('batch.size', size, 1, MAX_BATCH_SIZE);
+  checkRange('batch.waitMs', waitMs, 0, 3_600_000);
+  checkRange('batch.maxBytes', maxBytes, 1, Number.MAX_SAFE_INTEGER);
+  return { size, waitMs, maxBytes };
+}
+
+/** The options that tasks and consumers have in common. */
+export interface HandlerOptions {
+  /** A job fails if it runs for longer than this. The default is an hour, and `Infinity` sets no limit. */
+  timeoutMs?: Duration;
+  /** How often a failed job is retried. The default is the queue's `retryLimit`. */
+  retries?: number;
+  /** The delay before the first retry, which then doubles, and the longest delay. The default is the queue's. */
+  backoffMs?: readonly [first: Duration, longest: Duration];
+  /** A job that has waited in the queue for longer than this becomes a dead letter without running. */
+  expiresMs?: Duration;
+}
+
+/** The checked options of a handler, as plain data. */
+export interface Policy extends Readonly<Checked<HandlerOptions>> {
+  readonly timeoutMs: number;
+  readonly isWorkflow?: boolean;
+  readonly interruptible?: boolean;
+  readonly batch?: BatchLimits;
+}
+
+export interface Workflow {
+  readonly errors: ErrorClasses;
+  readonly resumePriority?: number;
+}
+
+export interface Handler {
+  readonly run: (job: RunningJob) => unknown;
+  readonly policy: Policy;
+  readonly storesResult?: boolean;
+  readonly workflow?: Workflow;
+  readonly atMostOnce?: boolean;
+  readonly warn: Warn;
+  /** Whether a step that has failed runs again in every attempt, because its failure is not saved. */
+  readonly repeatsFailures?: boolean;
+  /** Whether the task's options allow a retry after this error. */
+  readonly retries?: (error: unknown) => boolean;
+  /** Whether this error is in `noRetryOn`. */
+  readonly forbidsRetry?: (error: unknown) => boolean;
+}
+
+export function toPolicy({ timeoutMs = 3_600_000, retries, backoffMs, expiresMs }: Checked<HandlerOptions>): Policy {
+  if (timeoutMs !== Infinity) checkRange('timeoutMs', timeoutMs, 1, MAX_TIMER_MS);
+  if (retries !== undefined) checkInteger('retries', retries, 0, 1_000_000);
+  if (expiresMs !== undefined) checkRange('expiresMs', expiresMs, 1, Infinity);
+  if (backoffMs !== undefined) {
+    checkRange('backoffMs[0]', backoffMs[0], 0, MAX_DELAY_MS);
+    checkRange('backoffMs[1]', backoffMs[1], backoffMs[0], MAX_DELAY_MS);
+  }
+  return { timeoutMs, retries, backoffMs, expiresMs };
+}
+
+/** A queue that a worker consumes, and how it finds the handler of a message. */
+export interface Subscription {
+  readonly queue: string;
+  readonly group?: string;
+  /** The parameters of a pop that say where a new group begins. */
+  readonly start?: Readonly<Record<string, string>>;
+  readonly handlers?: readonly Handler[];
+  readonly hasBatches?: boolean;
+  readonly hasWorkflows?: boolean;
+  readonly hasAtMostOnce?: boolean;
+  /** The names of the tasks that it runs, with their aliases. */
+  readonly tasks?: readonly string[];
+  /** The current name for each alias. */
+  readonly aliases?: ReadonlyMap<string, string>;
+  /** Set if the messages are the notices of that queue's failed jobs. */
+  readonly noticesOf?: string;
+  /** Whether one of their hooks undoes steps. */
+  readonly compensates?: boolean;
+  /** Whether a notice concerns a task that this program does not know, and whose hooks it may therefore lack. */
+  lacksTaskOf?(notice: unknown): boolean;
+  /** Returns the name of a payload's task. Throws if it should have one and does not. */
+  taskOf?(payload: unknown): string | undefined;
+  /** Returns `undefined` for an unknown task. `hasRetryDelay` says whether the queue sets one. */
+  handlerOf(task: string | undefined, payload: unknown, hasRetryDelay?: boolean): Handler | undefined;
+}
+
+export const HANDLER: Table<HandlerOptions> = {
+  timeoutMs: 'ms',
+  retries: 'number',
+  backoffMs: 'msPair',
+  expiresMs: 'ms',
+};
+
+export const BATCH: Table<Batch> = { size: 'number', waitMs: 'ms', maxBytes: 'number' };
+
+export const EMIT: Table<EmitOptions> = { partition: 'other', headers: 'object' };

@@ -1,0 +1,199 @@
+import { checkInteger } from '../base/errors.js';
+import type { Warn } from '../base/logger.js';
+import type { OutgoingJob, Receipt } from '../protocol/message.js';
+import {
+  checkWeights,
+  limitsOf,
+  TASK_QUEUE,
+  type BrokerQueueOptions,
+  type Declaration,
+  type QueueOptions,
+} from '../protocol/queues.js';
+import type { Schedule } from '../protocol/schedules.js';
+import type { Handler, Job, Subscription } from './job.js';
+import { Chain } from './middleware.js';
+import { Notices, type DeclaredHook, type EndedJobReader } from './notices.js';
+import { TaskQueue, type DeclaredTask } from './task-queue.js';
+import { flushSpans, tracedEnqueue, tracedRun } from './tracing.js';
+
+export type Hook = () => unknown;
+
+export interface RunningWorker {
+  /** The queues to which it is restricted. */
+  readonly queues?: readonly string[];
+  /** Resolves when its jobs have ended. */
+  stop(): Promise<void>;
+}
+
+/** Everything that an application has declared. */
+export class Registry {
+  readonly schedules: Schedule[] = [];
+  readonly aroundEnqueue = new Chain<OutgoingJob, Receipt>(tracedEnqueue);
+  readonly aroundRun = new Chain<Job, unknown>(tracedRun);
+  readonly onStart: Hook[] = [];
+  readonly onStop: Hook[] = [];
+  /** The workers that are running. They have read the schedules and the queues' options. */
+  readonly workers = new Set<RunningWorker>();
+  /** Whether this process has enqueued a job, or runs handlers for a worker in another. */
+  isInUse = false;
+
+  readonly #producer: () => EndedJobReader;
+  readonly #consumers: Subscription[] = [];
+  readonly #hooks: DeclaredHook[] = [];
+  readonly #taskQueues = new Map<string, TaskQueue>();
+  readonly #options = new Map<string, QueueOptions>();
+
+  /** `warn` only logs, also in strict mode, because a program that gets these warnings may be right. */
+  constructor(
+    producer: () => EndedJobReader,
+    readonly warn: Warn,
+  ) {
+    this.#producer = producer;
+  }
+
+  get subscriptions(): Subscription[] {
+    const all = [...this.#taskQueues.values()];
+    const hooked = all.filter((tasks) => tasks.hasHooks || (tasks.hasHandlers && this.#hooks.length > 0));
+    const notices = hooked.map((tasks) => new Notices(tasks, this.#hooks, this.#producer));
+    return [...all.filter((tasks) => tasks.hasHandlers), ...this.#consumers, ...notices];
+  }
+
+  hasTasks(queue: string): boolean {
+    return this.#taskQueues.has(queue);
+  }
+
+  hasHooks(queue: string): boolean {
+    return this.subscriptions.some(({ noticesOf }) => noticesOf === queue);
+  }
+
+  addTask(task: DeclaredTask, queues: readonly string[], keyed: readonly string[]): void {
+    for (const queue of queues) {
+      const tasks = this.#taskQueues.get(queue) ?? new TaskQueue(queue);
+      if (task.handler && !tasks.hasHandlers) this.#warnIfWorking(`task ${task.name}`, queue);
+      tasks.add(task);
+      tasks.keyed ||= keyed.includes(queue);
+      this.#taskQueues.set(queue, tasks);
+    }
+  }
+
+  addFallback(queue: string, handler: Handler): void {
+    const tasks = this.#taskQueues.get(queue) ?? new TaskQueue(queue);
+    if (tasks.fallback) throw new Error(`queue ${queue} already has a fallback`);
+    if (!tasks.hasHandlers) this.#warnIfWorking('a fallback', queue);
+    this.#taskQueues.set(queue, Object.assign(tasks, { fallback: handler }));
+  }
+
+  addConsumer(consumer: Subscription): void {
+    this.#warnIfWorking('a consumer', consumer.queue);
+    this.#consumers.push(consumer);
+  }
+
+  /** Without `list` and `queues`, the hook is the App's. */
+  addHook(hook: DeclaredHook, list = this.#hooks, queues: readonly (string | undefined)[] = [undefined]): void {
+    if (typeof hook.call !== 'function') throw new TypeError('a failure hook must be a function');
+    for (const queue of queues) this.#checkNotWorking('a failure hook', queue);
+    list.push(hook);
+  }
+
+  addOptions(queue: string, options: QueueOptions): void {
+    this.#checkNotWorking(`the options of queue ${queue}`);
+    this.#warnIfInUse(`queue ${queue}`);
+    if (this.#options.has(queue)) throw new Error(`the options of queue ${queue} have been declared already`);
+    if (options.concurrency !== undefined) checkInteger('concurrency', options.concurrency, 1);
+    limitsOf(options);
+    if (options.weights !== undefined) checkWeights(options.weights);
+    this.#options.set(queue, { ...options });
+  }
+
+  addSchedule(schedule: Schedule): void {
+    this.#checkNotWorking(`schedule ${schedule.name}`);
+    this.#warnIfInUse(`schedule ${schedule.name}`);
+    if (this.schedules.some(({ queue, name }) => queue === schedule.queue && name === schedule.name)) {
+      throw new Error(`queue ${schedule.queue} already has a schedule named ${schedule.name}`);
+    }
+    this.schedules.push(schedule);
+  }
+
+  addStartHook(hook: Hook): void {
+    if (this.#isWorking()) {
+      this.warn('a start hook is declared after the worker has started, so that worker does not run it');
+    }
+    this.onStart.push(hook);
+  }
+
+  warnOfUnused(): void {
+    const consumed = new Set(this.subscriptions.map(({ queue, noticesOf }) => noticesOf ?? queue));
+    for (const queue of this.#options.keys()) {
+      if (consumed.has(queue)) continue;
+      this.warn(`the App has no handler for queue ${queue}, so its options have no effect once that queue exists`);
+    }
+    if (this.#hooks.length > 0 && !this.subscriptions.some(({ noticesOf }) => noticesOf)) {
+      this.warn('the App runs no task, so its failure hook has no effect');
+    }
+  }
+
+  concurrencyOf(queue: string): number | undefined {
+    return this.#options.get(queue)?.concurrency;
+  }
+
+  /** Returns `undefined` if the queue has neither tasks nor options. */
+  declarationOf(queue: string): Declaration | undefined {
+    const tasks = this.#taskQueues.get(queue);
+    const declared = this.#options.get(queue);
+    if (!tasks && !declared) return undefined;
+    const own = { ...declared, concurrency: undefined, limit: undefined, limitPerKey: undefined } as BrokerQueueOptions;
+    const limits = limitsOf(declared ?? {});
+    const isOrdered = own.ordering === 'partition';
+    // Ordered tasks and limits need individual acks. As an option, an older library's declaration would undo this.
+    const isImplied = isOrdered && !own.ackMode && (tasks !== undefined || Object.keys(limits).length > 0);
+    const implied = isImplied ? ({ ackMode: 'individual' } as const) : {};
+    // With cumulative acks, a key only orders the jobs.
+    const isCumulative = isOrdered && !isImplied && own.ackMode !== 'individual';
+    const hasKeys = tasks?.keyed || declared?.limitPerKey || Object.keys(own.weights ?? {}).length > 0;
+    const keyed = hasKeys && !isCumulative ? { keyed: true } : {};
+    const options = declared && { ...keyed, ...own, ...limits };
+    const required = [...Object.keys(limits), ...(own.encryptionEnabled ? ['encryptionEnabled'] : [])];
+    return { queue, defaults: tasks ? { ...TASK_QUEUE, ...keyed, ...implied } : implied, options, required };
+  }
+
+  /** Runs the start hooks. Returns a function that runs the stop hooks, the last one first. */
+  async start(): Promise<() => Promise<void>> {
+    for (const hook of this.onStart) await hook();
+    return async () => {
+      await flushSpans();
+      const errors: unknown[] = [];
+      for (const hook of [...this.onStop].reverse()) {
+        try {
+          await hook();
+        } catch (error) {
+          errors.push(error);
+        }
+      }
+      if (errors.length > 0) throw errors[0];
+    };
+  }
+
+  /** With `queue`, a worker that is restricted to other queues does not count. */
+  #isWorking(queue?: string): boolean {
+    return [...this.workers].some(({ queues }) => queue === undefined || !queues || queues.includes(queue));
+  }
+
+  #checkNotWorking(what: string, queue?: string): void {
+    if (this.#isWorking(queue)) throw new Error(`declare ${what} before the worker starts`);
+  }
+
+  #warnIfInUse(what: string): void {
+    if (!this.isInUse) return;
+    this.warn(
+      `${what} is declared after the App has begun to handle jobs; ` +
+        'only a worker applies it, so it must be in the code that workers run before they start',
+    );
+  }
+
+  #warnIfWorking(what: string, queue: string): void {
+    if (!this.#isWorking(queue)) return;
+    this.#producer().warn(
+      `${what} of queue ${queue} is declared after the worker has started, so that worker does not run it`,
+    );
+  }
+}

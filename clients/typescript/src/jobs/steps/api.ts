@@ -1,0 +1,127 @@
+// What a handler sees of steps.
+import type { Saved } from '../../base/arguments.js';
+import type { Duration, Time } from '../../base/durations.js';
+import type { Table } from '../../base/options.js';
+import type { Message } from '../../protocol/message.js';
+import type { ChildCounts, ChildOutcome } from '../../protocol/status.js';
+
+/** A task with its arguments, for `job.children` and `job.invoke`. */
+export interface Call<Result = unknown> {
+  /**
+   * Returns the call for a child that stores its result or error, even if its task is not tracked.
+   * @internal
+   */
+  invoked?(): Call<Result>;
+  /**
+   * Only carries the type.
+   * @internal
+   */
+  readonly '~result'?: Result;
+  /**
+   * Applies the schema and the middleware. `isEncrypted` is called if the child's queue may have to be created.
+   * @internal
+   */
+  encode(isEncrypted?: () => Promise<boolean>, leastPriority?: number): Promise<Message>;
+}
+
+export type Calls = Iterable<Call> | (() => Iterable<Call> | PromiseLike<Iterable<Call>>);
+
+/** The options of `job.progress`. */
+export interface ProgressOptions {
+  /** Resolves only when the broker has stored the value, and rejects if the write fails. */
+  wait?: boolean;
+}
+
+/** The number of children that have finished in each way. */
+export interface Children extends ChildCounts {
+  /** Those that have not completed. */
+  readonly failed: number;
+  /** Yields the outcomes in the order of the calls, and reads them page by page. */
+  outcomes(): AsyncIterable<ChildOutcome>;
+}
+
+/** The options of `Job.step`. */
+export interface StepOptions {
+  /** How often the step alone is retried before the handler sees its failure. The default is 0. */
+  retries?: number;
+  /** The delay before the first retry, which then doubles, and the longest delay. The default is 1 s and a minute. */
+  backoffMs?: readonly [first: Duration, longest: Duration];
+  /** `job.signal`, as the step's function reads it, then aborts. If the function throws, that is a `StepOverrunError`. */
+  timeoutMs?: Duration;
+}
+
+/** The options of a workflow's waits. */
+export interface WaitOptions {
+  /** The wait then rejects with a `StepTimeoutError`. The default is 90 days, and the limit ten years. */
+  timeoutMs?: Duration;
+}
+
+/** The options of `Job.invoke` and `Job.children`. */
+export interface JoinOptions extends WaitOptions {
+  /**
+   * The timeout cancels the unfinished children, and the wait rejects only when they have stopped. If they all complete
+   * instead, it resolves as usual.
+   */
+  cancelOnTimeout?: boolean;
+}
+
+/** The functions of `RunningJob.race`, by name. */
+export type RaceBranches = Readonly<Record<string, () => unknown>>;
+
+/** The result of `RunningJob.race`. */
+export type Winner<Branches extends RaceBranches = RaceBranches> = {
+  [Name in keyof Branches & string]: { readonly name: Name; readonly value: Awaited<ReturnType<Branches[Name]>> };
+}[keyof Branches & string];
+
+/** The result of `Job.waitForAny`. */
+export interface Signal<Name extends string = string, Value = unknown> {
+  readonly name: Name;
+  readonly value: Value;
+}
+
+/** The result of `Job.receive`. */
+export interface ReceivedMessage<Topic extends string = string, Value = unknown> {
+  readonly topic: Topic;
+  readonly value: Value;
+}
+
+/** The methods of a tracked job. A name may be used once in an attempt. */
+export interface JobSteps {
+  /** Calls `run` unless an earlier attempt has saved its result. Returns the result as it is after a trip through JSON. */
+  step<Value>(name: string, run: () => Value | PromiseLike<Value>, options?: StepOptions): Promise<Saved<Value>>;
+  /** Creates the children once, and waits until all have finished in any way. A function is not called again then. */
+  children(name: string, calls: Calls, options?: JoinOptions): Promise<Children>;
+  /**
+   * Runs a task as a child, and returns its result or rejects with a copy of its error.
+   * Rejects with a `ChildFailedError` if the child has ended in another way, such as a cancellation.
+   */
+  invoke<Result>(name: string, call: Call<Result>, options?: JoinOptions): Promise<Result>;
+  /** Waits for the oldest unread message of `handle.send`, of one topic or several. */
+  receive<Value = unknown, Topic extends string = string>(
+    name: string,
+    topics: Topic | readonly Topic[],
+    options?: WaitOptions,
+  ): Promise<ReceivedMessage<Topic, Value>>;
+  /** Overwrites the `progress` in the job's status. The worker writes it in the background. */
+  progress(value: unknown, options?: ProgressOptions): Promise<void>;
+  /** Waits for the value of `handle.signal(name, value)`. */
+  waitFor<Value = unknown>(name: string, options?: WaitOptions): Promise<Value>;
+  /** Waits for the first of several signals. */
+  waitForAny<Value = unknown, Name extends string = string>(
+    name: string,
+    signals: readonly Name[],
+    options?: WaitOptions,
+  ): Promise<Signal<Name, Value>>;
+  /** Waits for up to ten years. */
+  sleep(name: string, durationMs: Duration): Promise<void>;
+  /** Waits until a time that is at most ten years ahead. A time in the past means now. */
+  sleepUntil(name: string, time: Time): Promise<void>;
+}
+
+export const STEP: Table<StepOptions> = { retries: 'number', backoffMs: 'msPair', timeoutMs: 'ms' };
+
+export const WAIT: Table<WaitOptions> = { timeoutMs: 'ms' };
+
+export const JOIN: Table<JoinOptions> = { ...WAIT, cancelOnTimeout: 'boolean' };
+
+export const PROGRESS: Table<ProgressOptions> = { wait: 'boolean' };

@@ -1,0 +1,118 @@
+// Calls the function of a step, with its span and its timeout.
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { clearTimeout, setTimeout } from 'node:timers';
+import { StepOverrunError } from '../../base/errors.js';
+import { now } from '../../base/time.js';
+import type { Attempt } from '../attempt.js';
+import { Interrupted } from '../job.js';
+import { tracedStep } from '../tracing.js';
+import type { Branches } from './branches.js';
+import type { Journal } from './journal.js';
+import type { Replay } from './replay.js';
+import type { Branch, Operation, Scope } from './states.js';
+
+/** How long a step may take to stop after its timeout, before the attempt ends. A guess. */
+const STOP_MS = 3000;
+
+/** The workflow's handler, or the step, whose function has led to the current call. */
+const scopes = new AsyncLocalStorage<Scope & { job: Attempt }>();
+
+export class Functions {
+  readonly #job: Attempt;
+  readonly #replay: Replay;
+  readonly #journal: Journal;
+  readonly #branches: Branches;
+
+  constructor(job: Attempt, replay: Replay, journal: Journal, branches: Branches) {
+    this.#job = job;
+    this.#replay = replay;
+    this.#journal = journal;
+    this.#branches = branches;
+  }
+
+  /** Undefined outside this job's functions. In the test mode, a step's function can run another job. */
+  get scope(): Scope | undefined {
+    const scope = scopes.getStore();
+    return scope?.job === this.#job ? scope : undefined;
+  }
+
+  /** The signal of the nearest enclosing step that has a timeout. */
+  get signal(): AbortSignal | undefined {
+    let step = this.scope?.step;
+    while (step && !step.controller) step = step.parent;
+    return step?.controller?.signal;
+  }
+
+  callHandler(handler: () => unknown): Promise<unknown> {
+    return scopes.run({ job: this.#job }, async () => await handler());
+  }
+
+  callBranch(branch: Branch, run: () => unknown): Promise<unknown> {
+    return scopes.run({ job: this.#job, step: this.scope?.step, branch }, async () => await run());
+  }
+
+  async call<Value>(step: Operation, run: () => Value, timeoutMs?: number, willRetry = false): Promise<Awaited<Value>> {
+    const job = this.#job;
+    const startedAt = now();
+    step.inner = step.timeoutError = undefined;
+    step.move('running');
+    const cancelTimer = timeoutMs === undefined ? undefined : this.#startTimer(step, timeoutMs);
+    try {
+      return await scopes.run({ job, step }, tracedStep(job, step, run));
+    } catch (cause) {
+      throw await this.#toFailure(step, cause, willRetry);
+    } finally {
+      cancelTimer?.();
+      step.durationMs = Math.round(now() - startedAt);
+      this.#leave(step);
+      step.move('active');
+    }
+  }
+
+  /** Records running steps as cut off before they end, which they may never do. */
+  interrupt(reason: unknown, within?: Operation): void {
+    for (const step of [...this.#replay.operations]) {
+      if (step.state !== 'running' || (within && step !== within && !step.isWithin(within))) continue;
+      this.#journal.recordCutOff(step);
+      step.controller?.abort(reason);
+    }
+  }
+
+  /** No retry or fallback may run beside the steps that the function has left behind. */
+  async #toFailure(step: Operation, cause: unknown, willRetry: boolean): Promise<unknown> {
+    const { timeoutError } = step;
+    if (step.inner && (willRetry || timeoutError)) {
+      // A branch may still go on from a failure that it has caught, which must then be saved.
+      if (timeoutError) this.#branches.leave(step);
+      else this.#branches.dropOriginsOf(cause);
+      this.#replay.leave(step);
+      await this.#replay.join(step);
+    }
+    return timeoutError && timeoutError !== cause ? Object.assign(timeoutError, { cause }) : cause;
+  }
+
+  #leave(step: Operation): void {
+    if (!step.inner) return;
+    this.#branches.leave(step);
+    this.#replay.leave(step);
+    if (step.containsStop && !this.#replay.halted?.outcome) this.#journal.recordCutOff(step);
+  }
+
+  /** Interrupts the function, and later ends the attempt. Returns a function that cancels this. */
+  #startTimer(step: Operation, timeoutMs: number): () => void {
+    const text = `step ${step.name} timed out after ${timeoutMs / 1000} s`;
+    step.controller = new AbortController();
+    let timer = setTimeout(() => {
+      timer = setTimeout(() => void this.#job.link('overrun', `${text}, and has not stopped`), STOP_MS);
+      step.timeoutError = new StepOverrunError(text);
+      this.interrupt(new Interrupted('timeout'), step);
+      this.#replay.schedule();
+    }, timeoutMs);
+    // The attempt may end inside the function, which then never returns.
+    void this.#replay.closed.then(() => clearTimeout(timer));
+    return () => {
+      clearTimeout(timer);
+      if (!step.timeoutError) step.controller = undefined;
+    };
+  }
+}

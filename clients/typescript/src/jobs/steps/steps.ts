@@ -1,0 +1,548 @@
+// The operations of one attempt. Each returns its stored entry if there is one, and otherwise runs and is saved.
+import { setImmediate } from 'node:timers/promises';
+import { toTime, type Time } from '../../base/durations.js';
+import {
+  chainOf,
+  describe,
+  isPermanent,
+  isPostpone,
+  QueenError,
+  StepError,
+  StepTimeoutError,
+  withAdvice,
+  wrappedBy,
+} from '../../base/errors.js';
+import type { Logger, Warn } from '../../base/logger.js';
+import type { Checked } from '../../base/options.js';
+import { checkName, toStored } from '../../protocol/message.js';
+import type { ChildCounts } from '../../protocol/status.js';
+import {
+  MAX_NAMES,
+  MAX_WAIT_MS,
+  START_RECORD,
+  type Entry,
+  type Pending,
+  type StepRequest,
+  type StepResponse,
+  type Wait,
+} from '../../protocol/steps.js';
+import type { Attempt } from '../attempt.js';
+import { toPolicy, type Handler } from '../job.js';
+import { backoff, RELEASED, type Outcome } from '../outcome.js';
+import type {
+  Call,
+  Calls,
+  Children,
+  JoinOptions,
+  RaceBranches,
+  ReceivedMessage,
+  Signal,
+  StepOptions,
+  Winner,
+} from './api.js';
+import { Branches, isSaved, type Failure } from './branches.js';
+import { readOutcomes, sendChildren, toError } from './children.js';
+import { Functions } from './functions.js';
+import { Journal } from './journal.js';
+import { RaceGuesser } from './race-guessing.js';
+import { runRace } from './races.js';
+import { Replay } from './replay.js';
+import { TASK_RULES, WORKFLOW_RULES, type Rules } from './rules.js';
+import { rebuild, toSaved, type SavedError } from './saved-error.js';
+import type { Operation } from './states.js';
+import { toSources } from './waits.js';
+
+const DEFAULT_BACKOFF_MS = [1000, 60_000] as const;
+/** How many reports of progress may overtake a completion. Without a bound, a loop of them would never see it. */
+const MAX_REPORTS_IN_TURN = 100;
+const NO_CHILDREN: ChildCounts = { total: 0, completed: 0, dead: 0, cancelled: 0, removed: 0 };
+
+/** The stored kinds that each operation accepts. An older library has saved an empty list of children as a step. */
+const KINDS = {
+  step: ['failure', 'step', 'unstorable', 'attempt'],
+  receive: ['failure', 'message', 'timeout', 'receive'],
+  wait: ['failure', 'signal', 'timeout', 'wait'],
+  'list of children': ['failure', 'children', 'timeout', 'join', 'step'],
+};
+
+export class Steps {
+  readonly replay: Replay;
+  readonly functions: Functions;
+  readonly #job: Attempt;
+  readonly #handler: Handler;
+  readonly #rules: Rules;
+  readonly #log: Logger;
+  readonly #journal: Journal;
+  readonly #branches = new Branches((failure) => this.#journal.saveFailure(failure));
+  readonly #reached = new Map<string, Operation>();
+  #inHandler = false;
+  /** The highest `seq` that the handler has seen. */
+  #seen = 0;
+  /** The wait or the child that has failed, until a step follows. */
+  #endedAt?: string;
+  /** The last failure before the last wait. */
+  #failureBeforeWait?: Failure;
+  /** Resolves when the last progress has been written. A handler need not await it. */
+  #reported?: Promise<unknown>;
+  /** The reports of progress since the last completion. */
+  #reports = 0;
+
+  constructor(job: Attempt, log: Logger, handler: Handler, warnOfGuess?: Warn) {
+    this.#job = job;
+    this.#handler = handler;
+    this.#rules = handler.workflow ? WORKFLOW_RULES : TASK_RULES;
+    this.#log = log;
+    const guesser =
+      warnOfGuess && new RaceGuesser((text) => warnOfGuess(job.task ? `in task ${job.task}, ${text}` : text));
+    this.replay = new Replay(job, this.#rules, this.#branches, guesser);
+    this.#journal = new Journal(job, handler, this.replay);
+    this.functions = new Functions(job, this.replay, this.#journal, this.#branches);
+    if (job.interruption) this.interrupt();
+  }
+
+  /** Whether the handler has reached a step or a wait. */
+  get isUsed(): boolean {
+    return this.#reached.size > 0;
+  }
+
+  /** Follows the job's interruption. */
+  interrupt(): void {
+    this.replay.enter('halted');
+    this.functions.interrupt(this.#job.attemptSignal.reason);
+  }
+
+  /** Reads the stored steps before the handler starts, which could take an error here for the failure of a step. */
+  async load(): Promise<void> {
+    await this.#journal.load();
+    if (this.replay.halted) throw this.replay.halted.error;
+    if (this.#job.interruption) this.#job.attemptSignal.throwIfAborted();
+  }
+
+  /** Calls a workflow's handler. Resolves without it if the job suspends, and waits for the running steps. */
+  async run(handler: () => unknown): Promise<unknown> {
+    const { replay } = this;
+    this.#inHandler = true;
+    const result = this.functions.callHandler(handler);
+    result.then(
+      () => replay.end('returned'),
+      () => this.#endWithFailure(),
+    );
+    await replay.closed;
+    this.#inHandler = false;
+    const { halted, ended } = replay;
+    if (!ended) void Promise.allSettled([result]).then(() => this.#warnIfSuspended());
+    if (halted?.outcome?.status === 'postponed') return undefined;
+    if (halted && ended !== 'returned') throw halted.error;
+    const [left] = this.#branches.unfollowed;
+    if (left && ended === 'returned') throw leftBranch(left);
+    return result;
+  }
+
+  /** Returns the attempt's outcome. `ending` is what the handler and the middleware have made of it. */
+  async finish(ending: Outcome, error?: unknown): Promise<Outcome> {
+    const job = this.#job;
+    const { replay } = this;
+    if (ending.status === 'completed') replay.end('returned');
+    else this.#endWithFailure();
+    await replay.closed;
+    if (!this.#rules.catchesHalts) this.functions.interrupt(replay.halted?.error); // the halt has ended them at an inner step
+    await this.#journal.flush();
+    await this.#reported; // the broker would drop progress that arrives after the ack
+    if (replay.halted?.outcome) return replay.halted.outcome;
+    if (job.jobId === undefined || job.interruption) return ending;
+
+    // A task cannot rebuild its own classes of errors, so its replay may take another branch. The step then runs again.
+    const [left] = this.#rules.keepsFailures ? [] : this.#branches.unfollowed;
+    if (left && (await this.#journal.reportFailure(left.operation.name, true))) return RELEASED;
+    const outcome = ending.status === 'completed' ? ending : await this.#failAt(ending, error);
+    if (outcome.status === 'completed' || outcome.status === 'dlq') this.#warnOfUnreached();
+    return outcome;
+  }
+
+  async step(name: string, run: () => unknown, options?: Checked<StepOptions>): Promise<unknown> {
+    const entry = await this.#perform(name, 'step', async (step, pending) => {
+      const { retries = 0, backoffMs = DEFAULT_BACKOFF_MS } = options ? checked(() => toPolicy(options)) : {};
+      const timeoutMs = options?.timeoutMs === Infinity ? undefined : options?.timeoutMs;
+      for (let attempts = pending?.attempts ?? 0, restMs = pending?.remainingMs; ;) {
+        if (restMs !== undefined) await this.replay.pause(step, 'resting', restMs);
+        await this.#admit(step);
+        let value: unknown;
+        try {
+          value = await this.functions.call(step, run, timeoutMs, attempts < retries);
+        } catch (error) {
+          if (step.containsStop || step.overrun || this.#job.interruption) throw error;
+          // The end of the attempt would interrupt the enclosing step.
+          if (isPostpone(error) && !this.#rules.waitsInSteps && step.isInStep) restMs = error.delayMs;
+          else if (++attempts > retries || !this.#mayRetry(error)) throw error;
+          else restMs = await this.#journal.saveAttempt(step, error, attempts, backoff(backoffMs, attempts - 1));
+          for (const [inner, each] of this.#reached) if (each.isWithin(step)) this.#reached.delete(inner);
+          continue;
+        }
+        return step.containsStop ? this.replay.block(step) : this.#journal.save(step, value);
+      }
+    });
+    return entry.value;
+  }
+
+  async progress(value: unknown, wait: boolean): Promise<void> {
+    const job = this.#job;
+    const { replay } = this;
+    this.#checkTracked();
+    // In a workflow, neither a suspension nor an interruption enters a catch block.
+    const check = () => {
+      if (!this.#rules.catchesHalts) return;
+      if (replay.halted?.outcome) throw replay.halted.error;
+      if (job.interruption) job.attemptSignal.throwIfAborted();
+    };
+    check();
+    const json = checked(() => toStored(value), 'the value of progress cannot be stored: ');
+    const write = async (): Promise<StepResponse> => {
+      if (this.#journal.ahead.size > 0) return { status: 'saved' };
+      return (this.#reported = replay.link(wait ? 'write' : 'progress', `"op":"progress","value":${json}`));
+    };
+    const { status, error } = await this.#request(write, ++this.#reports <= MAX_REPORTS_IN_TURN);
+    if (status === 'rejected') throw new StepError(error);
+    if (status === 'failed') throw new QueenError(error);
+    if (status !== 'saved') check();
+  }
+
+  async waitForAny(name: string, signals: readonly string[], timeoutMs = MAX_WAIT_MS): Promise<Signal> {
+    const { kind, signal, value } = await this.#wait(name, 'wait', (isNew) => ({
+      signals: toSources('signal', signals),
+      ...(isNew && { timeoutMs }),
+    }));
+    if (kind !== 'timeout') return { name: signal ?? name, value };
+    throw this.#endAt(name, new StepTimeoutError(`the signal ${signals.join(' or ')} has not arrived in time`));
+  }
+
+  receive(name: string, topics: readonly string[], timeoutMs = MAX_WAIT_MS): Promise<ReceivedMessage> {
+    const entry = this.#wait(name, 'receive', (isNew) => ({
+      topics: toSources('topic', topics),
+      ...(isNew && { timeoutMs }),
+    }));
+    const message = entry.then(({ kind, topic, value }) => {
+      if (kind !== 'timeout') return { topic: topic!, value };
+      throw this.#endAt(
+        name,
+        new StepTimeoutError(`no message of the topic ${topics.join(' or ')} has arrived in time`),
+      );
+    });
+    return this.replay.guesser?.watch(message, topics, this.#reached.get(name)) ?? message;
+  }
+
+  async race(name: string, branches: RaceBranches): Promise<Winner> {
+    const winner = await runRace(this.functions, this.replay, name, branches, this.#journal.entries.get(name)?.value);
+    await this.step(name, () => winner.name);
+    return winner;
+  }
+
+  async sleep(name: string, durationMs: number): Promise<void> {
+    await this.#wait(name, 'wait', (isNew) => ({
+      signals: [name],
+      sleep: true,
+      ...(isNew && { timeoutMs: durationMs }),
+    }));
+  }
+
+  async sleepUntil(name: string, time: Time): Promise<void> {
+    await this.#wait(name, 'wait', () => {
+      const until = new Date(toTime('the time of sleepUntil', time));
+      return { signals: [name], sleep: true, until: until.toISOString() };
+    });
+  }
+
+  async invoke(name: string, call: Call, options?: Checked<JoinOptions>): Promise<unknown> {
+    const children = await this.children(name, [call?.invoked?.() ?? call], options);
+    for await (const outcome of children.total === 1 ? children.outcomes() : []) {
+      if (outcome.state === 'completed') return outcome.result ?? undefined; // as from a handle
+      const error = toError(name, outcome, (saved) => this.#rebuild(saved));
+      this.#branches.childErrors.set(error, name);
+      throw this.#endAt(name, error);
+    }
+    throw new StepError(`${name} invokes one child now, but is saved as a list of children`);
+  }
+
+  async children(name: string, calls: Calls, options?: Checked<JoinOptions>): Promise<Children> {
+    const { kind, value } = await this.#perform(name, 'list of children', async (operation, pending) => {
+      const entry = pending ? undefined : await this.#create(operation, calls, options);
+      return entry ?? this.#await(operation, { join: true, timeoutMs: MAX_WAIT_MS });
+    });
+    if (kind === 'signal') throw new StepError(`step ${name} has received a signal instead of its children`);
+    if (kind === 'timeout') {
+      throw this.#endAt(name, new StepTimeoutError(`the children of step ${name} have not finished in time`));
+    }
+    const counts = value as ChildCounts;
+    const read = (...request: StepRequest) => this.#request((operation) => this.#send(operation, ...request));
+    return { ...counts, failed: counts.total - counts.completed, outcomes: () => readOutcomes(read, name) };
+  }
+
+  /** Stores the children, or else returns the operation's entry. */
+  async #create(operation: Operation, calls: Calls, options?: Checked<JoinOptions>): Promise<Entry | undefined> {
+    const { name, parent } = operation;
+    const { dialect } = this.#job;
+    const timeout = checked(() => dialect.joinTimeout(options?.timeoutMs, options?.cancelOnTimeout));
+    await this.#admitWait(operation);
+    const list = [...(typeof calls === 'function' ? await this.functions.call(operation, calls) : calls)];
+    if (list.length === 0 && !dialect.stores('join')) return this.#journal.save(operation, NO_CHILDREN);
+    const asList = dialect.stores('join') && !this.#journal.lists.includes(name);
+    const head = dialect.head({ name, parent: parent?.name, ...timeout });
+    const send = (...request: StepRequest) => this.#send(operation, ...request);
+    if (list.length > 0 || asList) await sendChildren(send, head, list, asList, this.#job.resumePriority);
+    return undefined;
+  }
+
+  /** Gives the handler a response in its turn, so that the time that it takes cannot decide a race. */
+  async #request(send: (operation: Operation) => Promise<StepResponse>, inTurn = true): Promise<StepResponse> {
+    const operation = this.replay.open('a request', 'request', this.functions.scope);
+    try {
+      const response = await send(operation);
+      await (inTurn && !operation.isAloneInStep ? this.replay.finish(operation, operation.order) : setImmediate());
+      return response;
+    } finally {
+      this.replay.close(operation);
+    }
+  }
+
+  #mayRetry(error: unknown): boolean {
+    return !isPostpone(error) && !isPermanent(error) && !this.#handler.forbidsRetry?.(error);
+  }
+
+  #endAt(name: string, error: unknown): unknown {
+    this.#endedAt = name;
+    return error;
+  }
+
+  /** The first attempt fixes a deadline. A later one may compute a duration that is no longer valid. */
+  #wait(name: string, sort: 'wait' | 'receive', describeWait: (isNew: boolean) => Partial<Wait>): Promise<Entry> {
+    return this.#perform(name, sort, async (operation, pending) => {
+      let wait: Partial<Wait>;
+      try {
+        wait = this.#job.dialect.wait(name, describeWait(!pending));
+      } catch (error) {
+        // A task may try again with another duration, so it keeps neither the name nor the failure.
+        if (this.#rules.catchesHalts) this.#reached.delete(name);
+        throw new StepError(describe(error));
+      }
+      if (!pending) await this.#admitWait(operation);
+      return this.#await(operation, wait);
+    });
+  }
+
+  async #await(operation: Operation, wait: Partial<Wait>): Promise<Entry> {
+    operation.wait = { name: operation.name, parent: operation.parent?.name, ...wait };
+    return (await this.replay.pause(operation, 'waiting'))!;
+  }
+
+  /** Gives the handler the outcome of `name` in its turn. `produce` is called unless that is stored. */
+  async #perform(
+    name: string,
+    sort: keyof typeof KINDS,
+    produce: (operation: Operation, pending?: Pending) => Promise<Entry>,
+  ): Promise<Entry> {
+    const { replay } = this;
+    const operation = this.#reach(name, sort);
+    if (!operation) return new Promise(() => undefined);
+    try {
+      if (this.#job.hasSteps) await Promise.resolve(); // lets the handler reach this operation's siblings
+      if (replay.halted || this.#job.interruption) await replay.block(operation);
+      const stored = this.#journal.entries.get(name);
+      const pending = this.#journal.pending.get(name);
+      this.#claimName(name, sort, this.#job.dialect.kindOf(stored ?? pending));
+      if (stored?.kind === 'unstorable') {
+        this.#journal.haltAtUnstorable(name, (stored.value as { message: string }).message);
+        await replay.block(operation);
+      }
+      let entry = stored;
+      try {
+        entry ??= await produce(operation, pending);
+      } catch (error) {
+        return await this.#fail(operation, error);
+      }
+      if (operation.parent) this.#journal.entries.set(name, entry);
+      const seq = entry.seq ?? 0;
+      const failure = entry.kind === 'failure' ? (entry.value as SavedError) : undefined;
+      // The failures that followed the same entry keep their order.
+      const turn = replay.finish(operation, failure?.after === undefined ? seq : failure.after + seq / 1e6, !stored);
+      if (turn) await turn;
+      this.#seen = Math.max(this.#seen, failure?.after ?? seq);
+      if (!failure) return entry;
+      const error = this.#rebuild(failure);
+      return this.#throw({ operation, value: failure, error, origins: [], state: 'stored' });
+    } finally {
+      this.#journal.ahead.delete(name);
+      this.#reports = 0;
+      replay.close(operation);
+    }
+  }
+
+  #claimName(name: string, sort: keyof typeof KINDS, storedKind?: string): void {
+    const { names } = this.#journal;
+    if (storedKind && !KINDS[sort].includes(storedKind)) {
+      throw new StepError(`${name} is now a ${sort}, but an earlier attempt has stored it with the kind ${storedKind}`);
+    }
+    if (!names.has(name) && names.size >= MAX_NAMES) {
+      throw new StepError(`cannot start ${name}: a job has at most ${MAX_NAMES} steps and waits`);
+    }
+    names.add(name);
+  }
+
+  /** Returns `undefined` for a branch that has outlived the handler. */
+  #reach(name: string, sort: keyof typeof KINDS): Operation | undefined {
+    this.#checkTracked();
+    const { scope } = this.functions;
+    if (!this.#rules.catchesHalts && !this.#inHandler && !scope) {
+      throw new StepError('the middleware of a workflow cannot use steps');
+    }
+    this.#warnIfSuspended();
+    const parent = scope?.step;
+    if (this.replay.ended && parent?.hasEnded !== false) return undefined;
+    checked(() => checkName('the name of a step', name));
+    if (this.#reached.has(name)) throw new StepError(`the step name ${name} is used twice in one attempt`);
+    const operation = this.replay.open(name, sort, scope);
+    this.#reached.set(name, operation);
+    this.#branches.reach(operation);
+    operation.follows = this.#branches.unfollowed;
+    // A wait may have finished after the last attempt, but a saved step has not.
+    if (sort !== 'step' || this.#journal.pending.has(name)) this.#journal.ahead.delete(name);
+    if (sort === 'step' || sort === 'list of children') this.#endedAt = undefined;
+    if (sort !== 'step') this.#failureBeforeWait = this.#branches.last;
+    return operation;
+  }
+
+  /** A wait that has lost a race is still pending, and nothing shows that the handler awaits something else. */
+  #warnIfSuspended(): void {
+    if (this.#rules.catchesHalts || !this.replay.halted?.outcome?.wait) return;
+    this.#log.warn(`${this.#job.toString()} was suspended while it awaited something else; put that in a step`);
+  }
+
+  #checkTracked(): void {
+    if (this.#job.jobId === undefined) throw new StepError('steps need a tracked job');
+  }
+
+  /** Returns when something new may start. */
+  async #admit(operation: Operation): Promise<void> {
+    const { replay } = this;
+    if (!replay.isClear || operation.branch || operation.follows.length > 0) {
+      await replay.pause(operation, 'queued');
+      const left = operation.follows.find(
+        (failure) => failure.operation.parent === operation.parent && this.#branches.unfollowed.includes(failure),
+      );
+      if (left) replay.halt(leftBranch(left));
+      if (replay.halted) await replay.block(operation);
+    }
+    if (operation.overrun) throw operation.overrun;
+    if (this.#journal.ahead.size > 0) this.#journal.ahead.clear();
+  }
+
+  /** No handler catches the error of a wait in a step, because it might take that for a timeout. */
+  #admitWait(operation: Operation): Promise<void> {
+    const { name, parent } = operation;
+    if (!this.#rules.waitsInSteps && operation.isInStep) {
+      const advice = 'because its function would run again; move the wait out of the step';
+      this.replay.halt(new StepError(`step ${parent!.name} cannot wait for ${name}, ${advice}`));
+    }
+    return this.#admit(operation);
+  }
+
+  async #send(operation: Operation, ...request: StepRequest): Promise<StepResponse> {
+    const { replay } = this;
+    const stopped = replay.halted ?? this.#job.interruption;
+    const response = stopped && request[0] === 'create' ? undefined : await replay.send(...request);
+    return response && response.status !== 'cancelled' ? response : replay.block(operation);
+  }
+
+  /** Gives the handler a new failure, which is saved only if the handler survives it. */
+  async #fail(operation: Operation, cause: unknown): Promise<never> {
+    const { replay } = this;
+    const isStopped = operation.containsStop || this.#job.interruption;
+    if (this.#rules.catchesHalts && (isStopped || isPostpone(cause) || !this.#reached.has(operation.name))) throw cause;
+    if (isStopped) await replay.block(operation);
+    if (operation.overrun) throw operation.overrun;
+    if (isPostpone(cause)) {
+      operation.hold = cause.hold;
+      await replay.pause(operation, 'postponed', cause.delayMs);
+    }
+    const value = toSaved(cause, this.#handler.workflow);
+    const origins = this.#branches.originsOf(cause);
+    await replay.finish(operation, Infinity);
+    value.after = this.#seen;
+    const isFinal =
+      !this.#job.dialect.stores('failure') || (replay.ended && !operation.parent) || operation.parent?.hasEnded;
+    const error = this.#rules.keepsFailures ? this.#rebuild(value) : cause;
+    return this.#throw({
+      operation,
+      value,
+      error,
+      origins,
+      state: isFinal || this.#handler.repeatsFailures ? 'dropped' : 'unsaved',
+    });
+  }
+
+  #rebuild(saved: SavedError): unknown {
+    return rebuild(saved, this.#handler.workflow, (text) => this.#log.warn(`in ${this.#job.toString()}, ${text}`));
+  }
+
+  #throw(failure: Failure): never {
+    this.#branches.add(failure, (name) => this.#reached.has(name));
+    throw failure.error;
+  }
+
+  #endWithFailure(): void {
+    this.#branches.leave();
+    this.replay.end('failed');
+  }
+
+  /** Reports the steps at which the attempt has failed, and applies the rules for a saved failure. */
+  async #failAt(ending: Outcome, error: unknown): Promise<Outcome> {
+    const { keepsFailures } = this.#rules;
+    const origins = this.#branches.originsOf(error, keepsFailures ? chainOf : wrappedBy);
+    const kept = this.#branches.saved.find((failure) => !origins.includes(failure));
+    const { last } = this.#branches;
+    // A task that turns a failure into a `Postpone`, or again and again into its own error, wants the step to run again.
+    const repeats = last && (ending.status === 'postponed' ? isSaved(last) : last.state === 'stored');
+    if (repeats && !keepsFailures && origins.length === 0 && last !== this.#failureBeforeWait) origins.push(last);
+    for (const failure of origins)
+      await this.#journal.reportFailure(failure.operation.name, !keepsFailures && isSaved(failure));
+    if (ending.status === 'postponed') return ending;
+    const child = this.#branches.childOf(error);
+    const endedAt = this.#journal.unstorable ?? child ?? this.#endedAt;
+    if (endedAt !== undefined) await this.#journal.reportFailure(endedAt, false);
+    if (kept && !keepsFailures && !child && ending.status === 'failed') {
+      const advice = 'with saveFailures: false, a retry runs every failed step again';
+      return {
+        ...ending,
+        error: withAdvice(ending.error!, `The failure of step ${kept.operation.name} was saved; ${advice}`),
+      };
+    }
+    // Compensation may have run, and a retry would replay the same failure.
+    const isFinal = child ?? (keepsFailures && origins.some(isSaved));
+    return isFinal
+      ? { status: 'dlq', error: ending.error, errorType: ending.errorType, result: ending.result }
+      : ending;
+  }
+
+  #warnOfUnreached(): void {
+    if (!this.#job.hasSteps) return;
+    const isSkipped = ({ name, parent }: Pending | Entry) =>
+      name !== START_RECORD && !this.#reached.has(name) && !this.#journal.names.has(parent!);
+    const names = this.#journal.records.filter(isSkipped).map(({ name }) => name);
+    if (names.length === 0 || !this.#job.dialect.stores('parent')) return;
+    const listed = names.slice(0, 10).join(', ') + (names.length > 10 ? ` and ${names.length - 10} more` : '');
+    this.#log.warn(`${this.#job.toString()} has ended without reaching these saved steps: ${listed}`);
+  }
+}
+
+function leftBranch({ operation, value }: Failure): StepError {
+  return new StepError(
+    `an earlier attempt went on to ${value.next} after ${operation.name} failed, and this one does not`,
+  );
+}
+
+/** Another attempt would not correct a misuse. */
+function checked<Result>(check: () => Result, prefix = ''): Result {
+  try {
+    return check();
+  } catch (error) {
+    throw new StepError(prefix + describe(error));
+  }
+}

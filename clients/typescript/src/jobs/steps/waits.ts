@@ -1,0 +1,11 @@
+// Checks the arguments of waits.
+import { checkRange } from '../../base/errors.js';
+import { checkName } from '../../protocol/message.js';
+import { MAX_SIGNALS_OF_WAIT } from '../../protocol/steps.js';
+
+export function toSources(noun: 'signal' | 'topic', names: readonly string[]): string[] {
+  if (typeof names === 'string') throw new TypeError(`the ${noun}s of a wait must be a list`);
+  checkRange(`the number of ${noun}s of a wait`, names.length, 1, MAX_SIGNALS_OF_WAIT);
+  for (const each of names) checkName(`the name of a ${noun}`, each);
+  return [...names];
+}

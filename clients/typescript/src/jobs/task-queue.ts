@@ -1,0 +1,109 @@
+// A task's message is {"task": NAME, "args": OBJECT} in every language.
+import type { Schema } from '../base/arguments.js';
+import { PermanentError } from '../base/errors.js';
+import type { Handler, Subscription } from './job.js';
+import type { DeclaredHook } from './notices.js';
+
+/** The times are milliseconds since the epoch. */
+export interface Envelope {
+  task: string;
+  args: Record<string, unknown>;
+  /** Present if the message's own time may be later. */
+  enqueuedAt?: number;
+  expiresAt?: number;
+  /** Of a schedule: how long after its time an occurrence may start. */
+  expiresInMs?: number;
+  /** Of the child of `job.invoke`. */
+  invoked?: true;
+}
+
+export interface DeclaredTask {
+  readonly name: string;
+  readonly aliases: readonly string[];
+  /** Missing if another program runs the task. */
+  readonly handler?: Handler;
+  readonly schema?: Schema;
+  readonly hooks: DeclaredHook[];
+}
+
+/** The tasks of one queue. */
+export class TaskQueue implements Subscription {
+  /** Whether a task that is enqueued here has a key. */
+  keyed = false;
+  hasBatches = false;
+  aliases?: Map<string, string>;
+  /** For every message that has no other handler. */
+  fallback?: Handler;
+  readonly #all: DeclaredTask[] = [];
+  /** A task can be declared again without a handler. The one with a handler counts, and they share their hooks. */
+  readonly #byName = new Map<string | undefined, DeclaredTask>();
+
+  constructor(readonly queue: string) {}
+
+  get hasHandlers(): boolean {
+    return this.handlers.length > 0;
+  }
+
+  get handlers(): Handler[] {
+    return this.#all.flatMap(({ handler }) => handler ?? []).concat(this.fallback ?? []);
+  }
+
+  get hooks(): DeclaredHook[] {
+    return this.#all.flatMap(({ hooks }) => hooks);
+  }
+
+  get hasHooks(): boolean {
+    return this.#all.some(({ hooks }) => hooks.length > 0);
+  }
+
+  get hasAtMostOnce(): boolean {
+    return this.#all.some(({ handler }) => handler?.atMostOnce);
+  }
+
+  get hasWorkflows(): boolean {
+    return this.#all.some(({ handler }) => handler?.workflow);
+  }
+
+  get tasks(): string[] {
+    return this.#all.flatMap(({ name, aliases, handler }) => (handler ? [name, ...aliases] : []));
+  }
+
+  add(task: DeclaredTask): void {
+    const names = new Set([task.name, ...task.aliases]);
+    const taken = task.handler && [...names].find((name) => this.#byName.get(name)?.handler);
+    if (taken !== undefined) throw new Error(`queue ${this.queue} already has a task named ${taken}`);
+    this.#all.push(task);
+    this.hasBatches ||= task.handler?.policy.batch !== undefined;
+    for (const name of names) {
+      if (this.#byName.get(name)?.handler) continue;
+      this.#byName.set(name, task);
+      if (name === task.name) this.aliases?.delete(name);
+      else (this.aliases ??= new Map()).set(name, task.name);
+    }
+  }
+
+  /** Returns the current name, the schema and the hooks of a task that this program runs, or has a hook for. */
+  find(name?: string): Pick<DeclaredTask, 'name' | 'schema' | 'hooks'> | undefined {
+    const task = this.#byName.get(name);
+    const hooks = this.#all.flatMap((each) => (each.name === task?.name ? each.hooks : []));
+    return task && (task.handler || hooks.length > 0) ? { name: task.name, schema: task.schema, hooks } : undefined;
+  }
+
+  taskOf(payload: unknown): string | undefined {
+    if (isEnvelope(payload)) return this.aliases?.get(payload.task) ?? payload.task;
+    if (this.fallback) return undefined;
+    throw new PermanentError('the payload is not a task: expected {"task": NAME, "args": OBJECT}');
+  }
+
+  handlerOf(task?: string): Handler | undefined {
+    return this.#byName.get(task)?.handler ?? this.fallback;
+  }
+}
+
+export function isEnvelope(payload: unknown): payload is Envelope {
+  return isObject(payload) && typeof payload.task === 'string' && isObject(payload.args);
+}
+
+export function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}

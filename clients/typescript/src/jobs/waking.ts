@@ -1,0 +1,63 @@
+// Converts the arguments of a job that has run before, and reports what has changed since.
+import { setTimeout } from 'node:timers/promises';
+import { inspect } from 'node:util';
+import { convert, type Schema } from '../base/arguments.js';
+import { ArgumentError, isPermanent } from '../base/errors.js';
+import type { Attempt } from './attempt.js';
+import type { Envelope } from './task-queue.js';
+
+/** The jobs of a workflow that one process compares. A guess. */
+const MAX_COMPARED = 100;
+/** Lets the clock move between two conversions. */
+const TICK_MS = 2;
+
+export function argumentsOf(task: string, schema: Schema, isWorkflow: boolean) {
+  let comparisons = isWorkflow ? MAX_COMPARED : 0;
+  const convertAgain = async (given: unknown): Promise<Record<string, unknown>> => {
+    try {
+      return (await convert(task, schema, given)) as Record<string, unknown>;
+    } catch (error) {
+      if (!(error instanceof ArgumentError && isPermanent(error))) throw error;
+      throw new ArgumentError(
+        `${error.message}; the schema checks the arguments again whenever the job wakes, so move any rule that ` +
+          'depends on the time or on other data into a step, and retry the job',
+      );
+    }
+  };
+  return async (job: Attempt, given: unknown): Promise<unknown> => {
+    if (!job.hasSteps) return convert(task, schema, given);
+    if (comparisons-- <= 0) return convertAgain(given);
+    const first = await convertAgain(structuredClone(given));
+    await setTimeout(TICK_MS);
+    const second = await convertAgain(given);
+    const names = Object.keys(first ?? {}).filter((name) => show(first[name]) !== show(second[name]));
+    if (names.length > 0) {
+      comparisons = 0;
+      job.log.warn(
+        `the arguments of workflow ${task} convert differently each time (${names.join(', ')}), so a job sees other ` +
+          'values when it wakes; create random values and times in the producer or in a step',
+      );
+    }
+    return second;
+  };
+}
+
+function show(value: unknown): string {
+  return inspect(value, { depth: Infinity });
+}
+
+/** Returns the jobs that a task's handler receives. One whose arguments `convert` rejects fails alone. */
+export async function withArguments(call: Attempt, convert?: (job: Attempt) => unknown): Promise<Attempt[]> {
+  const stoppedPartitions = new Set<string>();
+  for (const job of call.batch!) {
+    try {
+      if (stoppedPartitions.has(job.partition)) job.isLeftOut = true;
+      else job.args = convert ? await convert(job) : (job.payload as Envelope).args;
+    } catch (error) {
+      job.fail(error);
+      job.isLeftOut = true;
+      if (job.isOrdered) stoppedPartitions.add(job.partition);
+    }
+  }
+  return call.batch!.filter((job) => !job.isLeftOut);
+}

@@ -1,0 +1,147 @@
+// Sends requests to the brokers. Every request of this library is safe to repeat, so a network error, a temporary
+// status or a response that is not a broker's leads to another attempt, on the next broker if there are several.
+import { BrokerError, describe, lacksKey, QueenError, UnavailableError } from '../../base/errors.js';
+import { warnOnce, type Logger, type Warn } from '../../base/logger.js';
+import { now, pause } from '../../base/time.js';
+import { Link, type Response } from './link.js';
+import { ForeignResponse, parse } from './response.js';
+import type { TransportSettings } from './settings.js';
+import type { Shape } from './shapes.js';
+import type { Tokens } from './tokens.js';
+
+// These are guesses. An attempt must be short enough to renew a 30 s lease through a second broker.
+const MIN_ATTEMPT_MS = 1000;
+const MAX_ATTEMPT_MS = 10_000;
+const FIRST_PAUSE_MS = 50;
+const MAX_PAUSE_MS = 2000;
+const MAX_RETRY_AFTER_MS = 60_000;
+const MAX_URGENT_PAUSE_MS = 1000;
+
+/** The limit for each broker, once for the requests that wait and once for the others. A guess. */
+export const MAX_CONNECTIONS = 64;
+
+const CERTIFICATE_ERROR = /CERT|^UNABLE_TO_VERIFY|^ERR_SSL_WRONG_VERSION_NUMBER$|^ERR_OSSL_/;
+
+export interface RequestOptions {
+  /** When to give up; never by default. Each broker gets one attempt even after the deadline. */
+  deadline?: number;
+  /** How long the broker may hold the request. */
+  waitMs?: number;
+  signal?: AbortSignal;
+}
+
+export interface Request extends RequestOptions {
+  expect: Shape;
+  /** JSON. */
+  body?: string;
+  /** The default is POST with a body, and GET without one. */
+  method?: 'GET' | 'POST' | 'DELETE';
+  /** A lease depends on the request, so it is repeated soon, whatever `Retry-After` says. */
+  urgent?: boolean;
+  /** Recognizes a success of the broker that need not be parsed. Its result is `undefined`. */
+  unparsed?: (text: string) => boolean;
+  /** Called when a response begins to arrive. */
+  onHeaders?: () => void;
+  /** No attempt is made while it returns true. */
+  mustWait?: () => boolean;
+}
+
+export class Transport {
+  readonly #links: readonly Link[];
+  readonly #log: Logger;
+  #current = 0;
+  #failing = false;
+  readonly #warn: Warn;
+
+  constructor(
+    readonly settings: TransportSettings,
+    readonly tokens: Tokens,
+    log: Logger,
+    maxConnections = MAX_CONNECTIONS,
+  ) {
+    this.#links = settings.brokers.map((broker) => new Link(broker, settings, maxConnections));
+    this.#log = log;
+    this.#warn = warnOnce(log);
+  }
+
+  /**
+   * Returns the parsed response. `path` is relative to `/api/v1/` unless it starts with a slash.
+   * @throws BrokerError, UnavailableError, QueenError, or the reason of the signal
+   */
+  async request<T>(path: string, request: Request): Promise<T> {
+    return (await this.exchange<T>(path, request)).body;
+  }
+
+  /** Like `request`, but also returns the text of the response. */
+  async exchange<T>(path: string, request: Request): Promise<{ body: T; text: string }> {
+    const { deadline = Infinity, signal, urgent } = request;
+    const count = this.#links.length;
+    let untrusted = 0;
+    for (let attempt = 1; ; attempt++) {
+      while (request.mustWait?.() && !signal?.aborted) await pause(FIRST_PAUSE_MS, signal);
+      const broker = this.#current;
+      const link = this.#links[broker]!;
+      try {
+        const response = await this.#send(link, path, request);
+        const unparsed = response.status === 200 && request.unparsed?.(response.text);
+        const body = (unparsed ? undefined : parse(response, request.expect)) as T;
+        this.#noteSuccess(link, response);
+        return { body, text: response.text };
+      } catch (error) {
+        signal?.throwIfAborted();
+        const rejection = error instanceof BrokerError ? error : undefined;
+        if (error instanceof QueenError && (!rejection?.temporary || lacksKey(error))) throw error;
+        const problem = `${link.url}: ${describe(error)}`;
+        untrusted = CERTIFICATE_ERROR.test(`${(Object(error) as NodeJS.ErrnoException).code}`) ? untrusted + 1 : 0;
+        if (untrusted === count) throw new QueenError(`TLS failed with ${problem}`, { cause: error });
+        if (!this.#failing) this.#log.warn(`a request to ${link.url} failed: ${describe(error)}`);
+        this.#failing = true;
+
+        // A full queue is full on every broker.
+        if (rejection?.status !== 429) {
+          if (this.#current === broker) this.#current = (broker + 1) % count;
+          if (attempt % count !== 0) continue;
+        }
+        const backoff = Math.min(FIRST_PAUSE_MS * 2 ** (attempt / count), MAX_PAUSE_MS) * (0.5 + Math.random() / 2);
+        const asked = error instanceof ForeignResponse ? error.retryAfterMs : (rejection?.retryAfterMs ?? 0);
+        const retryAt = now() + Math.min(Math.max(backoff, asked), urgent ? MAX_URGENT_PAUSE_MS : MAX_RETRY_AFTER_MS);
+        await pause(Math.min(retryAt, deadline) - now(), signal);
+        signal?.throwIfAborted();
+        if (retryAt > deadline) {
+          throw new UnavailableError(`no broker accepted the request in time; ${problem}`, { cause: error });
+        }
+      }
+    }
+  }
+
+  /** Closes the idle connections. */
+  close(): void {
+    for (const link of this.#links) link.close();
+  }
+
+  async #send(link: Link, path: string, options: Request): Promise<Response> {
+    const { body, deadline = Infinity, waitMs = 0, signal, onHeaders } = options;
+    const request = {
+      method: options.method ?? (body === undefined ? 'GET' : 'POST'),
+      path: path.startsWith('/') ? path : `/api/v1/${path}`,
+      body,
+      token: await this.tokens.get(),
+      timeoutMs: Math.ceil(waitMs + Math.min(Math.max(deadline - now(), MIN_ATTEMPT_MS), MAX_ATTEMPT_MS)),
+      waits: waitMs > 0,
+      signal,
+      onHeaders,
+    };
+    const response = await link.send(request);
+    if (response.status !== 401 || !request.token) return response;
+    const token = await this.tokens.replace(request.token);
+    return token === request.token ? response : link.send({ ...request, token });
+  }
+
+  #noteSuccess({ url }: Link, { headers }: Response): void {
+    if (this.#failing) this.#log.info(`${url} accepts requests`);
+    this.#failing = false;
+    // For example, the queue's mode does not allow a priority or a job id.
+    const warning = headers['x-queen-warning']?.toString();
+    if (warning) this.#warn(`the broker reports: ${warning}`);
+  }
+}

@@ -1,0 +1,180 @@
+import { toJson } from '../base/arguments.js';
+import { toTime, type Duration, type Time } from '../base/durations.js';
+import { checkInteger, checkRange } from '../base/errors.js';
+import type { Warn } from '../base/logger.js';
+import type { Checked, Table } from '../base/options.js';
+import type { SqlConnection } from './sql.js';
+
+const MAX_STORED_BYTES = 64 * 1024; // the broker's limit
+/** The start of the id of a message whose job does not take the id of a finished job. */
+export const ONCE = '$once:';
+
+/** Merges the calls that have the same key. The newest arguments win. */
+export interface Debounce {
+  key: string | number;
+  /** The job runs this long after the last call. */
+  delayMs: Duration;
+  /** The job runs at most this long after the first call. */
+  maxWaitMs?: Duration;
+}
+
+/** The options of `App.push`. */
+export interface PushOptions {
+  /** The broker stores an id once per partition within its dedup window. The default is a random UUID. */
+  id?: string | number;
+  /**
+   * The broker tracks the job under this id, and drops it while an unfinished job has the same.
+   * For a tracked task, the default is `id`.
+   */
+  jobId?: string;
+  /** From 0, the default, to 5. On an unordered queue, higher priorities run first. */
+  priority?: number;
+  /** On an ordered queue, the messages of one partition run in sequence. */
+  partition?: string | number;
+  /** How long the job waits before it can start. */
+  delayMs?: Duration;
+  /** When the job is due, instead of `delayMs`. A past time means now. */
+  at?: Time;
+  /** It excludes `id`, `delayMs` and `at`. */
+  debounce?: Debounce;
+  headers?: Record<string, unknown>;
+  /** Enqueues in this open transaction of the broker's database instead of over HTTP. */
+  connection?: SqlConnection;
+}
+
+/** The result of a push, and of enqueueing an untracked job. */
+export interface Receipt {
+  readonly id: string;
+  /** Whether the broker had this message or job, possibly from a resend. Always false when staged. */
+  readonly duplicate: boolean;
+  readonly jobId?: string;
+  /** When a transaction or the broker's spool took the message, if one did, in milliseconds since the epoch. */
+  readonly stagedAt?: number;
+}
+
+/** A job that is about to be enqueued. Middleware may change its `options`. */
+export interface OutgoingJob {
+  readonly queue: string;
+  /** The task's name, unless the message is a plain push. */
+  readonly task?: string;
+  readonly payload: unknown;
+  readonly options: Omit<Checked<PushOptions>, 'at'> & {
+    id: string;
+    partition?: string;
+    at?: Date;
+    headers: Record<string, unknown>;
+  };
+}
+
+/** A message that is ready to be sent. */
+export interface Message {
+  readonly queue: string;
+  readonly id: string;
+  readonly jobId?: string;
+  /** An item of a push, or of `queen.enqueue_batch`. */
+  readonly json: string;
+}
+
+export function checkPriority(priority = 0): void {
+  checkInteger('priority', priority, 0, 5);
+}
+
+function isName(name: unknown, maxBytes = 255): boolean {
+  return typeof name === 'string' && /^(?!\.\.?$)[^\p{Cc}\p{Cs}]+$/u.test(name) && Buffer.byteLength(name) <= maxBytes;
+}
+
+/** The broker would ignore an invalid job id, and a name must be usable in a path. */
+export function checkName(subject: string, name: string, maxBytes = 255): void {
+  if (!isName(name, maxBytes)) {
+    throw new RangeError(
+      `${subject} must have 1 to ${maxBytes} bytes and no control characters, and cannot be . or ..: ${name}`,
+    );
+  }
+}
+
+/** Converts an id or a partition. With `warn`, it also takes an object whose JSON is a string, such as an ObjectId. */
+export function toName(subject: string, value: string | number, warn?: Warn): string {
+  if (typeof value === 'string' || Number.isSafeInteger(value)) return `${value}`;
+  const json = (Object(value) as { toJSON?: () => unknown }).toJSON?.();
+  if (!warn || typeof json !== 'string') throw new TypeError(`${subject} must be a string or an integer`);
+  warn(`${subject} should be a string or an integer; the result of its toJSON is used`);
+  return json;
+}
+
+export function checkJobId(jobId: string): void {
+  checkName('a job id', jobId);
+}
+
+export function jobPath(queue: string, jobId: string): string {
+  return `jobs/${encodeURIComponent(queue)}/${encodeURIComponent(jobId)}`;
+}
+
+/** Serializes a result, or the value of a step or a signal. */
+export function toStored(value: unknown, maxBytes = MAX_STORED_BYTES): string {
+  const json = JSON.stringify(value ?? null) as string | undefined;
+  if (json === undefined) throw new TypeError(`a ${typeof value} is not a JSON value`);
+  const size = Buffer.byteLength(json);
+  if (size > maxBytes) throw new RangeError(`it has ${size} bytes, and the limit is ${maxBytes}`);
+  return json;
+}
+
+/** The broker's keys are per queue, so they include the task's name. */
+function debounceFields({ key, delayMs, maxWaitMs }: Checked<Debounce>, task?: string) {
+  if (typeof key !== 'string' && typeof key !== 'number')
+    throw new TypeError('a debounce key must be a string or a number');
+  const debounceKey = task === undefined ? `${key}` : `${task}:${key}`;
+  checkName("a debounce key, with its task's name,", debounceKey, 200);
+  checkRange('debounce.delayMs', delayMs, 0, Number.MAX_SAFE_INTEGER);
+  if (maxWaitMs !== undefined) checkRange('debounce.maxWaitMs', maxWaitMs, 0, Number.MAX_SAFE_INTEGER);
+  return { debounceKey, delayMs: Math.ceil(delayMs), maxWaitMs: maxWaitMs && Math.ceil(maxWaitMs) };
+}
+
+/** Serializes a message at once, so that a bad payload fails its own call and later changes to it have no effect. */
+export function encode({ queue, task, payload, options }: OutgoingJob, track: boolean, warn: Warn): Message {
+  const debounce = options.debounce && debounceFields(options.debounce, task);
+  // The calls that replace each other share a job id, so each handle follows the job that runs.
+  const {
+    id,
+    jobId = track ? (debounce?.debounceKey ?? id) : undefined,
+    partition,
+    priority,
+    at,
+    delayMs = at === undefined ? 0 : Math.max(toTime('at', at) - Date.now(), 0),
+    headers,
+  } = options;
+  checkRange('delayMs', delayMs, 0, Number.MAX_SAFE_INTEGER);
+  checkPriority(priority);
+  if (jobId !== undefined) checkJobId(jobId);
+  // A delay would grow by the time that the message takes to reach the broker.
+  const deliverAt =
+    delayMs > 0 && options.delayMs === undefined && !debounce ? new Date(toTime('at', at!)).toISOString() : undefined;
+  const item = {
+    queue,
+    partition,
+    transactionId: id,
+    jobId,
+    priority: priority || undefined,
+    payload: payload ?? null,
+    headers: Object.keys(headers).length > 0 ? headers : undefined,
+    deliverAt,
+    delayMs: deliverAt ? undefined : Math.ceil(delayMs) || undefined,
+    deduplicate: delayMs > 0 || undefined,
+    taskName: isName(task) ? task : undefined, // an invalid one would abort the caller's transaction
+    ...debounce,
+  };
+  return { queue, id, jobId, json: toJson(item, queue, warn) };
+}
+
+const DEBOUNCE: Table<Debounce> = { key: 'other', delayMs: 'ms', maxWaitMs: 'ms' };
+
+export const PUSH: Table<PushOptions> = {
+  id: 'other',
+  jobId: 'string',
+  priority: 'number',
+  partition: 'other',
+  delayMs: 'ms',
+  at: 'other',
+  debounce: DEBOUNCE,
+  headers: 'object',
+  connection: 'other',
+};

@@ -1,0 +1,311 @@
+// Creates queues, applies their declared options, and reads the settings that a worker depends on.
+import { isDeepStrictEqual } from 'node:util';
+import { checkInteger, describe, hasStatus, QueenError } from '../base/errors.js';
+import type { Logger } from '../base/logger.js';
+import type { Table } from '../base/options.js';
+import { featuresOf, obstacleToDeclaring, readQueue, TOO_OLD, unknownOptions } from './compat.js';
+import { objectWith } from './http/shapes.js';
+import type { RequestOptions, Transport } from './http/transport.js';
+
+/** From a key, or a prefix such as `gold-*`, to an integer from 1 to 1000. */
+type Weights = Readonly<Record<string, number>>;
+
+/** The broker's queue options, with its names and units. */
+interface KnownOptions {
+  /** With `partition`, the jobs of each key run one at a time and in order. */
+  ordering?: 'none' | 'partition';
+  /** Whether an ack covers the partition's earlier messages too, or only its own. */
+  ackMode?: 'cumulative' | 'individual';
+  /** The seconds after which the jobs of a crashed worker are delivered again. */
+  leaseTime?: number;
+  /** How often a failed job is retried. */
+  retryLimit?: number;
+  /** The milliseconds before the first retry. */
+  retryDelay?: number;
+  /** The factor by which the delay grows with each retry. */
+  retryBackoff?: number;
+  /** The longest delay before a retry, in milliseconds. */
+  retryDelayMax?: number;
+  /** The most deliveries of a job, including those that end in a crash. */
+  maxDeliveries?: number;
+  /** The most jobs of a partition that run at once, over all workers. */
+  maxInFlight?: number;
+  /** The backlog at which the broker rejects further jobs. */
+  maxPending?: number;
+  /** How long a due job may wait before the queue needs action. By default, the broker estimates it. */
+  toleratedWaitSeconds?: number;
+  /** Each key's share of the workers' time. The default weight is 1. */
+  weights?: Weights;
+}
+
+export interface BrokerQueueOptions extends KnownOptions {
+  [option: string]: string | number | boolean | Weights | undefined;
+}
+
+/** A limit over all workers. */
+export interface Limit {
+  /** The most jobs that run at once. */
+  running?: number;
+  /** How many jobs start in a period, such as `100/m` or `5/10s`. The units are `ms`, `s`, `m`, `h` and `d`. */
+  rate?: string;
+  /** How many jobs may start together under `rate`. The default is a fifth of a second's worth, and at least 1. */
+  burst?: number;
+  /** With `sliding`, no period has more than the count of `rate`, and all may start together. */
+  window?: 'bucket' | 'sliding';
+}
+
+/** The options of `App.queue`. Any other queue option of the broker can be given too. */
+export interface QueueOptions extends KnownOptions {
+  /** How many jobs of this queue each worker runs at a time. It overrides the worker's `concurrency`. */
+  concurrency?: number;
+  /** The limit of the whole queue. */
+  limit?: Limit;
+  /** The limit of each `key`. Jobs without a key share one. */
+  limitPerKey?: Limit;
+  [option: string]: string | number | boolean | Limit | Weights | undefined;
+}
+
+const LIMITS = {
+  limit: { running: 'maxRunning', rate: 'rate', burst: 'rateBurst', window: 'rateWindow' },
+  limitPerKey: {
+    running: 'maxInFlight',
+    rate: 'partitionRate',
+    burst: 'partitionRateBurst',
+    window: 'partitionRateWindow',
+  },
+};
+/** The broker removes these from a declaration only if the next one names their defaults. */
+const NAMED_DEFAULTS: BrokerQueueOptions = { rateWindow: 'bucket', partitionRateWindow: 'bucket', weights: {} };
+const MAX_WEIGHT = 1000; // the broker's limit
+
+export function checkWeights(weights: Weights): void {
+  // A Map would be sent as an empty object.
+  if (typeof weights !== 'object' || weights === null || Symbol.iterator in weights) {
+    throw new TypeError('weights must be an object that maps keys to integers');
+  }
+  for (const [key, weight] of Object.entries(weights)) {
+    if (key === '') throw new RangeError('a key of weights must not be empty');
+    checkInteger(`the weight of ${key}`, weight, 1, MAX_WEIGHT);
+  }
+}
+
+/** Returns the broker's options for the limits of a declaration. */
+export function limitsOf(options: QueueOptions): BrokerQueueOptions {
+  const result: BrokerQueueOptions = {};
+  for (const level of ['limit', 'limitPerKey'] as const) {
+    const limit = options[level] ?? {};
+    const { running, rate, burst, window = 'bucket', ...rest } = limit;
+    if (typeof limit !== 'object' || Object.keys(rest).length > 0 || (burst !== undefined && rate === undefined)) {
+      throw new TypeError(`${level} must be an object with running or rate; burst needs rate`);
+    }
+    if (running !== undefined) checkInteger(`${level}.running`, running, 1);
+    if (burst !== undefined) checkInteger(`${level}.burst`, burst, 1);
+    if (rate !== undefined && !/^[1-9]\d*\/([1-9]\d*)?(ms|[smhd])$/.test(rate)) {
+      throw new RangeError(`${level}.rate must have a form such as 100/m or 5/10s, not ${rate}`);
+    }
+    if (window !== 'bucket' && window !== 'sliding') {
+      throw new RangeError(`${level}.window must be bucket or sliding, not ${String(window)}`);
+    }
+    if (window === 'sliding' && (rate === undefined || burst !== undefined)) {
+      throw new TypeError(`${level}: a sliding window needs a rate, and has no burst`);
+    }
+    for (const [member, name] of Object.entries(LIMITS[level])) {
+      const value = limit[member as keyof Limit];
+      if (value === undefined || value === NAMED_DEFAULTS[name]) continue;
+      if (options[name] !== undefined) throw new TypeError(`${level}.${member} and ${name} are the same option`);
+      result[name] = value;
+    }
+  }
+  return result;
+}
+
+/** What an application says about a queue. */
+export interface Declaration {
+  readonly queue: string;
+  readonly defaults: BrokerQueueOptions;
+  /** The options of `app.queue`, which a worker also applies to an existing queue. */
+  readonly options?: BrokerQueueOptions;
+  /** The options without which a worker must not start. */
+  readonly required?: readonly string[];
+}
+
+/** The queue options that a worker depends on. */
+export interface QueueSettings {
+  readonly ordering: 'none' | 'partition';
+  readonly ackMode?: 'cumulative' | 'individual';
+  /** Seconds. */
+  readonly leaseTime: number;
+  readonly retryLimit: number;
+  readonly maxDeliveries: number;
+  readonly keyed?: boolean;
+  readonly maxRunning?: number;
+  readonly maxInFlight?: number;
+  readonly hasRetryDelay?: boolean;
+  readonly failureHooks?: boolean;
+  /** The first few named groups. */
+  readonly consumerGroups?: readonly string[];
+  /** Only compat.ts sets and reads it. */
+  readonly oldBroker?: boolean;
+}
+
+/** Ten attempts over about 40 minutes. The Python library has the same values. */
+export const TASK_QUEUE = {
+  ordering: 'none',
+  leaseTime: 30,
+  retryLimit: 9,
+  maxDeliveries: 10,
+  retryDelay: 5000,
+  retryBackoff: 2,
+  retryDelayMax: 3_600_000,
+  retentionEnabled: true,
+  completedRetentionSeconds: 86_400,
+} as const;
+
+/** The settings of a queue that a push or pop creates. */
+export const IMPLICIT_QUEUE: QueueSettings = { ordering: 'partition', leaseTime: 60, retryLimit: 3, maxDeliveries: 0 };
+
+export function isCumulative({ ordering, ackMode }: QueueSettings): boolean {
+  return ordering !== 'none' && ackMode !== 'individual';
+}
+
+const expect = objectWith('options');
+
+export function queuePath(queue: string): string {
+  return `resources/queues/${encodeURIComponent(queue)}`;
+}
+
+const LIMIT: Table<Limit> = { running: 'number', rate: 'string', burst: 'number', window: 'string' };
+
+/** The library's own, and then the broker's. A test compares those with the broker's list. */
+export const QUEUE = {
+  concurrency: 'number',
+  limit: LIMIT,
+  limitPerKey: LIMIT,
+
+  ackMode: 'string',
+  completedRetentionSeconds: 'seconds',
+  deadLetterQueue: 'boolean',
+  deadLetterRetentionSeconds: 'seconds',
+  dedupWindowSeconds: 'seconds',
+  delayedProcessing: 'seconds',
+  dlqAfterMaxRetries: 'boolean',
+  encryptionEnabled: 'boolean',
+  jobRetentionSeconds: 'seconds',
+  keyed: 'boolean',
+  leaseTime: 'seconds',
+  maxDeliveries: 'number',
+  maxInFlight: 'number',
+  maxPending: 'number',
+  maxQueueSize: 'number',
+  maxRunning: 'number',
+  maxSize: 'number',
+  maxWaitTimeSeconds: 'seconds',
+  minPopWaitTime: 'ms',
+  namespace: 'string',
+  ordering: 'string',
+  partitionRate: 'string',
+  partitionRateBurst: 'number',
+  partitionRateWindow: 'string',
+  priority: 'number',
+  rate: 'string',
+  rateBurst: 'number',
+  rateWindow: 'string',
+  redriveQueue: 'string',
+  retentionEnabled: 'boolean',
+  retentionSeconds: 'seconds',
+  retentionSinkHold: 'string',
+  retentionSinkHoldMaxSeconds: 'seconds',
+  retryBackoff: 'number',
+  retryDelay: 'ms',
+  retryDelayMax: 'ms',
+  retryLimit: 'number',
+  task: 'string',
+  toleratedWaitSeconds: 'seconds',
+  ttl: 'seconds',
+  weights: 'object',
+  windowBuffer: 'seconds',
+} as const;
+
+export class Queues {
+  readonly #transport: Transport;
+  readonly #log: Logger;
+
+  constructor(transport: Transport, log: Logger) {
+    this.#transport = transport;
+    this.#log = log;
+  }
+
+  /** Has the broker record a notice for each job of the queue that fails, for the next 30 days. */
+  async subscribe(queue: string, options: RequestOptions): Promise<void> {
+    const request = { ...options, method: 'POST', expect: objectWith('queue') } as const;
+    await this.#transport.request(`${queuePath(queue)}/notices`, request);
+  }
+
+  /** Applies the declaration of a worker whose version the broker cannot record. */
+  async applyOnce(declaration: Declaration, request: RequestOptions): Promise<void> {
+    const { queue, defaults, options } = declaration;
+    if (defaults.ackMode && (await this.read(queue, request))?.ackMode === 'cumulative') {
+      await this.#merge(queue, { ackMode: defaults.ackMode }, request);
+    }
+    await this.declare(declaration, request);
+    if (defaults.keyed && !options && (await this.read(queue, request))?.keyed === false) {
+      await this.#merge(queue, { keyed: true }, request);
+    }
+  }
+
+  /** This is no declaration, which would erase the options that another program has declared. */
+  async #merge(queue: string, options: BrokerQueueOptions, request: RequestOptions): Promise<void> {
+    const body = JSON.stringify({ queue, mode: 'merge', options });
+    await this.#transport.request('configure', { ...request, body, expect }).catch((error: unknown) => {
+      if (!hasStatus(error, 400, 403)) throw error;
+      this.#log.warn(
+        `cannot apply the option ${Object.keys(options).join(', ')} to queue ${queue}: ${describe(error)}`,
+      );
+    });
+  }
+
+  /** Returns `undefined` if the queue does not exist. */
+  read(queue: string, request: RequestOptions): Promise<QueueSettings | undefined> {
+    return readQueue(this.#transport, queuePath(queue), request);
+  }
+
+  /** Creates the queue if it is missing. The broker remembers the declaration, and applies what has changed in it. */
+  async declare(declaration: Declaration, request: RequestOptions): Promise<void> {
+    const { queue, required = [] } = declaration;
+    let { defaults, options } = declaration;
+    const require = (missing: string[], cause: string) => {
+      const names = missing.filter((name) => required.includes(name)).join(', ');
+      if (names) throw new QueenError(`cannot store the limit or encryption of queue ${queue} (${names}): ${cause}`);
+    };
+    const given = { ...defaults, ...options };
+    const isGiven = (name: string) => given[name] !== undefined;
+    if (options || unknownOptions([]).some(isGiven)) {
+      const unknown = unknownOptions(await featuresOf(this.#transport, request));
+      require(unknown, TOO_OLD);
+      const lost = unknown.filter((name) => isGiven(name) && name !== 'keyed').join(', ');
+      if (lost) this.#log.warn(`cannot set ${lost} of queue ${queue}: ${TOO_OLD}`);
+      defaults = without(unknown, { ...(options && NAMED_DEFAULTS), ...defaults });
+      options &&= without(unknown, options);
+    }
+    const configure = (body: object) =>
+      this.#transport.request<{ applied?: string[] }>('configure', { ...request, body: JSON.stringify(body), expect });
+    try {
+      const { applied } = await configure({ queue, mode: 'declare', defaults, options });
+      if (applied?.length) this.#log.info(`applied the options ${applied.join(', ')} to queue ${queue}`);
+    } catch (error) {
+      const cause = obstacleToDeclaring(error);
+      const actual: object | undefined = await readQueue(this.#transport, queuePath(queue), request, error);
+      if (!actual) return void (await configure({ queue, mode: 'create', options: { ...defaults, ...options } }));
+      const stored = (name: string): unknown => Reflect.get(actual, name);
+      const different = Object.keys(options ?? {}).filter((name) => !isDeepStrictEqual(stored(name), options![name]));
+      if (different.length === 0) return;
+      // Any other value may be an operator's.
+      require(different.filter((name) => !stored(name) || stored(name) === NAMED_DEFAULTS[name]), cause);
+      this.#log.warn(`cannot apply the options ${different.join(', ')} to queue ${queue}: ${cause}`);
+    }
+  }
+}
+
+function without(names: string[], options: BrokerQueueOptions): BrokerQueueOptions {
+  return Object.fromEntries(Object.entries(options).filter(([name]) => !names.includes(name)));
+}

@@ -1,0 +1,94 @@
+// The broker's routes for steps. They are reached through a link, so steps work alike in any process and in tests.
+import type { Resets } from './identity.js';
+import type { ChildOutcome, UnreadMessage } from './status.js';
+
+// The broker's limits.
+export const MAX_WAIT_MS = 90 * 24 * 3600 * 1000;
+export const LONGEST_WAIT_MS = 3660 * 24 * 3600 * 1000;
+export const MAX_STEP_BYTES = 2 ** 20;
+export const MAX_NAMES = 1000;
+export const MAX_SIGNALS_OF_WAIT = 100;
+
+/** The name under which a job that runs at most once records its start. */
+export const START_RECORD = '$start';
+
+/** The last member of a write that gives the job its retries back. */
+export const RENEW = ',"renew":true';
+
+interface Named {
+  readonly name: string;
+  /** The enclosing step. */
+  readonly parent?: string | null;
+}
+
+export interface Wait extends Named {
+  readonly signals?: readonly string[];
+  readonly topics?: readonly string[];
+  readonly sleep?: true;
+  readonly join?: true;
+  readonly timeoutMs?: number;
+  readonly until?: string;
+}
+
+/** The write that acknowledges a job and suspends it. A broker without workflows knows only `wait`. */
+export type Suspension =
+  { op: 'await'; waits: Wait[]; suspend: true; timeoutMs?: number; priority?: number } | ({ op: 'wait' } & Wait);
+
+/** A finished step or wait. `seq` numbers them in the order in which they were written. */
+export interface Entry extends Named {
+  readonly kind: 'step' | 'failure' | 'abandoned' | 'unstorable' | 'signal' | 'message' | 'timeout' | 'children';
+  readonly value: unknown;
+  readonly seq?: number | null;
+  readonly signal?: string;
+  readonly topic?: string;
+}
+
+/** A wait that has begun, children that have been stored, or a step between two of its own attempts. */
+export interface Pending extends Named {
+  readonly kind?: 'wait' | 'receive' | 'join' | 'attempt';
+  readonly remainingMs?: number;
+  readonly attempts?: number;
+  readonly value?: unknown;
+}
+
+type HookStatus = 'superseded' | 'retried' | 'again';
+
+/** The fields of the responses of all routes. */
+export interface StepResponse extends Partial<Entry>, Resets {
+  /** `failed` is a request that may succeed in a later attempt. */
+  status?: 'saved' | 'exists' | 'suspended' | 'ready' | 'lost' | 'cancelled' | 'rejected' | 'failed' | HookStatus;
+  error?: string;
+  /** The broker's error code. */
+  code?: string;
+  /** The request was rejected for its size, so smaller ones may pass. */
+  tooLarge?: boolean;
+  results?: StepResponse[];
+  created?: number;
+  remainingMs?: number;
+  encrypted?: boolean;
+  steps?: Entry[];
+  pending?: Pending[];
+  messages?: UnreadMessage[];
+  /** The job is cancelled, and the listing may be that of its successor. */
+  holderCancelled?: boolean;
+  uncertain?: string[];
+  timedOut?: string[];
+  /** The lists of children in a listing of steps, and otherwise a page of one list. */
+  children?: { name: string; created?: number }[] | ChildRow[];
+  next?: number | null;
+}
+
+export type ChildRow = Omit<ChildOutcome, 'state'> & { outcome: ChildOutcome['state']; state?: string | null };
+
+/**
+ * `write` and `create` have the members of a JSON object, and `read` has what follows the job's path.
+ * `overrun` makes the worker time the attempt out with this error.
+ * `progress` is a write whose response does not wait for the broker.
+ */
+export type StepRequest = [kind: 'write' | 'progress' | 'create' | 'read' | 'overrun', text: string];
+/** Makes a request for one job. A failure is a response too. */
+export type StepLink = (...request: StepRequest) => Promise<StepResponse>;
+
+export function members(object: object): string {
+  return JSON.stringify(object).slice(1, -1);
+}

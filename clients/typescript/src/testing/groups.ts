@@ -1,0 +1,64 @@
+// What has become of each captured job in each consumer group. Queue mode is the group without a name.
+import type { GroupBackend } from '../client/group.js';
+import type { Outcome } from '../jobs/outcome.js';
+import type { CapturedJob } from './job.js';
+
+export interface Standing {
+  /** Missing until the job has finished in the group. */
+  state?: 'completed' | 'dead';
+  failure?: Outcome;
+  /** The retries that the job has used in batches. */
+  failures: number;
+  /** The size of its next call, after a larger one has failed. */
+  maxBatch?: number;
+  /** The state in which the batch of an earlier job has left it. */
+  afterBatch?: CapturedJob['state'];
+}
+
+export class CapturedGroups {
+  readonly #jobs = new WeakMap<CapturedJob, { at: Date; groups: Map<string, Standing> }>();
+
+  add(job: CapturedJob): void {
+    this.#jobs.set(job, { at: new Date(), groups: new Map() });
+  }
+
+  of(job: CapturedJob, group = ''): Standing {
+    const { groups } = this.#jobs.get(job)!;
+    if (!groups.has(group)) groups.set(group, { failures: 0 });
+    return groups.get(group)!;
+  }
+
+  /** Returns the job to the groups in which it has died. */
+  revive(job: CapturedJob): void {
+    const { groups } = this.#jobs.get(job)!;
+    for (const [name, { state }] of groups) if (state === 'dead') groups.delete(name);
+  }
+
+  backend(group: string, jobs: CapturedJob[]): GroupBackend {
+    const inState = (state: Standing['state']) => jobs.filter((job) => this.of(job, group).state === state);
+    const move = (moved: CapturedJob[], state?: 'completed') => {
+      for (const job of moved) {
+        this.#jobs.get(job)!.groups.set(group, { state, failures: 0 });
+        if (!state) job.state = 'waiting';
+      }
+      return moved.length;
+    };
+    const toDeadLetter = (job: CapturedJob) => {
+      const { id, partition = 'Default', payload, headers } = job;
+      const { error, errorType } = this.of(job, group).failure!;
+      return { id, partition, payload, headers, error, errorType, failedAt: this.#jobs.get(job)!.at };
+    };
+    const [dead, unfinished] = [inState('dead'), inState(undefined)];
+    const lag = unfinished.length;
+    return {
+      counts: () => ({ waiting: lag, running: 0, ready: lag, dead: dead.length, lag, lagSeconds: 0 }),
+      deadLetters: (limit) => dead.slice(-limit).reverse().map(toDeadLetter),
+      retryFailed: () => move(dead),
+      clearFailed: () => move(dead, 'completed'),
+      seek: (time) => {
+        move(unfinished, 'completed');
+        move(jobs.filter((job) => time && this.#jobs.get(job)!.at >= time));
+      },
+    };
+  }
+}

@@ -1,0 +1,321 @@
+// Implements the broker's routes for steps in memory, for the test mode.
+import { randomUUID } from 'node:crypto';
+import { BrokerError } from '../base/errors.js';
+import type { ChildOutcome, JobStatus, UnreadMessage } from '../protocol/status.js';
+import {
+  LONGEST_WAIT_MS,
+  MAX_NAMES,
+  MAX_WAIT_MS,
+  type ChildRow,
+  type Entry,
+  type Pending,
+  type StepRequest,
+  type StepResponse,
+  type Wait,
+} from '../protocol/steps.js';
+import type { CapturedJob } from './job.js';
+
+const MAX_TOTAL_BYTES = 64 * 2 ** 20; // the broker's limit
+
+/** An item of a push. */
+export type Item = Pick<CapturedJob, 'queue' | 'payload'> &
+  Partial<CapturedJob> & { transactionId: string; taskName?: string; debounceKey?: string };
+
+/** The members of all writes. */
+type Write = Omit<Entry, 'kind'> & {
+  op?: string;
+  kind?: Entry['kind'] | 'attempt' | 'interrupted';
+  attempts?: number;
+} & Partial<Record<'renew' | 'forget' | 'suspend' | 'last' | 'compensates' | 'cancelOnTimeout', boolean>> & {
+    waits: Wait[];
+    first: number;
+    items: Item[];
+    timeoutMs?: number;
+    priority?: number;
+  };
+
+/** `order` decides among the events of one millisecond. */
+interface Moment {
+  readonly at: number;
+  readonly order: number;
+}
+
+/** Something that can end a wait. `id` is that of a message. */
+type Event = Moment & Omit<Entry, 'name'> & { wait: Wait; id?: string };
+
+/** What the steps need from the rest of the test mode. */
+export interface Surroundings {
+  /** The milliseconds that have been skipped. */
+  time(): number;
+  isOrdered(): boolean;
+  /** Returns an error, and creates nothing, if the broker would reject a child. */
+  create(items: Item[]): CapturedJob[] | string;
+  savedErrorOf(child: CapturedJob): unknown;
+  /** Cancels a job and its descendants for good. */
+  undo(job: CapturedJob): void;
+  /** For a notice. */
+  startHooks(compensates: boolean): StepResponse['status'];
+}
+
+export function isFinished({ state }: CapturedJob): boolean {
+  return state === 'completed' || state === 'dead' || state === 'cancelled' || state === 'removed';
+}
+
+export function countChildren(children: CapturedJob[]): NonNullable<JobStatus['children']> {
+  const counts = { total: children.length, completed: 0, dead: 0, cancelled: 0, removed: 0, unfinished: 0 };
+  for (const child of children) counts[isFinished(child) ? (child.state as ChildOutcome['state']) : 'unfinished']++;
+  return counts;
+}
+
+/** The steps, signals, messages and children of one job. */
+export class CapturedSteps {
+  /** The id that a broker would have given the job's message. */
+  readonly origin = randomUUID();
+  readonly children = new Map<string, CapturedJob[]>();
+  /** The retries that the job has used. */
+  failures = 0;
+  failedStep?: string;
+  /** Of an invoked child: its last error, for the parent. */
+  savedError?: unknown;
+  readonly #job: CapturedJob;
+  readonly #around: Surroundings;
+  readonly #entries = new Map<string, Entry & { seq: number; bytes: number; sleep?: true }>();
+  readonly #pending = new Map<string, Pending & Wait & { deadline?: number }>();
+  readonly #signals = new Map<string, { value: unknown } & Moment>();
+  /** By their ids, in the order of their arrival. */
+  readonly #unread = new Map<string, UnreadMessage & Moment>();
+  readonly #messageIds = new Set<string>();
+  /** The joins that cancel their children when they time out. */
+  readonly #cancelling = new Set<string>();
+  readonly #interrupted = new Set<string>();
+  readonly #forgotten = new Map<string, number>();
+  /** The lists that are not complete, and the outcomes of those that have been joined. */
+  readonly #lists = new Map<string, Item[]>();
+  readonly #outcomes = new Map<string, ChildRow[]>();
+  #suspendedFor: string[] = [];
+  #seq = 0;
+  #arrivals = 0;
+  #restarts = 0;
+
+  constructor(job: CapturedJob, around: Surroundings) {
+    this.#job = job;
+    this.#around = around;
+  }
+
+  get listing(): StepResponse {
+    const steps = [...this.#entries.values()];
+    const names = (kind: Entry['kind']) =>
+      steps.flatMap((each) => (each.kind === kind && !each.sleep ? [each.name] : []));
+    const cutOff = [...this.#interrupted].filter((name) => this.#entries.get(name)?.kind !== 'step');
+    return {
+      steps,
+      pending: [...this.#pending.values()],
+      children: [],
+      messages: [...this.#unread.values()],
+      uncertain: [...new Set([...cutOff, ...names('unstorable')])].sort(),
+      timedOut: names('timeout').sort(),
+      restarts: this.#restarts,
+      forgotten: Object.fromEntries(this.#forgotten),
+    };
+  }
+
+  get isEmpty(): boolean {
+    return this.#entries.size + this.#pending.size + this.#forgotten.size + this.#restarts === 0;
+  }
+
+  signal(name: string, value: unknown): boolean {
+    const isAwaited = [...this.#pending.values()].some(({ signals }) => signals?.includes(name));
+    const isLate = this.#entries.get(name)?.kind === 'timeout' && this.#job.state !== 'dead' && !isAwaited;
+    if (isLate || this.#signals.has(name)) return false;
+    this.#signals.set(name, { value, ...this.#admit() });
+    return true;
+  }
+
+  send(message: UnreadMessage): boolean {
+    if (this.#messageIds.has(message.id)) return false;
+    if (isFinished(this.#job)) throw new BrokerError(`a job that is ${this.#job.state} cannot get a message`, 409);
+    this.#unread.set(message.id, { ...message, ...this.#admit() });
+    this.#messageIds.add(message.id);
+    return true;
+  }
+
+  /** Resumes the job if it is suspended and one of its waits can finish. Returns whether it has. */
+  wake(): boolean {
+    if (this.#job.state !== 'scheduled' || !this.#finish(this.#suspendedFor)) return false;
+    Object.assign(this.#job, { state: 'waiting', waitsFor: undefined });
+    return true;
+  }
+
+  restart(): void {
+    const received = [this.#signals, this.#unread, this.#messageIds];
+    const records = [this.#entries, this.#pending, this.children, this.#interrupted, this.#forgotten];
+    for (const each of [...received, ...records]) each.clear();
+    this.#job.progress = undefined;
+    this.#restarts++;
+  }
+
+  /** Prepares the retry of a dead job. */
+  repair(forget: readonly string[] = []): void {
+    const records = [this.#entries, this.#pending, this.children, this.#interrupted];
+    const known = [...records, this.#signals, new Set([this.failedStep])];
+    const unknown = forget.find((name) => !known.some((each) => each.has(name)));
+    if (unknown !== undefined) throw new BrokerError(`the job has no step ${unknown}`, 400);
+    for (const name of new Set(forget)) {
+      this.#forgotten.set(name, (this.#forgotten.get(name) ?? 0) + 1);
+      const signal = records.some((each) => each.has(name)) ? this.#entries.get(name)?.signal : name;
+      if (signal !== undefined) this.#signals.delete(signal);
+      for (const each of records) each.delete(name);
+    }
+    for (const { name, kind, parent } of [...this.#entries.values()].reverse()) {
+      if (kind === 'step' || kind === 'failure' || kind === 'unstorable') break;
+      if (kind !== 'children' && !(kind === 'timeout' && name === this.failedStep)) continue;
+      this.#entries.delete(name);
+      if (this.children.has(name)) this.#pending.set(name, { name, parent, kind: 'join' });
+    }
+    this.failures = 0;
+  }
+
+  respond(...[kind, text]: StepRequest): StepResponse {
+    if (kind === 'read') {
+      const name = new URLSearchParams(text.split('?')[1]).get('name');
+      if (name !== null) return { children: this.#outcomes.get(name) };
+      return this.listing;
+    }
+    const write = JSON.parse(`{${text}}`) as Write;
+    const { op, name, value, forget } = write;
+    if (kind === 'create') return this.#create(write);
+    if (op === 'await') return this.#await(write);
+    if (op === 'save') return this.#save(write);
+    if (op === 'hook') return { status: this.#around.startHooks(write.compensates!) };
+    if (op === 'progress') this.#job.progress = value;
+    if (op === 'fail') {
+      this.failedStep = name;
+      if (this.#pending.get(name)?.kind === 'attempt') this.#pending.delete(name);
+      if (forget && this.#entries.get(name)?.kind === 'failure') this.#entries.delete(name);
+    }
+    return { status: 'saved' };
+  }
+
+  /** Counts a new signal or message. */
+  #admit(): Moment {
+    if (this.#signals.size + this.#messageIds.size === MAX_NAMES) {
+      throw new BrokerError(`a job has at most ${MAX_NAMES} signals and messages`, 409);
+    }
+    return { at: this.#around.time(), order: ++this.#arrivals };
+  }
+
+  #save({ name, parent, kind = 'step', value, attempts, renew }: Write): StepResponse {
+    if (kind === 'interrupted') {
+      this.#interrupted.add(name);
+      return { status: 'saved' };
+    }
+    if (this.#entries.has(name)) return { status: 'exists', ...this.#entries.get(name) };
+    if (kind === 'attempt') {
+      this.#pending.set(name, { name, parent, kind, attempts });
+      return { status: 'saved', remainingMs: 0 }; // the test mode skips back-off
+    }
+    const bytes = kind === 'unstorable' ? 0 : Buffer.byteLength(JSON.stringify(value));
+    if ([...this.#entries.values()].reduce((sum, each) => sum + each.bytes, bytes) > MAX_TOTAL_BYTES) {
+      return { status: 'rejected', error: `the steps of a job hold at most ${MAX_TOTAL_BYTES} bytes` };
+    }
+    if (renew) this.failures = 0;
+    return { status: 'saved', seq: this.#store({ name, parent, kind, value }, bytes).seq };
+  }
+
+  #store(entry: Entry & Pick<Wait, 'sleep'>, bytes = 0): Entry {
+    this.#pending.delete(entry.name);
+    return this.#entries.set(entry.name, { ...entry, seq: ++this.#seq, bytes }).get(entry.name)!;
+  }
+
+  #create({ name, parent, first, last, items, timeoutMs = MAX_WAIT_MS, cancelOnTimeout }: Write): StepResponse {
+    if (this.children.has(name)) return { status: 'exists' };
+    this.#lists.set(name, first === 0 ? items : [...this.#lists.get(name)!, ...items]);
+    if (!last) return { status: 'saved' };
+    const children = this.#around.create(this.#lists.get(name)!);
+    if (typeof children === 'string') return { status: 'rejected', error: children };
+    this.children.set(name, children);
+    if (cancelOnTimeout) this.#cancelling.add(name);
+    this.#pending.set(name, { name, parent, kind: 'join', deadline: this.#around.time() + timeoutMs });
+    return { status: 'saved' };
+  }
+
+  #await({ waits, suspend, priority = 0 }: Write): StepResponse {
+    const time = this.#around.time();
+    const open = waits.filter(({ name }) => !this.#entries.has(name));
+    const records = open.map((wait) => {
+      const due = wait.until ? Date.parse(wait.until) - Date.now() : time + (wait.timeoutMs ?? MAX_WAIT_MS);
+      const deadline = this.#pending.get(wait.name)?.deadline ?? Math.max(due, time);
+      return { ...wait, kind: wait.join ? 'join' : wait.topics ? 'receive' : 'wait', deadline } as const;
+    });
+    for (const { name, signals, deadline } of records) {
+      if (deadline > time + LONGEST_WAIT_MS)
+        return { status: 'rejected', name, error: 'a wait lasts at most ten years' };
+      const taken = signals?.find((signal) => this.#isTaken(signal));
+      if (taken !== undefined) return { status: 'rejected', name, error: `another wait has taken the signal ${taken}` };
+    }
+    for (const record of records) this.#pending.set(record.name, record);
+    const names = waits.map(({ name }) => name);
+    this.#finish(names);
+    const steps = [...this.#entries.values()].filter(({ name }) => names.includes(name));
+    if (steps.length > 0 || !suspend) return { status: 'saved', steps };
+    if (this.#around.isOrdered()) return { status: 'rejected', error: 'waiting needs a queue with ordering none' };
+    this.#suspendedFor = names;
+    Object.assign(this.#job, { priority: Math.max(this.#job.priority, priority) });
+    return { status: 'suspended' };
+  }
+
+  #isTaken(signal: string): boolean {
+    return [...this.#entries.values()].some((entry) => entry.signal === signal);
+  }
+
+  /** Finishes the waits that can finish, in the order of their events. Returns whether any is finished. */
+  #finish(names: string[]): boolean {
+    for (;;) {
+      const waits = names.flatMap((name) => this.#pending.get(name) ?? []);
+      const hasFinished = waits.length < names.length;
+      const events = waits.flatMap((wait) => this.#eventsOf(wait, waits));
+      const [first] = events.sort((a, b) => a.at - b.at || a.order - b.order);
+      // A receive that is not the first to finish may have lost a race.
+      if (!first || (first.kind === 'message' && hasFinished)) return hasFinished;
+      const { wait, id, kind, value, signal, topic } = first;
+      if (id !== undefined) this.#unread.delete(id);
+      if (kind === 'timeout' && this.#cancelling.delete(wait.name)) {
+        for (const child of this.children.get(wait.name)!) if (!isFinished(child)) this.#around.undo(child);
+      }
+      if (kind === 'children') this.#outcomes.set(wait.name, this.rowsOf(wait.name));
+      this.#store({ name: wait.name, parent: wait.parent, sleep: wait.sleep, kind, value, signal, topic });
+    }
+  }
+
+  /** A topic belongs to the last of `waits` that has it. */
+  #eventsOf(wait: Wait & { deadline?: number }, waits: Wait[]): Event[] {
+    const time = this.#around.time();
+    const events: Event[] = [];
+    for (const signal of wait.signals ?? []) {
+      const sent = this.#signals.get(signal);
+      if (sent && !this.#isTaken(signal)) events.push({ ...sent, wait, kind: 'signal', signal });
+    }
+    for (const topic of wait.topics ?? []) {
+      const isNewest = waits.filter(({ topics }) => topics?.includes(topic)).at(-1) === wait;
+      const message = isNewest && [...this.#unread.values()].find((each) => each.topic === topic);
+      if (message) events.push({ ...message, wait, kind: 'message' });
+    }
+    // A signal or a message counts even after the deadline, because its sender has been told so.
+    if (events.length > 0) return events;
+    const order = this.#arrivals + 1;
+    if (wait.deadline! <= time) return [{ at: wait.deadline!, order, wait, kind: 'timeout', value: null }];
+    const children = this.children.get(wait.name);
+    if (!children?.every(isFinished)) return [];
+    const { total, completed, dead, cancelled, removed } = countChildren(children);
+    const value = { total, completed, dead, cancelled, removed };
+    return [{ at: time, order: order + 1, wait, kind: 'children', value }];
+  }
+
+  rowsOf(name: string): ChildRow[] {
+    return this.children.get(name)!.map((child, index) => {
+      const { queue, jobId, state, result, errors } = child;
+      const ending = state === 'dead' ? { error: errors.at(-1), result: this.#around.savedErrorOf(child) } : { result };
+      return { index, queue, jobId: jobId!, outcome: state as ChildOutcome['state'], state, ...ending };
+    });
+  }
+}
