@@ -18,6 +18,13 @@ class Tracing(Scenario):
     def test_an_async_handler_runs_in_a_span_that_continues_the_trace_of_its_producer(self) -> None:
         self.check("async")
 
+    def test_standard_names_leave_out_the_task_and_the_step(self) -> None:
+        output = subprocess.check_output(
+            [sys.executable, DRIVER, self.broker.url, self.queue, "plain"], timeout=60,
+            env={**os.environ, "QUEEN_SPAN_NAMES": "standard"})
+        self.assertEqual({span["name"] for span in json.loads(output) if span["attributes"]},
+                         {f"send {self.queue}", f"process {self.queue}", "step step"})
+
     def check(self, kind: str) -> None:
         output = subprocess.check_output(
             [sys.executable, DRIVER, self.broker.url, self.queue, kind], timeout=60)

@@ -25,6 +25,13 @@ class Tracing(Scenario):
                                          timeout=60)
         self.assertEqual(json.loads(output), BATCH_SPANS)
 
+    def test_standard_names_leave_out_the_task_and_the_step(self):
+        output = subprocess.check_output(
+            ["env", "QUEEN_SPAN_NAMES=standard", "node", PROGRAM, self.broker.url, self.queue],
+            timeout=60)
+        self.assertEqual({span["name"] for span in json.loads(output) if span["attributes"]},
+                         {f"send {self.queue}", f"process {self.queue}", "step step"})
+
     @slow
     def test_tracing_works_in_a_bundle(self):
         bundle = WORK / "traced.cjs"

@@ -49,6 +49,7 @@ def stop_worker(delay_ms: int) -> Callable[[Tasks], Minutes]:
     def scenario(queue: Tasks) -> Minutes:
         queue.add(1)
         end(queue.run(1), "failed", delayMs=delay_ms)
+        queue.run(1)
         yield broker.sql(f"update queen.workers set stopped = true, seen_at = queen._clock() where id = '{queue.name}'")
     return scenario
 
@@ -144,6 +145,8 @@ SCENARIOS = {
     "jobs hang at the limit": (hold_jobs(20), {"maxRunning": 3}, "critical", "hold the slots"),
     "an endless hold": (postpone(hold="queue"), {}, "critical", "on hold"),
     "the last worker has stopped": (stop_worker(MINUTE), {}, "critical", "Start a"),
+    "it has stopped at a rate": (stop_worker(0), {"rate": "1/3m"}, "critical", "Start a"),
+    "it has stopped at a key's rate": (stop_worker(0), {"partitionRate": "1/3m"}, "critical", "Start a"),
     "a hook keeps failing": (fail_a_hook, {}, "critical", ""),
     "a schedule skips": (skip_a_schedule, {}, "critical", "skips its runs"),
 }

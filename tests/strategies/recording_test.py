@@ -71,6 +71,11 @@ class Recording(unittest.TestCase):
         app.work(drain=True)
         self.assertEqual(self.record("flows")[1]["unmodelled"], ["workflows"])
 
+    def test_shared_slots_are_noted(self):
+        self.broker.push("shared", [1])
+        self.broker.call("workers", {"id": "s", "slots": 3, "sharesSlots": True, "queues": [{"name": "shared"}]})
+        self.assertEqual(self.record("shared")[1]["unmodelled"], ["shared slots"])
+
     def test_a_cumulative_ack_ends_its_batch_and_the_rest_is_the_opening_backlog(self):
         self.broker.push("batches", [1] * 8)
         self.ack(self.pop("batches", 5)[-1])
