@@ -47,12 +47,12 @@ constexpr std::array kDlqDeleteOptions{
 constexpr std::array kPurge{kGroupFilter,      kPartitionFilter, kTaskFilter, kErrorTypeFilter,
                             kErrorPlaceFilter, kErrorFilter,     kFailedFrom, kFailedTo};
 
-/// Without a flag, the broker decides.
+/// Another queue may have other groups, so the broker's default applies there.
 std::optional<bool> to_group_of(const Arguments& arguments) {
     if (arguments.has("to-group") || arguments.has("all-groups")) {
         return arguments.has("to-group");
     }
-    return std::nullopt;
+    return arguments.has("queue") ? std::nullopt : std::optional(true);
 }
 
 std::string replay_body(const Arguments& arguments) {

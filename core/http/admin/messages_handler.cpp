@@ -122,11 +122,11 @@ Response post_dead_letter(Call& call) {
 Result<bool> read_to_group(std::string_view text) {
     const auto root = BodyValue::parse_object(text);
     if (!root) {
-        return text.find("toGroup") == std::string_view::npos ? Result<bool>(true)
+        return text.find("toGroup") == std::string_view::npos ? Result<bool>(false)
                                                               : fail(root.error());
     }
     BodyObject fields(root, {"toGroup"});
-    const bool to_group = fields.boolean("toGroup", true);
+    const bool to_group = fields.boolean("toGroup", false);
     return fields.finish(to_group);
 }
 
