@@ -50,9 +50,10 @@ describe('tasks in the console', () => {
     const failing = tab.card('Needs action').getByRole('listitem').filter({ hasText: 'Jobs failing' });
     await failing.first().waitFor();
     assert.deepEqual(await failing.locator('small').allTextContents(), [
-      'send · Queue mail · 250 failures',
-      'resize · Queue images · 5 failures',
+      'Warning · send · 250 failures',
+      'Warning · resize · 5 failures',
     ]);
+    assert.deepEqual(await failing.locator('.subject a').allTextContents(), ['mail', 'images']);
     await failing.getByRole('link', { name: 'send' }).click();
     await tab.sees('TimeoutError: no luck', tab.row('TimeoutError'));
     assert.deepEqual(await cells(tab.row('TimeoutError')), ['110', '120']);
