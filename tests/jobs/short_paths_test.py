@@ -220,7 +220,8 @@ class ShortPaths(Case):
                      **delivery_state(queue)}
             with site.database.transaction(force_rollback=True):
                 expected = site.rows(
-                    "select coalesce(sum((queen._remove_waiting(q, p.id, queen._clock(), 0, 99)).o_count), 0) "
+                    "select coalesce(sum((queen._remove_waiting(q, p.id, queen._clock(), 0, 99, null, false))"
+                    ".o_count), 0) "
                     f"from queen.queues q, {queue.partitions} p where q.id = {queue.id}"), site.texts(state)
             with site.database.transaction(force_rollback=True):
                 count = site.rows("select removed from queen.remove_waiting_step_v1(%s, %s, queen._clock(), null, 0)",

@@ -28,7 +28,7 @@ async function caught(errors, thrown) {
 export default function () {
   it("keeps the name of each of the library's errors in a minified bundle", async () => {
     const stdin = {
-      contents: `export * from './errors.js'; export { Interrupted } from './job.js';`,
+      contents: `export * from './base/errors.js'; export { Interrupted } from './jobs/job.js';`,
       resolveDir: fileURLToPath(new URL('../../dist', import.meta.url)),
     };
     const bundle = await build({ stdin, bundle: true, minify: true, platform: 'node', format: 'esm', write: false });

@@ -84,7 +84,7 @@ inline const std::map<std::string, Probe>& probes() {
         {"GET /api/v1/resources/queues/:queue/counts", {}},
         {"POST /api/v1/resources/queues/:queue/remove-waiting", {.ack_mode = "individual"}},
         {"POST /api/v1/resources/queues/:queue/remove-matching",
-         {.body = R"({"taskName":""})", .ack_mode = "individual"}},
+         {.body = R"({"taskName":""})", .own = R"("scheduled":1)", .ack_mode = "individual"}},
         {"POST /api/v1/resources/queues/:queue/find-jobs",
          {.body = "{}", .ack_mode = "individual"}},
         {"POST /api/v1/resources/queues/:queue/unthrottle", {}},

@@ -387,7 +387,7 @@ class Replay:
         waits = sorted((each for each in live if each.state == "waiting"), key=lambda it: it.number)
         if self.guesser:
             waits = self.guesser.eligible(waits, list(self.operations), self._turn)
-        polled = journal.dialect.pollable(waits)
+        polled: list[Operation] = journal.dialect.pollable(waits)
         rest = min((each.due - now for each in live
                     if each.state == "resting" and not self.is_held_back(each)), default=math.inf)
         # The blocking wait of a task may be in a step, also in a thread that lacks its context.
