@@ -203,13 +203,13 @@ class Turns(Case):
         queue = Queue(broker, "even-1")
         queue.configure(ordering="none", keyed=True)
         fill(queue, slow=99, fast=99)
-        held = [queue.take() for _ in range(8)]
-        for _ in range(20):
-            done = next(message for message in held if message["partition"] == "fast")
-            held.remove(done)
-            broker.ack(done)
-            held.append(queue.take())
-        self.assertEqual(keys(held), {"slow": 4, "fast": 4})
+        held = pop(queue, 80)
+        self.assertEqual(keys(held), {"slow": 40, "fast": 40})
+        for message in held:
+            if message["partition"] == "fast":
+                broker.ack(message)
+        # The estimate for "slow" falls by one whenever its age doubles, so time cannot close this gap.
+        self.assertEqual(keys([queue.take() for _ in range(20)]), {"fast": 20})
 
     def test_a_job_that_is_released_again_is_offered_again(self):
         queue = Queue(broker, ordering="none", leaseTime=3600)
