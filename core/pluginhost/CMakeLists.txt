@@ -1,6 +1,7 @@
 queen_library(pluginhost
   SOURCES
     candidate_adapter.cpp
+    candidate_instance.cpp
     crash_report.cpp
     guard.cpp
     instance.cpp

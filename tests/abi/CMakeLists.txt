@@ -73,7 +73,7 @@ broken_adapter(answer_lost_for_ever timers_adapter.cpp
         ask_for_tick(clock().now() + kAfterFault);" "[&] { release(answer.batch); });"
   TimersFault.AFailedAnswerGivesItsBatchBackAndTicksOn)
 broken_adapter(batch_lost_for_ever timers_adapter.cpp
-  "unmeasured(\"release: an exception of unknown type\", [&] { release(answer.batch); });" ""
+  "unmeasured(\"release\", [&] { release(answer.batch); });" ""
   TimersFault.AFailedAnswerGivesItsBatchBackAndTicksOn)
 broken_adapter(claims_without_end timers_adapter.cpp
   "if (batches_.size() + claims_.size() >= plugin::kTimerBatches) {" "if (batches_.size() >= plugin::kTimerBatches) {"

@@ -1,0 +1,82 @@
+#include "pluginhost/candidate_adapter.hpp"
+
+#include <queen/plugin/convert.hpp>
+
+#include <utility>
+
+namespace queen::pluginhost {
+
+using plugin::from_c;
+
+const queen_host_candidates CandidateInstance::kHostCandidates{sizeof(queen_host_candidates),
+                                                               0,
+                                                               host_wake,
+                                                               host_reseed,
+                                                               host_tick_at,
+                                                               host_wake_consumer,
+                                                               host_cluster_share};
+
+tl::expected<std::shared_ptr<CandidateInstance>, std::string>
+CandidateInstance::create(Parts parts) {
+    auto instance = make<CandidateInstance>(std::move(parts));
+    if (instance && (*instance)->table_.wants_backlog != nullptr) {
+        CandidateInstance& made = **instance;
+        made.unmeasured("wants_backlog",
+                        [&] { made.wants_backlog_ = made.table_.wants_backlog(made.self()) != 0; });
+    }
+    if (instance && (*instance)->table_.withholds != nullptr) {
+        CandidateInstance& made = **instance;
+        made.unmeasured("withholds",
+                        [&] { made.withholds_ = made.table_.withholds(made.self()) != 0; });
+    }
+    // The first tick is due immediately, because only the plugin knows when it needs the next one.
+    if (instance && (*instance)->table_.tick != nullptr) {
+        (*instance)->pull_tick((*instance)->clock().now());
+    }
+    return instance;
+}
+
+const void* CandidateInstance::extension(std::string_view id) const noexcept {
+    return id == QUEEN_HOST_CANDIDATES ? &kHostCandidates : nullptr;
+}
+
+void CandidateInstance::host_wake(const queen_host* host, const queen_queue* queue,
+                                  const queen_str* group, uint64_t ready) noexcept {
+    serve<CandidateInstance>(host, [&](CandidateInstance& self) {
+        if (self.services().wake) {
+            self.services().wake(from_c(*queue),
+                                 group == nullptr ? std::string_view{} : from_c(*group), ready);
+        }
+    });
+}
+
+void CandidateInstance::host_wake_consumer(const queen_host* host, const queen_scope* scope,
+                                           queen_str consumer) noexcept {
+    serve<CandidateInstance>(host, [&](CandidateInstance& self) {
+        if (self.services().wake_consumer) {
+            self.services().wake_consumer(from_c(*scope), from_c(consumer));
+        }
+    });
+}
+
+double CandidateInstance::host_cluster_share(const queen_host* host, const queen_scope* scope,
+                                             queen_str name, double demand) noexcept {
+    double share = 1;
+    serve<CandidateInstance>(host, [&](CandidateInstance& self) {
+        if (self.services().cluster_share) {
+            share = self.services().cluster_share(from_c(*scope), from_c(name), demand);
+        }
+    });
+    return share;
+}
+
+void CandidateInstance::host_reseed(const queen_host* host, const queen_scope* scope,
+                                    uint64_t ticket, int64_t window) noexcept {
+    serve<CandidateInstance>(host, [&](CandidateInstance& self) {
+        if (self.services().reseed) {
+            self.services().reseed(self.name(), from_c(*scope), ticket, Nanoseconds(window));
+        }
+    });
+}
+
+} // namespace queen::pluginhost
