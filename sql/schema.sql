@@ -925,6 +925,7 @@ CREATE TABLE group_stats (
     consumer_group text NOT NULL,
     backlog bigint NOT NULL,
     waits_oldest timestamp with time zone,
+    oldest_at timestamp with time zone,
     FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
     PRIMARY KEY (queue_id, consumer_group)
 ) WITH (autovacuum_vacuum_scale_factor=0,
@@ -1832,7 +1833,7 @@ CREATE TABLE task_suspensions (
     queue_id uuid NOT NULL,
     task text NOT NULL,
     at timestamp with time zone NOT NULL,
-    longest interval NOT NULL,
+    longest interval,
     longest_at timestamp with time zone NOT NULL,
     FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
     PRIMARY KEY (queue_id, task)

@@ -13,7 +13,7 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT rtrim(p_name, '0123456789') $$;
 
 -- The lag of a queue's slowest group, and the same with the time under limits. Without groups, both are the
 -- age of the oldest message.
-CREATE OR REPLACE FUNCTION queen._queue_lag(s queen.queue_stats) RETURNS TABLE (seconds bigint, oldest bigint)
+CREATE OR REPLACE FUNCTION queen._queue_ages(s queen.queue_stats) RETURNS TABLE (seconds bigint, oldest bigint)
 LANGUAGE sql STABLE AS $$
     SELECT queen._seconds_since(CASE WHEN count(*) > 0 THEN min(g.since) ELSE s.waits_oldest END,
                                 coalesce(s.as_of, queen._clock())),
@@ -37,8 +37,8 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
                        WHEN 'deadLetter' THEN s.dead
                        WHEN 'total' THEN s.total
                        WHEN 'retainedBytes' THEN s.bytes
-                       WHEN 'lagSeconds' THEN (SELECT l.seconds FROM queen._queue_lag(s) l)
-                       WHEN 'oldestSeconds' THEN (SELECT l.oldest FROM queen._queue_lag(s) l) END
+                       WHEN 'lagSeconds' THEN (SELECT l.seconds FROM queen._queue_ages(s) l)
+                       WHEN 'oldestSeconds' THEN (SELECT l.oldest FROM queen._queue_ages(s) l) END
                    FROM queen.queue_stats s WHERE s.queue_id = q.id), 0) END AS rank
         FROM queen.queues q
         WHERE q.tenant_id = p_tenant AND (p_queue IS NULL OR q.name = p_queue)
@@ -55,7 +55,7 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
             ORDER BY m.rank DESC, m.name), '[]'))
     FROM (SELECT * FROM matches ORDER BY rank DESC, name LIMIT p_limit OFFSET p_offset) m
     LEFT JOIN LATERAL (SELECT * FROM queen.queue_stats s WHERE s.queue_id = m.id OFFSET 0) s ON true
-    CROSS JOIN queen._queue_lag(s) l
+    CROSS JOIN queen._queue_ages(s) l
 $$;
 
 -- The partitions of p_queue with live counts, for p_group or for the queue as a whole. Returns null
