@@ -141,9 +141,9 @@ const columns: Column<TaskRow>[] = [
   },
   numeric('Failed', 'failed'),
   numeric('Completed', 'completed'),
-  numeric('Median run', 'durationP50Ms', duration),
+  numeric('p50 run', 'durationP50Ms', duration),
   numeric('p95 run', 'durationP95Ms', duration),
-  numeric('Median wait', 'waitP50Ms', duration),
+  numeric('p50 wait', 'waitP50Ms', duration),
   numeric('p95 wait', 'waitP95Ms', duration),
   { title: 'Last completed', cell: (row) => time(row.lastCompletedAt).replace(/^\d+-(.*):00$/, '$1') },
 ];
