@@ -35,10 +35,10 @@ class Slots(Scenario):
         self.assertEqual({each["attempt"] for each in self.events.find("start")}, {1})
 
     def test_queues_take_turns_without_an_order(self) -> None:
-        self.driver(tasks=self.fill(30, 30, 30), work={"slots": 1})
+        self.driver(tasks=self.fill(1000, 1000, 1000), work={"slots": 1})
         self.events.wait("end", 90)
         self.assertEqual(self.peak(), 1)
-        self.assertEqual(sorted(self.started()[:30]), sorted([0, 1, 2] * 10))
+        self.assertEqual(sorted(self.started()[:90]), sorted([0, 1, 2] * 30))
 
     def test_an_idle_queue_reserves_no_slot_and_its_job_gets_the_next_one(self) -> None:
         for work in ({"slots": 2}, {"processes": 1}):

@@ -62,6 +62,8 @@ class Turns:
         if self.is_shared:
             self.line.remove(pool)
             self.line.append(pool)
+            # The job's thread may take the next job before `offer` has returned.
+            pool.must_yield = self._is_contested(pool, self.line)
 
     def offer(self) -> None:
         """Call it when a slot is free, or a pool wants more or fewer."""
@@ -72,8 +74,11 @@ class Turns:
                 pool.fill()
         first = sorted((each for each in self.line if each.wanted), key=self._rank)[:2]
         for pool in self.line:
-            pool.must_yield = bool(pool.running) and any(
-                other is not pool and self._rank(other) <= self._rank(pool) for other in first)
+            pool.must_yield = bool(pool.running) and self._is_contested(pool, first)
+
+    def _is_contested(self, pool: Member, others: list[Member]) -> bool:
+        return any(other is not pool and self._rank(other) <= self._rank(pool) and other.wanted
+                   for other in others)
 
     def _rank(self, pool: Member) -> int:
         """The failure hooks of a queue get their first slot before all jobs."""
