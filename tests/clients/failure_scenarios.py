@@ -71,23 +71,23 @@ class Failures(Scenario):
     def test_a_rolling_restart_repeats_no_job_and_counts_no_delivery(self):
         # Each worker is stopped while it runs gated jobs, with more of them prefetched.
         self.create_queue()
-        for wave in range(3):
-            numbers = range(100 * wave, 100 * wave + 100)
+        for wave in range(2):
+            # Later waves cannot be enqueued earlier, because new jobs may overtake released ones.
+            numbers = range(150 * wave, 150 * wave + 150)
             self.broker.enqueue(self.queue, steps(numbers[:80]))
             self.broker.enqueue(self.queue, steps(numbers[80:], gate=f"wave {wave}"))
-        for wave in range(2):
             worker = self.worker(4)
             for earlier in range(wave):
                 worker.open(f"wave {earlier}")
-            eventually(lambda: len(self.events.find("start")) - len(self.events.find("end")) == 4
-                       and self.events.find("start", pid=worker.pid, n=100 * wave + 83))
+            self.events.until(
+                lambda: sum(n in numbers[80:] for n in self.events.numbers("start")) == 4)
             worker.process.terminate()
             self.events.wait_for_log("stopping", wave + 1)
             worker.open(f"wave {wave}")
             self.assertEqual(worker.exit_status(), 0)
             self.assertEqual(self.broker.depth(self.queue)[1], 0)
         worker = self.worker(4)
-        for wave in range(3):
+        for wave in range(2):
             worker.open(f"wave {wave}")
         self.assert_each_ran_once(range(300))
         self.assertEqual({each["attempt"] for each in self.events.find("start")}, {1})

@@ -9,6 +9,7 @@ import socket
 import subprocess
 import tempfile
 import time
+import traceback
 from pathlib import Path
 from urllib.parse import quote
 
@@ -25,7 +26,8 @@ def eventually(probe):
     deadline = time.monotonic() + TIMEOUT
     while not (result := probe()):
         if time.monotonic() > deadline:
-            raise AssertionError("the condition never held")
+            caller = traceback.extract_stack(limit=2)[0]
+            raise AssertionError(f"the condition never held: {caller.line}")
         time.sleep(0.03)
     return result
 
