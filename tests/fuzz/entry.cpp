@@ -8,12 +8,13 @@
 
 // NOLINTBEGIN(readability-identifier-naming,readability-non-const-parameter)
 
-/// Adds the target's examples to the corpus, if the last argument is a corpus directory.
+/// Tests the target's examples. If the last argument is a corpus directory, it adds them to it.
 extern "C" int LLVMFuzzerInitialize(int* argc, char*** argv) {
     const std::filesystem::path corpus = (*argv)[*argc - 1];
-    if (std::filesystem::is_directory(corpus)) {
-        int number = 0;
-        for (const auto& example : queen::fuzz::examples()) {
+    int number = 0;
+    for (const auto& example : queen::fuzz::examples()) {
+        queen::fuzz::test_input(example);
+        if (std::filesystem::is_directory(corpus)) {
             std::ofstream(corpus / ("example-" + std::to_string(++number))) << example;
         }
     }
