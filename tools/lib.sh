@@ -16,7 +16,7 @@ QUEEN_TEST_PACKAGES=(
     libgtest-dev libgmock-dev librapidcheck-dev
     clang libclang-rt-dev clang-tidy
     chromium "${QUEEN_MANUAL_PACKAGES[@]}"
-    curl git jq libfaketime openssl pgbouncer
+    curl git jq libfaketime openssl pgbouncer procps
     flake8 mypy shellcheck python3-griffe
     python3-psycopg python3-aiohttp python3-django python3-psycopg2 python3-pydantic gunicorn
     python3-gevent tini haproxy nginx libnss-wrapper

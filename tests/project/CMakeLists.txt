@@ -38,12 +38,12 @@ set_tests_properties(project.broken_copies_follow_the_code PROPERTIES LABELS uni
 
 add_test(NAME project.python_types
   COMMAND /usr/bin/python3 -m mypy --strict --scripts-are-modules --cache-dir "${CMAKE_CURRENT_BINARY_DIR}/mypy"
-          .ci/first-failures tools tools/lint tools/update-reference tools/version tests/docs/generated_test.py
+          .ci/first-failures tools tools/check-release tools/lint tools/update-reference tools/version tests/docs/generated_test.py
           tests/neighbours/openapi.py tests/project/lint_test.py tests/released/run tools/reference/python
           tests/project/stale_test.py tests/docs/site_test.py tests/released/releases.py
   WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
 set_tests_properties(project.python_types PROPERTIES LABELS unit TIMEOUT 300)
-foreach(name IN ITEMS labels library_layers lint sql_layers stale version)
+foreach(name IN ITEMS check_release labels library_layers lint sql_layers stale version)
   add_test(NAME project.${name} COMMAND /usr/bin/python3 -B -m unittest -v ${name}_test
     WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
   set_tests_properties(project.${name} PROPERTIES LABELS unit TIMEOUT 300)

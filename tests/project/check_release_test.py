@@ -1,0 +1,143 @@
+"""tools/check-release, in a repository of its own and with the real ctest and test runners."""
+import os
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+TOOLS = Path(__file__).resolve().parents[2] / "tools"
+CHECKS = """
+[tests]
+command = "ctest -L wanted --output-on-failure"
+ctest = true
+
+[whole]
+command = "sh whole.sh"
+"""
+TESTS = """
+foreach(name IN ITEMS unwanted fixture a b c)
+  add_test(${name} sh ${name}.sh)
+endforeach()
+set_tests_properties(fixture PROPERTIES FIXTURES_SETUP built)
+set_tests_properties(a b c PROPERTIES LABELS wanted SKIP_RETURN_CODE 77)
+set_tests_properties(c PROPERTIES FIXTURES_REQUIRED built DEPENDS b)
+"""
+SKIPPING = """import unittest
+class Case(unittest.TestCase):
+    def test(self):
+        self.skipTest("it's raining")
+unittest.main()
+"""
+ALL = ["a", "b", "c", "fixture", "whole"]
+
+
+class CheckRelease(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="release checks ")))
+        shutil.copytree(TOOLS / "release_checks", self.root / "tools/release_checks")
+        self.command = shutil.copy(TOOLS / "check-release", self.root / "tools")
+        (self.root / "build").mkdir()
+        self.git("init", "--quiet")
+        self.commit({".gitignore": "build\nTesting\n", "CTestTestfile.cmake": TESTS,
+                     "tools/release_checks/checks.toml": CHECKS, "skipping.py": SKIPPING})
+        self.scripts(**dict.fromkeys(["unwanted", *ALL], ""))
+
+    def git(self, *arguments):
+        subprocess.check_call(["git", "-c", "user.name=test", "-c", "user.email=test@example.com",
+                               *arguments], cwd=self.root)
+
+    def commit(self, files):
+        for name, text in files.items():
+            (self.root / name).write_text(text)
+        self.git("add", "--all")
+        self.git("commit", "--quiet", "--allow-empty", "--message=change")
+
+    def scripts(self, **bodies):
+        self.commit({f"{name}.sh": f"echo {name} >>build/ran\n{body}\n"
+                     for name, body in bodies.items()})
+
+    def check(self, *arguments, status=0, ran=None):
+        record = self.root / "build/ran"
+        record.write_text("")
+        result = subprocess.run([self.command, *arguments], text=True,
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.assertEqual(result.returncode, status, result.stdout)
+        if ran is not None:
+            self.assertCountEqual(record.read_text().split(), ran, result.stdout)
+        return result.stdout
+
+    def test_a_result_counts_for_its_tree_whatever_the_commit(self):
+        self.assertIn("missing: whole", self.check("--status", status=1, ran=[]))
+        self.assertIn("tests: 3 passed\n", self.check(ran=ALL))
+        self.commit({})
+        self.check(ran=[])
+        self.commit({"README": "another tree"})
+        self.assertIn("tests: 3 passed on an older tree", self.check("--status", status=1))
+        self.check(ran=ALL)
+
+    def test_only_a_failed_test_runs_again_and_its_log_is_kept(self):
+        self.scripts(b="echo the cause; test -e build/repaired")
+        output = self.check(status=1, ran=ALL)
+        log = self.root / output.partition("failed: tests/b; see ")[2].split()[0]
+        (self.root / "build/repaired").touch()
+        self.check(ran=["b"])
+        self.assertIn("the cause", log.read_text())
+
+    def test_after_a_fix_the_report_names_the_older_results(self):
+        self.scripts(whole="false")
+        self.check(status=1)
+        self.scripts(whole="")
+        self.check("tests/[c]", ran=["c", "fixture"])
+        self.assertIn("passed on an older tree: tests/a, tests/b; tree ",
+                      self.check("--accept-older", ran=["whole"]))
+
+    def test_an_interrupted_run_stops_its_servers_and_continues_later(self):
+        os.mkfifo(pipe := self.root / "build/pipe")
+        self.scripts(b="test ! -e build/pipe || setsid --wait tail -f /dev/null >build/pipe")
+        with subprocess.Popen([self.command], text=True, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT) as run, pipe.open() as server:
+            try:
+                next(line for line in run.stdout if "tests/a" in line)
+                self.assertIn("already running", self.check(status=1, ran=[]))
+            finally:
+                run.terminate()
+            self.assertIn("interrupted", run.stdout.read())
+            self.assertEqual(server.read(), "")  # it returns when the server has ended
+        pipe.unlink()
+        self.assertIn("missing: tests/b, tests/c", self.check("--status", status=1))
+        self.check(ran=["b", "c", "fixture", "whole"])
+
+    def test_a_skip_fails_until_the_list_gives_its_reason(self):
+        for script, message in {
+            "exit 77": "a",
+            "/usr/bin/python3 skipping.py -v": "it's raining",
+            "/usr/bin/python3 skipping.py": "tests that unittest does not name*",
+            "node -e \"require('node:test')('x', {skip: 'no IPv6'})\"": "no IPv6",
+            "echo '[  SKIPPED ] Disk.IsFull (0 ms)'": "Disk.IsFull",
+        }.items():
+            self.scripts(a=script)
+            for result, reason, status in (("b", "known", 1), ("a", "", 1), ("a", "known", 0)):
+                with self.subTest(script=script, result=result, reason=reason):
+                    self.commit({"tools/release_checks/skips.toml":
+                                 f'[[skip]]\nresults = ["tests/{result}"]\n'
+                                 f'message = "{message}"\nreason = "{reason}"\n'})
+                    output = self.check("tests/a", status=status)
+                    self.assertEqual("has no reason" in output, bool(status))
+
+    def test_a_failed_fixture_or_build_is_not_a_pass(self):
+        self.scripts(fixture="false")
+        self.assertIn("failed: tests/c", self.check(status=1))
+        self.commit({"tools/release_checks/checks.toml": CHECKS.replace("ctest -L", "false")})
+        self.check("tests/a", "--accept-older", status=1, ran=[])
+
+    def test_no_result_is_recorded_for_files_that_are_not_committed(self):
+        self.scripts(whole="touch stray")
+        self.assertIn("stray", self.check("whole", status=1, ran=["whole"]))
+        self.assertIn("stray", self.check(status=1, ran=[]))
+        (self.root / "stray").unlink()
+        self.assertIn("missing: whole", self.check("--status", status=1))
+
+    def test_a_name_that_selects_nothing_is_an_error(self):
+        self.assertIn("there is no check 'test'", self.check("test", status=2, ran=[]))
+        self.assertIn("no test matches", self.check("tests/z", status=1, ran=[]))

@@ -1,0 +1,34 @@
+"""Finds skipped tests in a log, and compares them with skips.toml."""
+
+import re
+import tomllib
+from fnmatch import fnmatchcase
+from pathlib import Path
+
+PATTERNS = (
+    r"\[  SKIPPED \] (.+) \(\d+ ms\)$",  # GoogleTest
+    r"\bskipped ['\"](.*)['\"]$",  # unittest, if it is verbose
+    r"\bok \d+ .*# SKIP ?(.*)$",  # Node.js before version 23
+    r"﹣ .*\) # (.*)$",  # later versions
+    r"Test +#\d+: (.+?) \.*\*\*\*(?:Skipped|Not Run \(Disabled\))",  # ctest
+)
+UNITTEST = PATTERNS[1]
+
+
+def find_skips(log: str) -> list[str]:
+    """Returns the message of each skip, or the test's name where the runner prints that."""
+    found = {pattern: re.findall(pattern, log, re.MULTILINE) for pattern in PATTERNS}
+    messages = {message for messages in found.values() for message in messages}
+    if sum(map(int, re.findall(r"\bOK \(skipped=(\d+)", log))) > len(found[UNITTEST]):
+        messages.add("tests that unittest does not name; run it with -v")
+    return sorted(messages)
+
+
+class AcceptedSkips:
+    def __init__(self, file: Path) -> None:
+        self._rows = tomllib.loads(file.read_text()).get("skip", [])
+
+    def explains(self, result: str, message: str) -> bool:
+        return any(row.get("reason") and fnmatchcase(message, row["message"])
+                   and any(fnmatchcase(result, pattern) for pattern in row["results"])
+                   for row in self._rows)
