@@ -128,7 +128,9 @@ class Pool:
         self._due_at = math.inf
         self._admission = Admission(subscription)
         self.batches = Batches(subscription, self.acks, self._on_batch_due)
-        self.has_backlog = turns.is_shared
+        # With `processes` alone, every queue starts with a long poll and keeps no process idle.
+        self.has_backlog = turns.is_shared and bool(
+            state.options.slots or state.options.queue_order)
         """Whether a pop will probably find jobs, so that shared slots are kept for it."""
         self.must_yield = False
         self._has_released = False
