@@ -240,7 +240,8 @@ class Interpreter {
     }
     const outcomes = [];
     for await (const { state, result, error } of done.outcomes()) {
-      outcomes.push(state === 'completed' ? result : `${state}: ${error}`);
+      if (state === 'completed') outcomes.push(result);
+      else outcomes.push(state === 'cancelled' ? state : `${state}: ${error}`);
     }
     return outcomes;
   }

@@ -304,7 +304,8 @@ class Interpreter:
             outcomes = [each async for each in done.outcomes_async()]
         else:
             outcomes = list(done.outcomes())
-        return [each.result if each.state == "completed" else f"{each.state}: {each.error}"
+        return [each.result if each.state == "completed"
+                else each.state if each.state == "cancelled" else f"{each.state}: {each.error}"
                 for each in outcomes]
 
     def child(self, node, name, n):

@@ -8,7 +8,8 @@ from collections import defaultdict
 from .generate import NEVER, STEP_TIMEOUT
 from .reference import allows, entries
 
-ERRORS = ("Declined", "PermanentError", "StepTimeoutError", "StepError taken", "StepOverrunError")
+ERRORS = ("Declined", "PermanentError", "StepTimeoutError", "StepError taken", "StepOverrunError",
+          "ChildFailedError cancelled")
 VALUES = ("value", "pause", "withdraw", "late")
 """The outcomes with which a step's function returns."""
 UNCERTAIN = ("unstorable", "overrun", "cancelled")
@@ -82,6 +83,12 @@ class History:
         return any("error" not in each and self.find("ran", at=at, name=each["name"])
                    for each in self.find("saw", at=at))
 
+    def open_at_compensation(self):
+        """A compensation cancels the children of these entries, and a forced retry sees that."""
+        return {each["name"] for hook in self.find("compensated")
+                for each in self.find("reached", None, hook)
+                if not self.find("saw", None, hook, name=each["name"])}
+
     def check(self, status):
         self.check_handlers()
         self.check_enclosing_steps()
@@ -118,7 +125,8 @@ class History:
             require(failed, f"the job is {status['state']}, although its handler has not failed")
             ending = "error", failed["error"]
         require(allows(self.case, [(run["name"], self.result_of(run)) for run in last_runs],
-                       ending, NEVER), f"the reference does not allow the effects and {ending}")
+                       ending, NEVER, self.open_at_compensation()),
+                f"the reference does not allow the effects and {ending}")
 
     @staticmethod
     def result_of(run):
@@ -248,7 +256,8 @@ class History:
             numbers = sorted(n for n, _ in rows)
             require(len(numbers) == len(set(numbers)), f"{name} has created a child twice")
             if seen := self.first("saw", name=name):
-                require(numbers == list(range(node["count"])), f"{name} has run only {numbers}")
+                require(numbers == list(range(node["count"])) or name in self.open_at_compensation(),
+                        f"{name} has run only {numbers}")
                 require(not node["lazy"] or not self.find("listed", seen, name=name),
                         f"the function of {name} was called after its list had won")
 

@@ -3,6 +3,7 @@
 A state is the program's rest, as nested tuples, and the branches that nothing waits for any more.
 The world decides how a step ends, so the interpreter takes that from the observed effects.
 """
+from itertools import product
 
 
 def entries(program, suffix="", within=(), cancellable=False):
@@ -22,14 +23,15 @@ def entries(program, suffix="", within=(), cancellable=False):
                                    cancellable or kind == "limit" or node.get("cancel", False))
 
 
-def allows(case, effects, ending, never):
+def allows(case, effects, ending, never, cancelled):
     """Whether the program can have `effects`, in their order, and then end with `ending`.
 
     effects: (step, result) for each function that has run. The result is None if it did not end.
     ending: A result, which is ("value", JSON value) or ("error", label). None allows any rest.
     never: A wait of this length does not time out.
+    cancelled: The joins whose children a compensation may have cancelled.
     """
-    reference = _Reference(case, effects, never)
+    reference = _Reference(case, effects, never, cancelled)
     first = (0, reference.settle(reference.block(case.program, "")))
     seen, pending = {first}, [first]
     while pending:
@@ -62,8 +64,8 @@ class _Reference:
     """A term is a result, ("ready", name), ("running", name), ("timer",), ("together", terms),
     ("race", terms) or ("then", term, continuation). That names a method and its first arguments."""
 
-    def __init__(self, case, effects, never):
-        self.case, self.effects, self.never = case, effects, never
+    def __init__(self, case, effects, never, cancelled):
+        self.case, self.effects, self.never, self.cancelled = case, effects, never, cancelled
         self.entries = dict(entries(case.program))
         self.results = dict(effects)
         self.constants = {}
@@ -190,19 +192,27 @@ class _Reference:
         elif kind == "ready" and done < len(self.effects) and self.effects[done][0] == term[1]:
             yield done + 1, ("running", term[1])
 
+    @staticmethod
+    def join_endings(node, other_states):
+        if node["op"] == "invoke":
+            return [("error", "PermanentError a bad row") if node["dead"] else ("value", 2),
+                    *(("error", f"ChildFailedError {state}") for state in other_states)]
+        count = node["count"]
+        outcomes = product(*(["dead" if n in node["dead"] else 2 * n, *other_states]
+                             for n in range(count)))
+        if node.get("outcomes"):
+            return [("value", each) for each in outcomes]
+        failures = {sum(isinstance(outcome, str) for outcome in each) for each in outcomes}
+        return [("value", (count, count - failed, failed)) for failed in failures]
+
     def endings(self, name, node):
         """How a wait or a join can end. A signal's value is its name in capitals."""
-        if node["op"] == "invoke":
-            return [("error", "PermanentError a bad row") if node["dead"] else ("value", 2)]
+        if node["op"] in ("invoke", "children"):
+            return self.join_endings(node, ["cancelled"] * (name in self.cancelled))
         if "gets" in node:
             return [("value", node["gets"])]
         if node["op"] == "receive":
             return [("error", "StepTimeoutError")] * (node["options"]["timeoutMs"] < self.never)
-        if node.get("outcomes"):
-            return [("value", tuple(2 * n for n in range(node["count"])))]
-        if node["op"] == "children":
-            return [("value", (node["count"], node["count"] - len(node["dead"]),
-                               len(node["dead"])))]
         if node["op"] == "sleep":
             return [("value", None)]
         if node.get("taken"):
