@@ -121,7 +121,7 @@ class CheckRelease(unittest.TestCase):
                 with self.subTest(script=script, result=result, reason=reason):
                     self.commit({"tools/release_checks/skips.toml":
                                  f'[[skip]]\nresults = ["tests/{result}"]\n'
-                                 f'message = "{message}"\nreason = "{reason}"\n'})
+                                 f'messages = ["{message}"]\nreason = "{reason}"\n'})
                     output = self.check("tests/a", status=status)
                     self.assertEqual("has no reason" in output, bool(status))
 
