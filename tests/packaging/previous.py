@@ -1,4 +1,5 @@
 """The previous release, from the repository's history."""
+import fcntl
 import os
 import subprocess
 import unittest
@@ -28,9 +29,12 @@ def broker():
     if path := os.environ.get("QUEEND_PREVIOUS"):
         return path
     source = Path(os.environ["QUEEND"]).parents[1] / "previous" / COMMIT
-    export(source)  # the files keep the commit's time, so a second build has nothing to do
-    for command in (["--preset", "release", "-DQUEEN_BUILD_TESTS=OFF"],
-                    ["--build", "--preset", "release", "--parallel", str(os.cpu_count()),
-                     "--target", "queend", "shipped_plugins"]):
-        subprocess.run(["cmake", *command], cwd=source, check=True)
+    source.mkdir(parents=True, exist_ok=True)
+    with (source / "lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # several tests may ask at once
+        export(source)  # the files keep the commit's time, so a second build has nothing to do
+        for command in (["--preset", "release", "-DQUEEN_BUILD_TESTS=OFF"],
+                        ["--build", "--preset", "release", "--parallel", str(os.cpu_count()),
+                         "--target", "queend", "shipped_plugins"]):
+            subprocess.run(["cmake", *command], cwd=source, check=True)
     return str(source / "build/release/bin/queend")
