@@ -1,5 +1,6 @@
 // Compares the prediction for the present set-up with what the recording saw.
 #pragma once
+#include "base/clock.hpp"
 #include "model/customers.hpp"
 
 #include <map>
