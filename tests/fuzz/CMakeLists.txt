@@ -2,7 +2,7 @@
 # examples. Other builds only compile them.
 add_library(fuzz_entry OBJECT entry.cpp)
 target_include_directories(fuzz_entry PUBLIC "${PROJECT_SOURCE_DIR}/core" "${PROJECT_SOURCE_DIR}/plugins")
-target_link_libraries(fuzz_entry PUBLIC queen::plugin_api tl::expected)
+target_link_libraries(fuzz_entry PUBLIC queen::base queen::plugin_api)
 
 # queen_fuzz(<name> <library of the parser>)
 function(queen_fuzz name library)
