@@ -27,6 +27,7 @@ const Breaks kBreaks{
     {"oldest", {"oldest_live_at = v_walk.oldest,", "oldest_live_at = p.oldest_live_at,"}},
     {"hashes", {"AND s.end_offset < v_part.log_start", ""}},
     {"first_push", {"CASE WHEN p.segment_count = 0 THEN w.at", "CASE WHEN false THEN w.at"}},
+    {"first_short_push", {"CASE WHEN l.segment_count = 0 THEN v_at", "CASE WHEN false THEN v_at"}},
     {"books", {"segment_count = p.segment_count - v_walk.segments", "segment_count = 0"}},
 };
 
@@ -68,7 +69,7 @@ public:
     void run(const Step& step) {
         switch (step.kind) {
         case Step::push:
-            push(1 + step.a % 3);
+            push(1 + step.a % 3, step.a % 2 == 0);
             if (step.b == 0) {
                 session().script("select tests.separate_hashes()");
             }
@@ -123,13 +124,20 @@ private:
     }
     std::int64_t next() const { return last_ + 1; }
 
-    void push(int count) {
+    void push(int count, bool short_path) {
         std::string hashes = "\\x";
         for (int i = 0; i < count; ++i) {
             hashes += to_hex(hash_transaction_id("m" + std::to_string(next() + i)).view());
         }
-        session().query("select tests.push_one('q', 'p', $1, $2, -1, $3)",
-                        {count, hashes, std::string("\\x00")});
+        const std::string blob = "\\x00";
+        if (short_path) {
+            session().query("select tests.push_one('q', 'p', $1, $2, -1, $3)",
+                            {count, hashes, blob});
+        } else {
+            session().query("select queen._append_many(array[queen._plain_segment(tenant_id, 'q', "
+                            "'p', $1, $2, false, -1)], array[$3::uuid], true) from queen.queues",
+                            {hashes, blob, pid_});
+        }
         segments_.push_back({next(), next() + count - 1, now_});
         hashes_.push_back(segments_.back());
         last_ += count;
