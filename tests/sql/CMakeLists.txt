@@ -85,6 +85,8 @@ queen_unit(sql_test third groups_property_test.cpp resources_property_test.cpp)
 
 queen_suite(sql_test.plans PROGRAM sql_test LABELS sql TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=*Plan.*-${long_runs}")
 queen_suite(sql_test.slow PROGRAM sql_test LABELS slow TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=${long_runs}")
+queen_suite(sql_test.mutations_apply PROGRAM sql_test LABELS sql
+  ENVIRONMENT "GTEST_FILTER=${mutation_checks}" QUEEN_ONLY_APPLY_MUTATIONS=1)
 
 if(QUEEN_BUILD_MUTATIONS)
   queen_label_program(sql_test mutation)
@@ -149,7 +151,7 @@ queen_test(sql_retention_property_test WHOLE LABELS sql TIMEOUT 300
   DEPENDS queen_sql_test_support queen::model rapidcheck
   ENVIRONMENT "RC_PARAMS=seed=1 max_success=150 max_size=120")
 broken_sql(retention RC_PARAMS "seed=1 max_success=2000 max_size=150"
-  BREAKS registered slowest whole younger completed_younger bound more oldest hashes first_push books)
+  BREAKS registered slowest whole younger completed_younger bound more oldest hashes first_push first_short_push books)
 
 # Transactions against a model, as they are and with something wrong.
 queen_test(sql_transaction_property_test WHOLE LABELS sql TIMEOUT 300

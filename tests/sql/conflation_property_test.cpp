@@ -212,12 +212,8 @@ struct Broken {
 class BrokenConflation : public ConflationProperty, public ::testing::WithParamInterface<Broken> {};
 
 TEST_P(BrokenConflation, IsCaught) {
-    mutate({GetParam().function, GetParam().from, GetParam().to});
-    bool caught = false;
-    for (unsigned seed = 1; seed <= kSeeds && !caught; ++seed) {
-        caught = !difference(seed).empty();
-    }
-    EXPECT_TRUE(caught) << "the property holds for a procedure that is wrong";
+    expect_caught({GetParam().function, GetParam().from, GetParam().to}, kSeeds,
+                  [&](unsigned seed) { return !difference(seed).empty(); });
 }
 
 INSTANTIATE_TEST_SUITE_P(

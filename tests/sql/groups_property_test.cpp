@@ -404,10 +404,7 @@ TEST_F(GroupsProperty, EveryBrokenVariantIsFalsified) {
         {"get_consumer_groups_v4", "count(*) FILTER (WHERE f.is_row)", "count(*)"},
     };
     for (const auto& mutation : mutations) {
-        const std::string original = mutate(mutation);
-        EXPECT_NE(broken(100), "") << mutation.function << ": " << mutation.from << " -> "
-                                   << mutation.to << " was not noticed";
-        sql.script(original);
+        expect_caught(mutation, 1, [&](unsigned) { return !broken(100).empty(); });
     }
 }
 

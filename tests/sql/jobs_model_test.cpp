@@ -342,15 +342,16 @@ INSTANTIATE_TEST_SUITE_P(
 class BrokenJobs : public JobsModel {};
 
 TEST_P(BrokenJobs, IsCaught) {
-    mutate(GetParam().mutation);
-    testing::TestPartResultArray failures;
-    try {
-        const testing::ScopedFakeTestPartResultReporter intercept(&failures);
-        follow_the_model();
-    } catch (const std::exception&) {
-        return;
-    }
-    EXPECT_GT(failures.size(), 0);
+    expect_caught(GetParam().mutation, 1, [&](unsigned) {
+        testing::TestPartResultArray failures;
+        try {
+            const testing::ScopedFakeTestPartResultReporter intercept(&failures);
+            follow_the_model();
+        } catch (const std::exception&) {
+            return true;
+        }
+        return failures.size() > 0;
+    });
 }
 
 JobsCase broken(const char* function, const char* from, const char* to) {

@@ -295,13 +295,7 @@ TEST_F(MessagesProperty, EveryBrokenVariantIsFalsified) {
         {"_message_round", "t.pid, s.high DESC", "t.pid DESC, s.high DESC"},
     };
     for (const auto& mutation : mutations) {
-        const std::string original = mutate(mutation);
-        std::string found;
-        for (unsigned seed = 1; found.empty() && seed <= 40; ++seed) {
-            found = story(seed);
-        }
-        EXPECT_NE(found, "") << mutation.from << " -> " << mutation.to << " was not noticed";
-        sql.script(original);
+        expect_caught(mutation, 40, [&](unsigned seed) { return !story(seed).empty(); });
     }
 }
 

@@ -260,16 +260,14 @@ struct Broken {
 class BrokenClaim : public PopProperty, public ::testing::WithParamInterface<Broken> {};
 
 TEST_P(BrokenClaim, IsCaught) {
-    mutate({GetParam().function, GetParam().from, GetParam().to});
-    bool caught = false;
-    for (unsigned seed = 1; seed <= kSeeds && !caught; ++seed) {
-        try {
-            caught = !difference(seed).empty();
-        } catch (const SqlError&) {
-            caught = true;
-        }
-    }
-    EXPECT_TRUE(caught) << "the property holds for a claim that is wrong";
+    expect_caught({GetParam().function, GetParam().from, GetParam().to}, kSeeds,
+                  [&](unsigned seed) {
+                      try {
+                          return !difference(seed).empty();
+                      } catch (const SqlError&) {
+                          return true;
+                      }
+                  });
 }
 
 INSTANTIATE_TEST_SUITE_P(

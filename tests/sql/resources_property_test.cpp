@@ -367,8 +367,8 @@ TEST_F(ResourcesProperty, EveryBrokenVariantIsFalsified) {
         {"_store_queue_stats", "total = excluded.total, ", ""},
         {"_store_queue_stats", "WHERE o.queue_id IS NULL\n           OR (o.partitions",
          "WHERE o.queue_id IS NULL\n           OR 1 < 0 AND (o.partitions"},
-        {"_store_group_stats",
-         "(o.backlog, o.waits_oldest) IS DISTINCT FROM (n.backlog, n.waits_oldest)", "false"},
+        {"_store_group_stats", "OR (o.backlog, o.waits_oldest",
+         "OR false AND (o.backlog, o.waits_oldest"},
         {"_store_group_stats", "WHERE w.partitions = q.partitions", ""},
         {"_store_group_stats", "greatest(l.committed, p.log_start - 1) AS done",
          "l.committed AS done"},
@@ -381,13 +381,7 @@ TEST_F(ResourcesProperty, EveryBrokenVariantIsFalsified) {
         {"list_labels_v1", "sum(f.backlog - f.processing)", "sum(f.backlog)"},
     };
     for (const auto& mutation : mutations) {
-        const std::string original = mutate(mutation);
-        std::string found;
-        for (unsigned seed = 1; found.empty() && seed <= 20; ++seed) {
-            found = story(seed);
-        }
-        EXPECT_NE(found, "") << mutation.from << " -> " << mutation.to << " was not noticed";
-        sql.script(original);
+        expect_caught(mutation, 20, [&](unsigned seed) { return !story(seed).empty(); });
     }
 }
 

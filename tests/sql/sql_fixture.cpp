@@ -5,6 +5,7 @@
 #include "support/postgres.hpp"
 #include "support/sql_files.hpp"
 
+#include <cstdlib>
 #include <cstring>
 #include <fstream>
 #include <iomanip>
@@ -231,6 +232,21 @@ std::string SqlTest::mutate(const Mutation& mutation) {
     }
     sql.script(std::string(whole).replace(at, std::strlen(mutation.from), mutation.to));
     return whole;
+}
+
+void SqlTest::expect_caught(const Mutation& mutation, unsigned seeds,
+                            const std::function<bool(unsigned seed)>& fails) {
+    const std::string original = mutate(mutation);
+    if (std::getenv("QUEEN_ONLY_APPLY_MUTATIONS") == nullptr) {
+        bool caught = false;
+        for (unsigned seed = 1; seed <= seeds && !caught; ++seed) {
+            caught = fails(seed);
+        }
+        EXPECT_TRUE(caught) << mutation.function << ": " << mutation.from << " -> " << mutation.to
+                            << " was not noticed";
+        sql.script("ROLLBACK"); // a failure may leave a transaction open
+    }
+    sql.script(original);
 }
 
 void SqlTest::await_lock(const SqlSession& session) {

@@ -118,6 +118,10 @@ protected:
     /// that mends it. @throws std::runtime_error when the text has no such place,
     /// or more than one
     std::string mutate(const Mutation& mutation);
+    /// Applies a mutation, expects `fails` for one of the seeds from 1 to `seeds`, and reverts it.
+    /// With QUEEN_ONLY_APPLY_MUTATIONS set, it checks only that the mutation still applies.
+    void expect_caught(const Mutation& mutation, unsigned seeds,
+                       const std::function<bool(unsigned seed)>& fails);
     /// Waits until the statement that a session was sent waits for a lock.
     void await_lock(const SqlSession& session);
     std::int64_t deadlocks(); ///< of the database, ever
