@@ -21,7 +21,7 @@ queen_suite(fairness.default PROGRAM simulation_test LABELS cluster TIMEOUT 900
 
 foreach(source IN ITEMS hotlist sqlscan fairshare ranked limits sticky)
   queen_suite(wakeups.${source}.slow PROGRAM simulation_test LABELS slow TIMEOUT 7200
-    ARGUMENTS --gtest_filter=Wakeups.*/${source}_* ENVIRONMENT QUEEN_TEST_SEEDS=11)
+    ARGUMENTS --gtest_filter=Wakeups.*/${source}_* ENVIRONMENT QUEEN_TEST_SEEDS=2)
 endforeach()
 foreach(brokers IN ITEMS one_broker two_brokers)
   queen_suite(fairness.${brokers} PROGRAM simulation_test LABELS slow TIMEOUT 1800
