@@ -2,7 +2,6 @@
 import itertools
 from collections import Counter
 
-from support.broker import eventually
 from support.proxy import LOSE
 from support.scenario import Scenario, slow, steps
 

@@ -256,8 +256,8 @@ class History:
             numbers = sorted(n for n, _ in rows)
             require(len(numbers) == len(set(numbers)), f"{name} has created a child twice")
             if seen := self.first("saw", name=name):
-                require(numbers == list(range(node["count"])) or name in self.open_at_compensation(),
-                        f"{name} has run only {numbers}")
+                require(numbers == list(range(node["count"]))
+                        or name in self.open_at_compensation(), f"{name} has run only {numbers}")
                 require(not node["lazy"] or not self.find("listed", seen, name=name),
                         f"the function of {name} was called after its list had won")
 
