@@ -18,10 +18,12 @@ class RankedBroker : public testing::Test {
 protected:
     const std::string conninfo_ = test::installed_database();
 
+    /// The earlier process would count as a peer, and a poll for its writes makes backlogs inexact.
     void restart(const std::string& options, const std::string& library = "ranked.so") {
         api_.reset();
         broker_.emplace(test::BrokerOptions{.config = "database: {url: " + json::quoted(conninfo_) +
                                                       "}\ncandidates: {default: ranked}\n"
+                                                      "pop: {peer_poll_interval: 0s}\n"
                                                       "plugins: [{name: ranked, path: " +
                                                       library + ", options: " + options + "}]\n",
                                             .data_directory = data_.path()});
