@@ -1515,9 +1515,9 @@ CREATE TABLE notices (
     encrypted boolean NOT NULL DEFAULT false,
     PRIMARY KEY (id)
 ) WITH (vacuum_truncate=false);
-CREATE INDEX notices_due ON queen.notices USING btree (due_at, id);
+CREATE INDEX notices_due_at ON queen.notices USING btree (due_at);
 CREATE INDEX notices_ending ON queen.notices USING btree (ending);
-CREATE INDEX notices_line ON queen.notices USING btree (queue_id, due_at, id);
+CREATE INDEX notices_of_queue ON queen.notices USING btree (queue_id, due_at, ((id + 0)));
 CREATE INDEX notices_segment ON queen.notices USING btree (partition_id, base_offset, writer) WHERE (base_offset IS NOT NULL);
 
 CREATE TABLE partition_stats (

@@ -45,7 +45,9 @@ class Bursts(Case):
             self.assertEqual(Counter(broker.sql(f"begin; {record}; {take}; rollback").split()),
                              {flooded.name + "$failures": 100, quiet.name + "$failures": 1})
             costs.append(buffers(record, take))
-        self.assertLess(costs[1], 1.5 * costs[0])
+            broker.sql("vacuum queen.notices")  # as between two bursts: the planner now expects no rows
+            costs.append(buffers(record, take))
+        self.assertLess(max(costs), 1.5 * min(costs), costs)
 
     def test_the_first_claim_finds_a_timer_behind_debounced_calls(self) -> None:
         claim = "select queue from queen.log_timers_claim_v1(-1, 30000, 200, 200)"

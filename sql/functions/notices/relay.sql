@@ -76,7 +76,8 @@ DECLARE
 BEGIN
     FOR v_at IN SELECT d.* FROM unnest(v_qids) AS u (qid), LATERAL (
                     SELECT * FROM queen.notices n WHERE n.queue_id BETWEEN u.qid AND u.qid AND n.due_at <= v_now
-                    ORDER BY n.queue_id, n.due_at, n.id LIMIT p_rows / cardinality(v_qids) FOR UPDATE SKIP LOCKED) d
+                    ORDER BY n.queue_id, n.due_at, n.id + 0  -- as in notices_of_queue
+                    LIMIT p_rows / cardinality(v_qids) FOR UPDATE SKIP LOCKED) d
     LOOP
         IF v_queue.id IS DISTINCT FROM v_at.queue_id THEN
             v_queue := (SELECT q FROM queen.queues q WHERE q.id = v_at.queue_id);
