@@ -240,6 +240,25 @@ TEST_P(DefaultShares, AShortBacklogKeepsItsTurnWhenALimitCutsLargePopsShort) {
     }
 }
 
+TEST_P(DefaultShares, AKeyBehindALimitIsNotChargedForJobsThatEndedOnAnotherBroker) {
+    SimulatedQueue& queue = keyed_queue(R"(,"maxRunning":1)");
+    cluster.call(queue.push(0, "local", 1'000));
+    cluster.call(queue.push(0, "remote", 1'000));
+    int remote_starts = 0;
+    for (int start = 0; start < 20; ++start) {
+        const auto jobs = jobs_in({.status = 200, .body = cluster.call(queue.pop(0, 100))});
+        ASSERT_EQ(jobs.size(), 1U);
+        const bool is_remote = jobs.front().key == "remote";
+        remote_starts += is_remote ? 1 : 0;
+        cluster.run_for(100ms);
+        // The first ack tells the popping broker how long the key's jobs take.
+        const std::size_t broker = is_remote && remote_starts > 1 ? cluster.brokers() - 1 : 0;
+        cluster.call(SimulatedQueue::ack(broker, jobs, "completed", R"(,"durationMs":100)"));
+        cluster.run_for(300ms);
+    }
+    EXPECT_NEAR(remote_starts, 10, 1);
+}
+
 TEST_P(DefaultShares, AnOperatorsWeightAppliesToRunningWork) {
     SimulatedQueue& queue = keyed_queue("");
     cluster.call(queue.push(0, "gold", 500));

@@ -80,7 +80,7 @@ public:
         }
         reserved_.polled(take.consumer, now); // the taken partitions no longer wait for it
         placed_.wake_others(offers.targets);
-        ask_for_recounts(take, now);
+        ask_for_recounts(take, offers.list.empty() ? nullptr : offers.list.front().entry, now);
         return offers;
     }
 

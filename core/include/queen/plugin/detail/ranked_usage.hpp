@@ -125,15 +125,17 @@ protected:
         }
     }
 
-    /// Asks the host for the counts that charge_running() has relied on. A claim brings its own.
-    void ask_for_recounts(const Take& take, SteadyTime now) {
+    /// Asks the host for the counts that charge_running() has relied on.
+    /// @param first the first candidate, whose count comes with the claim. A limit may end the
+    /// claim before it reaches any other.
+    void ask_for_recounts(const Take& take, const Entry* first, SteadyTime now) {
         if (doubted_.empty() || take.keys == nullptr || now < next_recount_) {
             return;
         }
         next_recount_ = now + kRecountInterval;
         for (const Uuid& id : std::exchange(doubted_, {})) {
             const auto found = by_id_.find(id);
-            if (found != by_id_.end() && found->second->reserved == 0) {
+            if (found != by_id_.end() && found->second != first) {
                 found->second->recount = Entry::Recount::asked;
                 take.keys->recount(id);
             }
