@@ -42,6 +42,7 @@ queen_library(broker
     pop/delivery.cpp
     pop/discovery_poll.cpp
     pop/fill_wait.cpp
+    pop/first_deliveries.cpp
     pop/keyed_queues.cpp
     pop/long_poll.cpp
     pop/pending_probe.cpp

@@ -210,6 +210,21 @@ class Combinations(Case):
         self.assertFalse(broker.ack(message)["success"])
         self.assertEqual(queue.state(), "dead")
 
+    def test_a_redelivery_has_the_time_of_the_first_delivery_until_it_fails(self):
+        queue = Queue(broker, retryDelay=0, maxDeliveries=0)
+        messages = [queue.start("a"), queue.start("b", priority=3)]
+        self.assertEqual(column(messages, "firstDeliveredAt"), [None, None])
+        broker.sql("update queen.log_runs set first_at = '2020-01-01 00:00Z'::timestamptz + last_offset * interval '1 h' "
+                   f"where partition_id in {queue.partitions}")
+        for _ in range(2):
+            for message in messages:
+                broker.end_lease(message)
+            messages = queue.pop()
+            self.assertEqual({message["jobId"]: message["firstDeliveredAt"] for message in messages},
+                             {"a": "2020-01-01T00:00:00.000000Z", "b": "2020-01-01T01:00:00.000000Z"})
+        broker.ack(messages[0], "failed")
+        self.assertEqual(column(queue.pop(), "firstDeliveredAt"), [None])
+
     def test_a_purged_job_keeps_its_attempts(self):
         queue = Queue(broker)
         queue.start()

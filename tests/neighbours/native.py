@@ -5,7 +5,6 @@ import json
 import os
 import subprocess
 import uuid
-from glob import glob
 from urllib.parse import urlencode
 
 import openapi
@@ -25,14 +24,6 @@ def bearer(**claims):
 
 
 class Broker(support.Broker):
-    @property
-    def psql(self):
-        return [max(glob("/usr/lib/postgresql/*/bin/psql")), "-qXAt", "-vON_ERROR_STOP=1", self.database]
-
-    def sql(self, statement):
-        return subprocess.run([*self.psql, "-c", statement], check=True, stdout=subprocess.PIPE,
-                              text=True).stdout.strip()
-
     def ctl(self, *arguments, **environment):
         return subprocess.run([os.environ["QUEENCTL"], *arguments], capture_output=True, text=True, check=False,
                               env={**os.environ, "QUEEN_URL": self.url, **environment})

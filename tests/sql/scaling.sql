@@ -129,6 +129,7 @@ CREATE VIEW operations (linear, call) AS VALUES
     (true,  $$log_messages_v1(tenant(), 'wide', null, null, null, null, null, null, null, null, null, 20)$$),
     (false, $$log_messages_v1(tenant(), 'wide', 'p2', null, null, null, null, null, null, null, null, 20)$$),
     (false, $$log_messages_v1(tenant(), 'deep', null, null, null, null, null, null, null, null, null, 20)$$),
+    (false, $$log_messages_v1(tenant(), 'deep', null, null, null, 'dead_letter', null, null, null, null, null, 20)$$),
     (false, $$log_message_v1(tenant(), id('q1/p1'), uuid_send(id('m0')))$$),
     (false, $$log_segments_v1(ARRAY[id('deep/p1')], '{1}')$$),
 
@@ -153,6 +154,7 @@ CREATE VIEW operations (linear, call) AS VALUES
     (false, $$job_children_v2(tenant(), 'deep', 'j0', 'rows', NULL, -1, 20)$$),
     (false, $$signal_job_v1(tenant(), 'deep', 'j1', 'go', '1', false)$$),
     (false, $$send_to_job_v1(tenant(), 'deep', 'j1', 'go', NULL, '1', false)$$),
+    (false, $$log_first_deliveries_v1(ARRAY[id('wide/p1')], '{0}', 'g')$$),
     (false, $$log_priorities_v1(id('deep/p1'), 0, 1)$$),
 
     (true,  $$log_due_v1('retention', null, null, null, 1000)$$),

@@ -66,6 +66,14 @@ TEST_F(Scaling, WithPlansAndStatisticsOfTinyTables) {
     expect_scaling();
 }
 
+TEST_F(Scaling, AfterAVacuumWithoutMessages) {
+    for (const std::string table : {"jobs", "log_timers", "log_dlq", "log_txns", "log_segments"}) {
+        sql.script("delete from queen." + table);
+        sql.script("vacuum queen." + table);
+    }
+    expect_scaling();
+}
+
 TEST_F(Scaling, EmptyQueuesCostRetentionNothingAndStatisticsLittle) {
     sql.script("insert into queen.queues (name, retention_enabled, retention_seconds, ttl) "
                "select 'empty' || generate_series(1, 2000), true, 60, 60");

@@ -63,6 +63,16 @@ class StandardQueue(SqsTest):
         self.hide(url, a, 1)
         self.assertEqual(bodies(self.receive(url)), ["a"])
 
+    def test_a_redelivery_keeps_the_time_of_the_first_receive(self):
+        url = self.create(VisibilityTimeout="600")
+        self.send(url, "m")
+        [first] = self.receive(url)
+        self.hide(url, first, 0)
+        self.broker.sql("update queen.log_runs r set first_at = to_timestamp(7) from queen.log_partitions p, queen.queues q "
+                        f"where r.partition_id = p.id and p.queue_id = q.id and q.name = '{name_of(url)}'")
+        [again] = self.receive(url)
+        self.assertEqual(again["Attributes"]["ApproximateFirstReceiveTimestamp"], "7000")
+
     def test_an_old_handle_changes_the_visibility_of_the_latest_delivery(self):
         url = self.create(VisibilityTimeout="600")
         self.send(url, "m")

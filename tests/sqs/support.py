@@ -8,6 +8,7 @@ import tempfile
 import time
 import unittest
 import uuid
+from glob import glob
 from pathlib import Path
 
 for inherited in [name for name in os.environ if name.startswith("AWS_")]:
@@ -78,6 +79,14 @@ class Broker:
     def stop(self):
         self.process.terminate()
         self.process.wait()
+
+    @property
+    def psql(self):
+        return [max(glob("/usr/lib/postgresql/*/bin/psql")), "-qXAt", "-vON_ERROR_STOP=1", self.database]
+
+    def sql(self, statement):
+        return subprocess.run([*self.psql, "-c", statement], check=True, stdout=subprocess.PIPE,
+                              text=True).stdout.strip()
 
     def client(self, key="dummy", secret="dummy"):
         return boto3.client(

@@ -28,6 +28,7 @@ struct ClaimedSegment {
     SegmentPtr shared{};
     std::int32_t priority = 0;
     std::int32_t failures = 0; ///< their earlier `failed` acks; 0 in a cumulative batch
+    std::optional<WallTime> first_delivered_at{}; ///< see date_lost_deliveries()
 
     std::size_t size() const noexcept {
         return shared ? shared->size() : stated_segment_size(blob);

@@ -28,6 +28,7 @@ struct PopRequest {
     bool creates_queue = true;          ///< false: a wildcard pop finds a missing queue empty
     std::string consumer_id{};          ///< chosen by the client; may be empty
     std::string consumer_labels{};      ///< see plugin::Labels
+    bool dates_lost_deliveries = true;  ///< see date_lost_deliveries()
 };
 
 } // namespace queen::broker

@@ -5,22 +5,25 @@
 #include "broker/messages/message_queries.hpp"
 #include "store/database.hpp"
 
+#include <span>
+
 namespace queen::broker {
 namespace {
 
 using namespace store;
 
+struct DeliveryState {
+    Offset offset;
+    UnfinishedDelivery delivery;      ///< without attempts if it was never delivered
+    std::optional<WallTime> first_at; ///< known only with individual acks
+    bool next;                        ///< it can be finished without finishing another message
+};
+
+/// Returns the state of those messages that are stored and that the group has not finished.
 const Query<std::vector<DeliveryState>(Tenant, Uuid partition, Text group, std::span<const Offset>)>
     kInspect{"deliveries", "select * from queen.log_deliveries_v1($1, $2, $3, $4)", kRead};
 
 } // namespace
-
-Task<Result<std::vector<DeliveryState>>> inspect_deliveries(Engine& engine, std::string_view tenant,
-                                                            Uuid partition_id,
-                                                            std::string_view group,
-                                                            std::span<const Offset> offsets) {
-    return engine.database.run(kInspect(tenant, partition_id, group, offsets));
-}
 
 Task<Result<Offset>> dead_letter_message(Engine& engine, std::string_view tenant,
                                          const MessageAddress& address, std::string group,
@@ -31,7 +34,7 @@ Task<Result<Offset>> dead_letter_message(Engine& engine, std::string_view tenant
     }
     const std::span offset(&found->offset, 1);
     QUEEN_TRY(const auto states,
-              inspect_deliveries(engine, tenant, address.partition_id, group, offset));
+              engine.database.run(kInspect(tenant, address.partition_id, group, offset)));
     if (states.empty()) {
         co_return fail(Errc::conflict,
                        "the group has finished this message, or does not read its partition");

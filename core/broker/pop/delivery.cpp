@@ -187,7 +187,8 @@ std::vector<std::string> Delivery::read(std::size_t index,
             visit({frame.message_id, frame.trace_id, frame.transaction_id, frame.producer_sub,
                    content.payload, content.headers, offset, segment.created_at,
                    segment.attempt + job.attempts, batch.last_delivery, segment.priority, job.id,
-                   !payload, segment.failures + job.failures, job.has_steps, carried.members()});
+                   !payload, segment.failures + job.failures, job.has_steps, carried.members(),
+                   segment.first_delivered_at});
             if (!auto_ack && options.registry != nullptr) {
                 hashes_[index].push_back(hash_transaction_id(frame.transaction_id));
             }

@@ -30,7 +30,8 @@ struct DeliveredMessage {
     bool undecryptable = false; ///< the payload is still its encrypted envelope
     std::int32_t failures = 0;
     bool has_steps = false;
-    std::string_view options{}; ///< see JobFields::members()
+    std::string_view options{};                   ///< see JobFields::members()
+    std::optional<WallTime> first_delivered_at{}; ///< see date_lost_deliveries()
 };
 
 /// What a pop has claimed: a batch from each of zero or more partitions.

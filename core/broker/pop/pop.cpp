@@ -2,6 +2,7 @@
 
 #include "base/json/json.hpp"
 #include "base/text/text.hpp"
+#include "broker/pop/first_deliveries.hpp"
 #include "broker/pop/poll.hpp"
 #include "model/names.hpp"
 
@@ -96,6 +97,10 @@ Task<Result<Delivery>> collect(Delivery delivery, PopState& pop, std::stop_token
     pop.abandoned = *end == LongPoll::End::abandoned;
     if (!pop.conflation_known) {
         assume_conflation(pop);
+    }
+    if (pop.request.dates_lost_deliveries &&
+        std::ranges::any_of(pop.partitions, has_lost_delivery)) {
+        QUEEN_RUN(date_lost_deliveries(pop.context.database, pop.request.group, pop.partitions));
     }
     co_return std::move(delivery);
 }

@@ -60,6 +60,10 @@ public:
         if (message.failures > 0) {
             json::Writer(out_ += R"(,"failures":)").integer(message.failures);
         }
+        if (message.first_delivered_at) {
+            json::Writer(out_ += R"(,"firstDeliveredAt":)")
+                .string(format_micros(*message.first_delivered_at));
+        }
         if (!message.options.empty()) {
             out_.append(",").append(message.options);
         }

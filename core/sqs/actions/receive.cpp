@@ -1,7 +1,7 @@
 #include "base/text/text.hpp"
 #include "broker/ack/ack.hpp"
-#include "broker/messages/deliveries.hpp"
 #include "broker/messages/stored_message.hpp"
+#include "broker/pop/first_deliveries.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/queues/redrive_origin.hpp"
 #include "model/names.hpp"
@@ -76,6 +76,7 @@ broker::PopRequest to_pop(const Call& call, const Options& options) {
     request.wait = options.wait.count() > 0;
     request.timeout = options.wait;
     request.creates_queue = false;
+    request.dates_lost_deliveries = false; // set_first_receive() runs only on request
     request.lease_seconds =
         static_cast<std::int32_t>(std::max(options.visibility, seconds(1)).count());
     return request;
@@ -177,26 +178,22 @@ Task<ApiResult<std::vector<Received>>> take_messages(Call& call, const Options& 
 /// Only the database knows when a redelivered message was first received. If it cannot be asked,
 /// the approximation stays: the present.
 Task<> set_first_receive(Call& call, std::vector<Received>& messages) {
-    std::map<Uuid, std::vector<Offset>> by_partition;
-    for (const Received& message : messages) {
+    std::vector<Received*> redelivered;
+    std::vector<Uuid> partitions;
+    std::vector<Offset> offsets;
+    for (Received& message : messages) {
         if (message.attempt > 1) {
-            by_partition[message.receipt.partition_id].push_back(message.receipt.offset);
+            redelivered.push_back(&message);
+            partitions.push_back(message.receipt.partition_id);
+            offsets.push_back(message.receipt.offset);
         }
     }
-    for (const auto& entry : by_partition) {
-        QUEEN_AWAIT(const auto states,
-                    broker::inspect_deliveries(call.engine, call.tenant, entry.first,
-                                               kQueueModeGroup, entry.second));
-        for (std::size_t i = 0; states && i < states->size(); ++i) {
-            const broker::DeliveryState& state = (*states)[i];
-            for (Received& message : messages) {
-                if (state.first_at && message.receipt.partition_id == entry.first &&
-                    message.receipt.offset == state.offset) {
-                    message.system_attributes[std::string(kFirstReceive)] =
-                        std::to_string(since_epoch<milliseconds>(*state.first_at).count());
-                }
-            }
-        }
+    QUEEN_AWAIT(const auto found,
+                broker::read_first_deliveries(call.engine.database, kQueueModeGroup,
+                                              std::move(partitions), std::move(offsets)));
+    for (const broker::FirstDelivery& first : found) {
+        redelivered.at(first.index)->system_attributes[std::string(kFirstReceive)] =
+            std::to_string(since_epoch<milliseconds>(first.at).count());
     }
 }
 

@@ -46,6 +46,17 @@ LANGUAGE sql STABLE ROWS 4 AS $$
                       WHERE c.partition_id = p_pid AND c.consumer_group = m.consumer_group OFFSET 0)
 $$;
 
+-- The highest p_most offsets from p_low to p_high that have a dead letter. Without a sort, the planner must choose
+-- log_dlq_position even while it believes that the table is empty.
+CREATE OR REPLACE FUNCTION queen._dead_offsets(p_pid uuid, p_low bigint, p_high bigint, p_most integer)
+RETURNS TABLE (at bigint)
+LANGUAGE plpgsql STABLE ROWS 10 SET enable_sort = off SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    RETURN QUERY SELECT DISTINCT l."offset" FROM queen.log_dlq l
+                 WHERE l.partition_id = p_pid AND l."offset" BETWEEN p_low AND p_high
+                 ORDER BY 1 DESC LIMIT p_most;
+END $$;
+
 -- Slices of a partition, newest first: of its stored offsets p_low to p_high those of p_from or
 -- later, until they hold p_most messages; with p_dead only dead or dropped messages. Walks down
 -- the primary key, or the letters, and stops by itself: a bound on the age inside a query would be
@@ -64,9 +75,7 @@ BEGIN
     IF p_dead THEN
         FOR low, base_offset, created_at, bytes IN
             SELECT d.at, s.base_offset, s.created_at, s.bytes
-            FROM ((SELECT DISTINCT l."offset" AS at FROM queen.log_dlq l
-                   WHERE l.partition_id = p_pid AND l."offset" >= p_low AND l."offset" <= p_high
-                   ORDER BY 1 DESC LIMIT p_most)
+            FROM (SELECT l.at FROM queen._dead_offsets(p_pid, p_low, p_high, p_most) l
                   UNION
                   (SELECT o."offset" FROM queen.log_dropped o
                    WHERE o.queue_id = (SELECT p.queue_id FROM queen.log_partitions p WHERE p.id = p_pid)
@@ -306,12 +315,9 @@ BEGIN
                               s.low, s.high, s.bytes)
                               ORDER BY s.ord), '[]')
                    FROM slices s JOIN places p ON p.pid = s.pid),
-        'dead', (SELECT coalesce(jsonb_agg(DISTINCT jsonb_build_array(p.nth, l."offset")), '[]')
-                 FROM slices s JOIN places p ON p.pid = s.pid
-                 CROSS JOIN LATERAL (
-                     SELECT d."offset" FROM queen.log_dlq d
-                     WHERE d.partition_id = s.pid AND d."offset" >= s.low AND d."offset" <= s.high
-                     OFFSET 0) l))
+        'dead', (SELECT coalesce(jsonb_agg(DISTINCT jsonb_build_array(p.nth, d.at)), '[]')
+                 FROM slices s JOIN places p ON p.pid = s.pid,
+                      queen._dead_offsets(s.pid, s.low, s.high, NULL) d))
     INTO v_answer;
     RETURN v_answer;
 END $$;
@@ -319,10 +325,11 @@ END $$;
 -- The blobs of some segments, in the order they are asked for; no row for one that retention took.
 CREATE OR REPLACE FUNCTION queen.log_segments_v1(p_pids uuid[], p_bases bigint[])
 RETURNS TABLE (nth bigint, blob bytea)
-LANGUAGE sql STABLE AS $$
+LANGUAGE sql STABLE SET enable_seqscan = off AS $$
     SELECT w.ord - 1, s.blob
     FROM unnest(p_pids, p_bases) WITH ORDINALITY AS w (pid, base, ord)
-    JOIN queen.log_segments s ON s.partition_id = w.pid AND s.base_offset = w.base
+    CROSS JOIN LATERAL (SELECT g.blob, g.only_group FROM queen.log_segments g
+                        WHERE g.partition_id = w.pid AND g.base_offset = w.base OFFSET 0) s
     WHERE NOT queen._is_freed(s.only_group)
     ORDER BY w.ord
 $$;

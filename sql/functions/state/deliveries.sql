@@ -128,6 +128,20 @@ BEGIN
       AND (u."offset" IS NOT NULL OR o > coalesce((k.c).delivered_to, (k.c).committed));
 END $$;
 
+-- When a group first received each of some unfinished messages. `nth` counts them from 0. A cumulative cursor does not
+-- record that time.
+CREATE OR REPLACE FUNCTION queen.log_first_deliveries_v1(p_pids uuid[], p_offsets bigint[], p_group text)
+RETURNS TABLE (nth bigint, first_at timestamptz)
+LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off
+SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    RETURN QUERY
+    SELECT m.n - 1, r.first_at
+    FROM unnest(p_pids, p_offsets) WITH ORDINALITY m (pid, pos, n), queen._cursor(m.pid, p_group) c,
+         queen._run_at(c.whole, m.pos) r
+    WHERE r.first_at IS NOT NULL;
+END $$;
+
 -- For each partition, in input order: how many messages lie after both the group's cursor and offset
 -- p_after, and when the first of them was stored (now, if there is none). Each partition costs at
 -- most four index lookups, whatever its backlog.
