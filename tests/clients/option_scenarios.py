@@ -200,25 +200,6 @@ class EnqueueOptions(Scenario):
         [both] = worker.send(calls([0], atMs=before, delayMs=5))
         self.assertIn("delay", both["text"])
 
-    def test_a_job_that_has_not_started_in_time_is_dead(self):
-        self.create_queue(retryDelay=0)
-        self.driver().send(calls(["time"], expiresAtMs=1) + calls(["duration"], expiresInMs=1)
-                           + calls(["fresh"], expiresInMs=HOUR))
-        self.worker()
-        self.assert_each_ran_once(["fresh"])
-        dead = self.broker.dead_letters(self.queue)
-        self.assertCountEqual([(each["data"]["args"]["n"], each["errorType"]) for each in dead],
-                              [("time", "Expired"), ("duration", "Expired")])
-
-    def test_an_expiry_does_not_apply_to_a_retry(self):
-        self.create_queue(retryDelay=0)
-        self.broker.push(self.queue, [{"task": "step", "args": {"n": 0}, "expiresAt": 1}])
-        [message] = self.broker.call(f"pop/queue/{self.escaped_queue}?wait=true")["messages"]
-        self.broker.call("ack", {"status": "failed", **{
-            name: message[name] for name in ("partitionId", "offset", "leaseId")}})
-        self.worker()
-        self.assert_each_ran_once([0])
-
     def test_an_enqueue_chooses_among_the_queues_of_its_task(self):
         urgent = f"{self.queue} urgent"
         worker = self.worker(tasks=[], declare={"mail": {

@@ -53,6 +53,7 @@ export interface PoppedMessage extends MessageIds {
   headers?: Record<string, unknown>;
   deliveryAttempt: number;
   failures?: number;
+  firstDeliveredAt?: string;
   lastDelivery?: true;
   /** `data` is still encrypted. */
   undecryptable?: true;

@@ -2,7 +2,7 @@
 import { describe } from '../base/errors.js';
 import { within } from '../base/time.js';
 import type { Internals } from '../client/internals.js';
-import { Attempt, INTERRUPT_MS, isFirstStart, type PoppedMessage } from '../jobs/attempt.js';
+import { Attempt, INTERRUPT_MS, type PoppedMessage } from '../jobs/attempt.js';
 import type { Handler, Interruption, Subscription } from '../jobs/job.js';
 import type { Notice } from '../jobs/notices.js';
 import { COMPLETED, RELEASED, UNDECRYPTABLE, type Outcome } from '../jobs/outcome.js';
@@ -14,6 +14,7 @@ import type { StepLink } from '../protocol/steps.js';
 import { runAtMostOnce } from './at-most-once.js';
 import { outcomesOf } from './batch-call.js';
 import { completion, encodeEmitted, failureOf } from './endings.js';
+import { expiryOf } from './expiry.js';
 
 /** The `errorType` of a job that is postponed because a newer worker may know its task. */
 export const UNKNOWN_TASK = 'UnknownTask';
@@ -47,7 +48,7 @@ export function admit(
   const handler = waitsForTask ? undefined : subscription.handlerOf(task, message.data, hasRetryDelay);
   const { retries, expiresMs } = handler?.policy ?? {};
   const envelope = (handler && task !== undefined ? message.data : {}) as Partial<Envelope>;
-  const { enqueuedAt, expiresAt, expiresInMs } = envelope;
+  const { enqueuedAt } = envelope;
   const attempt = message.deliveryAttempt;
   const failures = message.failures ?? (countsFailures(features, settings) ? 0 : attempt - 1);
   const outOfDeliveries = retries === undefined && settings.maxDeliveries > 0 && attempt >= settings.maxDeliveries;
@@ -76,30 +77,12 @@ export function admit(
   const job = new Attempt(data, link);
   if (message.undecryptable) return { job, outcome: UNDECRYPTABLE };
   if (!handler) return { job, outcome: outcome ?? unknownTask(subscription, message) };
-  if (!isFirstStart(message)) return { job, handler };
-  if (expiresMs !== undefined && ageOf(message) > expiresMs) {
-    return { job, outcome: expired(`within ${expiresMs / 1000} s`) };
-  }
-  if (typeof expiresInMs === 'number' && Date.now() - dueAt(message) > expiresInMs) {
-    return { job, outcome: expired(`within ${expiresInMs / 1000} s of its time`) };
-  }
-  if (typeof expiresAt === 'number' && Date.now() > expiresAt) {
-    return { job, outcome: expired(`by ${new Date(Math.max(expiresAt, 0)).toISOString()}`) };
-  }
-  return { job, handler };
-}
-
-/** The id of an occurrence ends with its time. After an outage, its message is younger. */
-function dueAt({ transactionId, createdAt }: { transactionId: string; createdAt: string }): number {
-  return Date.parse(/@([^@]+Z)$/.exec(transactionId)?.[1] ?? createdAt);
+  const expiry = failures > 0 || message.hasSteps ? undefined : expiryOf(message, envelope, expiresMs);
+  return expiry ? { job, outcome: expiry } : { job, handler };
 }
 
 function ageOf({ createdAt }: PoppedMessage): number {
   return Date.now() - Date.parse(createdAt);
-}
-
-function expired(when: string): Outcome {
-  return { status: 'dlq', error: `the job expired: it did not start ${when}`, errorType: 'Expired' };
 }
 
 /** The delay is the job's age, so it doubles each time without a counter. */

@@ -30,6 +30,7 @@ class Delivery(Job):
         self.offset: int = message["offset"]
         self.last_delivery: bool = message.get("lastDelivery", False)
         self.undecryptable: bool = message.get("undecryptable", False)
+        self._first_delivered_at: str | None = message.get("firstDeliveredAt")
         self.lease = lease
         self.run_fields = unstarted_fields(settings.features)
         """The fields of the ack that say whether and how long the job ran, each after a comma."""
@@ -74,16 +75,26 @@ class Delivery(Job):
 
     def expiry(self, handler: Handler) -> str | None:
         """Returns the reason if the job must not start any more."""
-        if handler.expires is not None and self.age > handler.expires:
-            return f"the job expired, because it did not start within {handler.expires:g} s"
-        if not (self.task and ("expiresAt" in self.payload or "expiresInMs" in self.payload)):
+        has_own = self.task and ("expiresAt" in self.payload or "expiresInMs" in self.payload)
+        if (handler.expires is None and not has_own) or self.failures or self.has_steps:
             return None
-        if (at := self._time_in_payload("expiresAt")) is not None and at < time() and self.age >= 0:
+        start = self._earliest_start()
+        if handler.expires is not None and start - _timestamp(self._created_at) > handler.expires:
+            return f"the job expired, because it did not start within {handler.expires:g} s"
+        if not has_own:
+            return None
+        if (at := self._time_in_payload("expiresAt")) is not None and at < start:
             return "the job expired, because it did not start in time"
         within = self._time_in_payload("expiresInMs")
-        if within is not None and self.age >= 0 and time() - self._due_at() > within:
+        if within is not None and start - self._due_at() > within:
             return f"the job expired, because it did not start within {within:g} s of its time"
         return None
+
+    def _earliest_start(self) -> float:
+        """Nobody knows whether a job started in a delivery whose lease has expired."""
+        if self.attempt == 1:
+            return time()
+        return _timestamp(self._first_delivered_at or self._created_at)
 
     def _due_at(self) -> float:
         """The id of an occurrence ends with its time. After an outage, its message is younger."""
