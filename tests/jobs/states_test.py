@@ -214,8 +214,8 @@ class Combinations(Case):
         queue = Queue(broker, retryDelay=0, maxDeliveries=0)
         messages = [queue.start("a"), queue.start("b", priority=3)]
         self.assertEqual(column(messages, "firstDeliveredAt"), [None, None])
-        broker.sql("update queen.log_runs set first_at = '2020-01-01 00:00Z'::timestamptz + last_offset * interval '1 h' "
-                   f"where partition_id in {queue.partitions}")
+        broker.sql("update queen.log_runs set first_at = '2020-01-01 00:00Z'::timestamptz "
+                   f"+ last_offset * interval '1 h' where partition_id in {queue.partitions}")
         for _ in range(2):
             for message in messages:
                 broker.end_lease(message)

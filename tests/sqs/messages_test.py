@@ -68,7 +68,8 @@ class StandardQueue(SqsTest):
         self.send(url, "m")
         [first] = self.receive(url)
         self.hide(url, first, 0)
-        self.broker.sql("update queen.log_runs r set first_at = to_timestamp(7) from queen.log_partitions p, queen.queues q "
+        self.broker.sql("update queen.log_runs r set first_at = to_timestamp(7) "
+                        "from queen.log_partitions p, queen.queues q "
                         f"where r.partition_id = p.id and p.queue_id = q.id and q.name = '{name_of(url)}'")
         [again] = self.receive(url)
         self.assertEqual(again["Attributes"]["ApproximateFirstReceiveTimestamp"], "7000")
