@@ -68,8 +68,8 @@ class ReleasedLibraries(Case):
                 ("handle.py", "hook_ran: bool = False", "", 'no attribute "hook_ran"')],
             Tsc(self.folder(), clients): [
                 ("worker/worker.ts", "drain?: boolean", "drain?: boolean | 1", "property 'drain'"),
-                ("handle.ts", "hookRan: boolean", "hookRan: boolean; added: 1", "'added' is miss"),
-                ("queue.ts", "readonly pid?: number;", "", "'pid' is missing")],
+                ("status.ts", "hookRan: boolean", "hookRan: boolean; added: 1", "'added' is miss"),
+                ("queue-state.ts", "readonly pid?: number;", "", "'pid' is missing")],
         }
         for checker, edits in changes.items():
             for name, old, new, _ in edits:
