@@ -1,9 +1,10 @@
--- Pushes, pops, extends and acknowledges in every delivery mode with the calls of a schema 9 broker, and describes
+-- Pushes, pops, extends and acknowledges in every delivery mode with the calls of a schema 10 broker, and describes
 -- the results. Its plans stay cached in the session, as that broker's prepared statements do.
-CREATE FUNCTION pg_temp.segment(p_queue text, p_partition text, p_hashes text) RETURNS queen.segment_v2 LANGUAGE sql AS $$
+CREATE FUNCTION pg_temp.segment(p_queue text, p_partition text, p_hashes text, p_transaction_id text DEFAULT 'a')
+RETURNS queen.segment_v2 LANGUAGE sql AS $$
     SELECT ROW('00000000-0000-0000-0000-000000000001', p_queue, p_partition, decode(p_hashes, 'hex'), 'x', false, -1,
                '00000000-0000-0000-0000-000000000000', -1, -1, 'epoch', NULL, '{}',
-               ARRAY[ROW(0, 0, p_partition, 'a', 't')::queen.job_frame_v2])::queen.segment_v2
+               ARRAY[ROW(0, 0, p_partition, p_transaction_id, 't')::queen.job_frame_v2])::queen.segment_v2
 $$;
 
 CREATE FUNCTION pg_temp.request(
@@ -13,12 +14,12 @@ RETURNS queen.step_request LANGUAGE sql AS $$
                gen_random_uuid(), '')::queen.step_request
 $$;
 
--- Claims the jobs of one key of the queue `keys`. The lease has the name of the key.
-CREATE FUNCTION pg_temp.claim(p_key text) RETURNS queen.granted LANGUAGE sql AS $$
+-- Claims the jobs of one key. The lease has the name of the key.
+CREATE FUNCTION pg_temp.claim(p_key text, p_queue text DEFAULT 'keys') RETURNS queen.granted LANGUAGE sql AS $$
     SELECT (result).claims[1] FROM queen.log_consume_v4(
         '{}', ARRAY[ROW('00000000-0000-0000-0000-000000000001', '__QUEUE_MODE__', p_key, 3, 1, 1000, 0, false, 'all',
                         '', NULL, false, 1, 1)::queen.pop],
-        ARRAY[ROW('keys', p_key)::queen.candidate], NULL, false, '', true)
+        ARRAY[ROW(p_queue, p_key)::queen.candidate], NULL, false, '', true)
     LIMIT 1
 $$;
 
@@ -51,18 +52,61 @@ BEGIN
                            FROM queen.take_notices_v1(10) n WHERE n.queue = 'keys$failures');
 END $$;
 
--- Deploys two versions of a queue's options, and repeats the first one and a schedule.
-CREATE FUNCTION pg_temp.declarations() RETURNS text[] LANGUAGE plpgsql AS $$
+-- Suspends a job for a child that its timeout would cancel, completes that child, and repeats its once-only id.
+CREATE FUNCTION pg_temp.children() RETURNS text[] LANGUAGE plpgsql AS $$
 DECLARE
     c_tenant CONSTANT uuid := '00000000-0000-0000-0000-000000000001';
+    c_group  CONSTANT text := '__QUEUE_MODE__';
+    v_said   text[];
+    v_parent queen.granted;
+    v_child  queen.granted;
+    v_ack    queen.ack_v2;
+BEGIN
+    PERFORM queen.configure_queue_v1('family', '{"ordering": "none"}');
+    PERFORM queen.log_append_v3(ARRAY[pg_temp.segment('family', 'parent', md5('a'))], true, '100ms');
+    v_parent := pg_temp.claim('parent', 'family');
+    v_said := ARRAY(SELECT concat_ws(' ', c.status, c.created) FROM queen.create_children_v2(
+        c_tenant, pg_temp.request(v_parent, 'parent', 'cancel_on_timeout', 'charge', '{}'), gen_random_uuid(), 0, true,
+        ARRAY[pg_temp.segment('family', 'child', md5('$once:1'), '$once:1')], '{}', '{family}', '{child}') c);
+    v_said := v_said || ARRAY(SELECT w.status FROM queen.write_steps_v2(c_tenant, ARRAY[
+        pg_temp.request(v_parent, 'parent', 'suspend', '',
+                        ARRAY[ROW('charge', 'join', NULL, '{}', NULL, NULL)::queen.step_wait])]) w);
+    v_child := pg_temp.claim('child', 'family');
+    v_said := v_said || ARRAY(SELECT concat_ws(' ', t.queue, t.task)
+                              FROM queen.task_of_job_v1(v_child.partition_id, 0) t)
+                     || ARRAY(SELECT concat_ws(' ', d.nth, d.first_at IS NOT NULL)
+                              FROM queen.log_first_deliveries_v1(ARRAY[v_child.partition_id], '{0}', c_group) d)
+                     || (queen.group_counts_v1(c_tenant, 'family', c_group) ->> 'running');
+    v_ack := ROW(1, c_tenant, v_child.partition_id, c_group, 'child', decode(md5('$once:1'), 'hex'), NULL, 'completed',
+                 '', NULL, NULL, false, false, NULL, NULL, NULL);
+    PERFORM queen.log_ack_v3(ARRAY[v_ack], true, '{}', false);
+    v_said := v_said || ARRAY(SELECT concat_ws(' ', c.job_id, c.outcome)
+                              FROM queen.job_children_v3(c_tenant, 'family', 'parent', 'charge', NULL, -1, 9, NULL) c);
+    v_said := v_said || (queen.log_append_v3(
+        ARRAY[pg_temp.segment('family', 'child', md5('$once:2'), '$once:2')], true, '100ms'))[1].status;
+    RETURN v_said || (queen.count_all_jobs_v1(c_tenant, 'family') ->> 'count');
+END $$;
+
+-- Declares a queue's options and a schedule, as a worker whose code has this limit.
+CREATE FUNCTION pg_temp.deploy(p_limit integer, p_stopped boolean) RETURNS text LANGUAGE sql AS $$
+    SELECT concat_ws(
+        ' ',
+        queen.repeat_declaration_v1(
+            t, 'versions', 'deploys', 3600000, '{"ordering": "none"}',
+            jsonb_build_object('maxRunning', p_limit), true, NULL, worker, p_stopped) ->> 'status',
+        (SELECT string_agg(d.kind, ' ') FROM queen.declare_timers_v2(
+            t, 'deploys', ARRAY[ROW('versions', 'schedule:bill', p_limit, NULL)::queen.timer_version], NULL, '{}',
+            3600000, true, worker, p_stopped) d))
+    FROM CAST('00000000-0000-0000-0000-000000000001' AS uuid) t, CAST(md5(p_limit::text) AS uuid) worker
+$$;
+
+-- Deploys two versions, and repeats the first one before and after the worker of the second has stopped.
+CREATE FUNCTION pg_temp.declarations() RETURNS text[] LANGUAGE plpgsql AS $$
 BEGIN
     PERFORM queen.broker_heartbeat_v1(gen_random_uuid());
-    RETURN ARRAY(SELECT queen.repeat_declaration_v1(c_tenant, 'versions', 'shop', 3600000, '{"ordering": "none"}',
-                                                    jsonb_build_object('maxRunning', n), true, NULL) ->> 'status'
-                 FROM unnest('{20,200,20}'::integer[]) n)
-           || ARRAY(SELECT d.kind FROM queen.declare_timers_v2(
-                        c_tenant, 'shop', ARRAY[ROW('deployed', 'schedule:bill', '@yearly', NULL)::queen.timer_version],
-                        NULL, '{}', 3600000, true) d);
+    RETURN ARRAY(SELECT pg_temp.deploy(n, stopped)
+                 FROM unnest('{20,200,20,200,20}'::integer[], '{f,f,f,t,f}'::boolean[]) d (n, stopped))
+           || (queen.list_schedules_v1('00000000-0000-0000-0000-000000000001', NULL, 9, 0, 'digest') ->> 'total');
 END $$;
 
 CREATE FUNCTION pg_temp.work() RETURNS text LANGUAGE plpgsql AS $$
@@ -109,5 +153,6 @@ BEGIN
         v_said := v_said || ARRAY(SELECT j.job ->> 'state' FROM unnest('{new,out,timed}'::text[]) id,
                                                                 queen.job_v2(c_tenant, v_queue, id) j);
     END LOOP;
-    RETURN array_to_string(v_said || pg_temp.limits_and_workflows() || pg_temp.declarations(), e'\n');
+    RETURN array_to_string(v_said || pg_temp.limits_and_workflows() || pg_temp.children() || pg_temp.declarations(),
+                           e'\n');
 END $$;
