@@ -99,13 +99,19 @@ class Resuming(FlowScenario):
         self.app.events.wait("ran", name="two")
         self.assertLess(len(self.app.events.find("ran", name="one")), len(flows))
 
-    def test_jobs_that_the_previous_release_has_suspended_resume(self) -> None:
+    def test_jobs_that_0_3_0_has_suspended_resume(self) -> None:
+        self.resume_jobs_of("0.3.0")
+
+    def test_jobs_that_0_4_0_has_suspended_resume(self) -> None:
+        self.resume_jobs_of("0.4.0")
+
+    def resume_jobs_of(self, release: str) -> None:
         self.own_app().add_saga()
         flow = self.submit(
             attempt([step("card", "declined")], [child("pay", step("wallet"))]),
             race([receive("early", "vote")], [step("quick")], direct=True), nap(),
             receive("late", "vote", 0))
-        old = self.app.work(released="0.3.0")
+        old = self.app.work(released=release)
         flow.wait("reached", name="nap")
         flow.suspended()
         old.stop()

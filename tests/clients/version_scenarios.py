@@ -5,7 +5,6 @@ import random
 import runpy
 import subprocess
 import sys
-import tempfile
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -13,7 +12,7 @@ from unittest import mock
 
 from producing_scenarios import SECRET, token
 from support.broker import KEY, Broker, eventually
-from support.scenario import Driver, Scenario, slow, steps
+from support.scenario import Driver, Scenario, released_libraries, slow, steps
 
 QUICK = {"QUEEN_SCHEDULE_RETENTION": "2"}
 LIMITS = [{"running": 20, "rate": "9/s"}, {"running": 2}, {"rate": "5/s"}]
@@ -69,8 +68,8 @@ class Versions(Scenario):
     @slow
     def test_three_versions_beside_the_previous_release(self) -> None:
         previous = runpy.run_path(str(Path(__file__).parents[1] / "packaging/previous.py"))
-        source = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        previous["export"](source, "clients/python")
+        # A worker of 0.3.0 sends no id, and does not report that it has stopped.
+        libraries = [released_libraries(version) / "python/src" for version in ("0.3.0", "0.4.0")]
         with mock.patch.dict(os.environ, QUEEND=previous["broker"]()):
             old = self.broker = Broker(KEY)
         self.addCleanup(old.close)
@@ -81,13 +80,12 @@ class Versions(Scenario):
         self.broker = self.second_broker(KEY)
         self.assertLessEqual(before.items(), self.broker.options(self.queue).items())
 
-        urls = [old.url, self.broker.url]
+        workers = itertools.cycle(itertools.product(libraries, [self.broker.url, old.url]))
 
         def run_released_worker() -> None:
-            urls.reverse()
-            subprocess.run([sys.executable, "-c", RELEASED_WORKER, urls[0], self.queue], check=True,
-                           env={**os.environ, **QUICK,
-                                "PYTHONPATH": str(source / "clients/python/src")})
+            library, url = next(workers)
+            subprocess.run([sys.executable, "-c", RELEASED_WORKER, url, self.queue], check=True,
+                           env={**os.environ, **QUICK, "PYTHONPATH": str(library)})
 
         self.deploy_at_random(8, old, run_released_worker)
         self.assertEqual(old.ignored_fields(), [])

@@ -6,7 +6,7 @@ import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-COMMIT = "cdedea841c86726430785e81191aeafd72e5c1e1"  # 0.3.0
+COMMIT = "34e89153080f66a7a5a8433f0a99edcde13b4efc"  # 0.4.0
 
 
 def export(folder, *paths):

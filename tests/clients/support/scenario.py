@@ -15,7 +15,7 @@ from .broker import RUN, TIMEOUT, Broker, eventually, shared_broker
 from .proxy import Proxy
 
 WORK = Path(os.environ["QUEEN_CLIENTS_WORK"])
-RELEASES = {"0.1.0": "e983ab5a", "0.2.0": "f71ee0b8", "0.3.0": "cdedea84"}
+RELEASES = {"0.1.0": "e983ab5a", "0.2.0": "f71ee0b8", "0.3.0": "cdedea84", "0.4.0": "34e89153"}
 LANGUAGE = os.environ.get("QUEEN_CLIENTS_LANGUAGE")
 DRIVERS = {
     "python": [sys.executable, Path(__file__).parent.parent / "drivers/driver.py"],
