@@ -151,7 +151,7 @@ CREATE VIEW operations (linear, call) AS VALUES
     (false, $$job_v2(tenant(), 'deep', 'j1')$$),
     (false, $$list_jobs_v2(tenant(), 'deep', NULL, NULL, 20, false)$$),
     (false, $$job_steps_v3(tenant(), 'deep', 'j0', NULL)$$),
-    (false, $$job_children_v2(tenant(), 'deep', 'j0', 'rows', NULL, -1, 20)$$),
+    (false, $$job_children_v3(tenant(), 'deep', 'j0', 'rows', NULL, -1, 20, NULL)$$),
     (false, $$signal_job_v1(tenant(), 'deep', 'j1', 'go', '1', false)$$),
     (false, $$send_to_job_v1(tenant(), 'deep', 'j1', 'go', NULL, '1', false)$$),
     (false, $$log_first_deliveries_v1(ARRAY[id('wide/p1')], '{0}', 'g')$$),
