@@ -2,6 +2,7 @@
 
 #include "base/json/json.hpp"
 #include "base/text/text.hpp"
+#include "http/parsing/body_value.hpp"
 
 #include <Poco/Logger.h>
 
@@ -31,6 +32,28 @@ std::string quote(std::string_view text) {
 }
 
 } // namespace
+
+std::string without_argument_values(std::string_view body) {
+    const auto root = BodyValue::parse_object(body);
+    if (!root) {
+        return std::string(body.substr(0, body.find("args")));
+    }
+    std::string out;
+    const char* copied_to = body.data();
+    for (const auto& member : *root) {
+        if (member.name != "args") {
+            continue;
+        }
+        const std::string_view values = member.value.bytes();
+        out.append(copied_to, values.data()).append("[");
+        for (const auto& argument : member.value) {
+            out.append(argument.index > 0 ? "," : "").append(json::quoted(argument.name));
+        }
+        out.append("]");
+        copied_to = values.data() + values.size();
+    }
+    return out.append(copied_to, body.data() + body.size());
+}
 
 std::string format_audit_record(const AuditRecord& record) {
     std::string line = "action=" + quote(record.action) + " caller=" + quote(record.caller) +

@@ -14,6 +14,10 @@ struct AuditRecord {
     int status = 0;
 };
 
+/// A request body in which the member `args` has only its names, because its values are parts of
+/// payloads. A body that is not valid ends before that member.
+std::string without_argument_values(std::string_view body);
+
 /// One line of key=value pairs. Each string is cut to 1 KiB and quoted as in JSON, so that it
 /// cannot end the line, add a field or control a terminal.
 std::string format_audit_record(const AuditRecord& record);

@@ -27,7 +27,8 @@ void audit_call(Call& call, const Route& route, int status) {
     const Request& request = call.request();
     const std::string action = std::string(route.method) + " " + std::string(route.pattern);
     const std::string target = request.path + (request.query.empty() ? "" : "?") + request.query;
-    audit({action, call.subject(), call.tenant(), target, request.body, status});
+    audit({action, call.subject(), call.tenant(), target, without_argument_values(request.body),
+           status});
 }
 
 } // namespace

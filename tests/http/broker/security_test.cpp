@@ -128,6 +128,16 @@ TEST(AuditLog, TextCannotEndTheLineAddAFieldOrControlATerminal) {
                 testing::EndsWith("input=\"" + std::string(1024, 'x') + "...\""));
 }
 
+TEST(AuditLog, ArgumentsOfJobsAppearOnlyByName) {
+    using http::without_argument_values;
+    EXPECT_EQ(without_argument_values(R"({"args": {"to": "a@b.c", "id": 7}, "dryRun": false})"),
+              R"({"args": ["to","id"], "dryRun": false})");
+    EXPECT_EQ(without_argument_values(R"({"\u0061rgs":"a@b.c","args":{"to":{"at":"a@b.c"}}})"),
+              R"({"\u0061rgs":[],"args":["to"]})");
+    EXPECT_EQ(without_argument_values(R"({"limit":1,"args":{"to":"a@b.c")"), R"({"limit":1,")");
+    EXPECT_EQ(without_argument_values(R"({"queue":"args"})"), R"({"queue":"args"})");
+}
+
 TEST_F(SecurityTest, CFG10_AProtectionThatCannotTakeEffectStopsTheStart) {
     EXPECT_THAT(refusal({"JWT_ENABLED=true"}), HasSubstr("no verification key is configured"));
     EXPECT_THAT(refusal({"JWT_ENABLED=true", "JWT_ALGORITHM=RS256", "JWT_PUBLIC_KEY=nonsense"}),
