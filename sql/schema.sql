@@ -993,6 +993,7 @@ CREATE TABLE job_steps (
     topic text,
     place integer,
     expired boolean,
+    ownership text,
     PRIMARY KEY (run_id, name)
 ) WITH (vacuum_truncate=false);
 
@@ -1034,6 +1035,7 @@ CREATE TABLE jobs (
     retried boolean,
     undone boolean,
     ended_run uuid,
+    stopped_by jsonb,
     CHECK (((("offset" IS NULL) <> (timer_key IS NULL)) AND (outcome = ANY (ARRAY['completed'::text, 'dead'::text, 'cancelled'::text, 'removed'::text])))) NOT VALID,
     UNIQUE (queue_id, job_id)
 ) WITH (fillfactor=42);

@@ -10,7 +10,7 @@ endfunction()
 foreach(name IN ITEMS openapi cleanup
     states queues tasks steps waits children freeze options limits limits_model notices stored_values claim_oracle operators keys
     declarations versions_model backlog sagas key_controls reports bursts rates running scheduling progress slots commands short_paths idle
-    search alarms)
+    search alarms ownership replays)
   queen_jobs_test(jobs.${name} ${name} http)
 endforeach()
 # These have tests marked @slow, or run more seeds.

@@ -194,6 +194,7 @@ std::span<const Command> commands() {
         Command{"dlq replay", "ID...", "Requeue dead letters.",
                 "Each dead letter becomes a new message for the consumer group that failed.\n"
                 "With --all-groups or --queue, every group receives it.\n"
+                "It stays if its group no longer exists; --deliver-to names another.\n"
                 "Exit status: 0 all moved, 1 some not moved, 2 usage error, 3 broker unreachable.",
                 kDlqReplayFlags, dlq_replay},
         Command{"dlq replay-all", "QUEUE", "Requeue the dead letters of a queue, oldest first.",

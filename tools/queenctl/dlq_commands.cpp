@@ -17,6 +17,7 @@ constexpr Flag kFailedFrom{"from", "TIME", "Earliest failure time, such as 2026-
 constexpr Flag kFailedTo{"to", "TIME", "Latest failure time, rounded up to the end of the minute."};
 constexpr Flag kToGroup{"to-group", "",
                         "Deliver only to the group that failed (default in its queue)."};
+constexpr Flag kDeliverTo{"deliver-to", "GROUP", "Deliver only to this consumer group."};
 constexpr Flag kAllGroups{"all-groups", "", "Deliver to every consumer group."};
 
 constexpr std::array kDlqListOptions{
@@ -36,23 +37,27 @@ constexpr std::array kReplay{
     Flag{"queue", "NAME", "Replay into this queue instead, creating it if necessary."},
     Flag{"partition", "NAME", "Replay into this partition instead."},
     kToGroup,
+    kDeliverTo,
     kAllGroups,
 };
 constexpr std::array kReplayAll{kGroupFilter,      kPartitionFilter, kTaskFilter, kErrorTypeFilter,
                                 kErrorPlaceFilter, kErrorFilter,     kFailedFrom, kFailedTo,
-                                kToGroup,          kAllGroups,       kYes};
+                                kToGroup,          kDeliverTo,       kAllGroups,  kYes};
 constexpr std::array kDlqDeleteOptions{
     Flag{"offset", "N", "Offset of the message, if several have the transaction id."},
 };
 constexpr std::array kPurge{kGroupFilter,      kPartitionFilter, kTaskFilter, kErrorTypeFilter,
                             kErrorPlaceFilter, kErrorFilter,     kFailedFrom, kFailedTo};
 
-/// Another queue may have other groups, so the broker's default applies there.
-std::optional<bool> to_group_of(const Arguments& arguments) {
-    if (arguments.has("to-group") || arguments.has("all-groups")) {
-        return arguments.has("to-group");
+/// Returns JSON. Another queue may have other groups, so the broker's default applies there.
+std::optional<std::string> to_group_of(const Arguments& arguments) {
+    if (arguments.has("deliver-to")) {
+        return json::quoted(arguments.text("deliver-to"));
     }
-    return arguments.has("queue") ? std::nullopt : std::optional(true);
+    if (arguments.has("to-group") || arguments.has("all-groups")) {
+        return arguments.has("to-group") ? "true" : "false";
+    }
+    return arguments.has("queue") ? std::nullopt : std::optional<std::string>("true");
 }
 
 std::string replay_body(const Arguments& arguments) {
@@ -65,7 +70,7 @@ std::string replay_body(const Arguments& arguments) {
         }
     }
     if (const auto to_group = to_group_of(arguments)) {
-        out.key("toGroup").boolean(*to_group);
+        out.key("toGroup").raw(*to_group);
     }
     out.end_object();
     return body;

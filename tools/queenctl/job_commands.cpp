@@ -19,7 +19,8 @@ constexpr std::array kJobRetryOptions{
     Flag{"forget", "STEPS", "Forget these steps of a dead job first, separated by commas."},
     Flag{"children", "", "Retry the dead children of a dead job too."},
     Flag{"restart", "", "Forget all steps, signals and messages of a dead job first."},
-    Flag{"force", "", "Keep the steps of a dead job, although its hook has undone them."}, kYes};
+    Flag{"force", "", "Retry although a hook has undone the job, or its parent has given it up."},
+    kYes};
 
 Result<std::string> job_path(const Session& session) {
     return session.arguments.expect(2, 2, "QUEUE or ID").map([&] {
@@ -90,16 +91,20 @@ void print_job(Session& session, const Reply& reply) {
         table.add({"held", "a worker has it, and may still complete it"});
     }
     if (job["waitsForPredecessor"].boolean() == true) {
-        table.add({"waits for", "the worker or the hook of an earlier job with this id"});
+        table.add({"waits for", "an earlier job with this id, its hook, or a child to stop"});
     }
     for (std::size_t i = 0; i < job["errors"].size(); ++i) {
         const json::Value error = job["errors"].at(i);
         table.add({"error of attempt " + to_plain(error["attempt"]),
                    error_cell(session, error["error"])});
     }
-    for (const char* name : {"parent", "progress", "result"}) {
-        if (!job[name].is(json::Kind::missing) &&
-            (name != std::string_view("parent") || !job[name].is(json::Kind::null))) {
+    for (const char* name : {"parent", "givenUpBy"}) {
+        if (job[name].is(json::Kind::object)) {
+            table.add({name, to_json(job[name])});
+        }
+    }
+    for (const char* name : {"progress", "result"}) {
+        if (!job[name].is(json::Kind::missing)) {
             table.add({name, to_json(job[name])});
         }
     }

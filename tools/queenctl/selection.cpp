@@ -9,7 +9,7 @@
 namespace queen::ctl {
 namespace {
 
-std::string page_body(const Query& fields, std::optional<bool> to_group) {
+std::string page_body(const Query& fields, const std::optional<std::string>& to_group) {
     std::string body;
     json::Writer out(body);
     out.begin_object().key("limit").integer(1'000);
@@ -17,7 +17,7 @@ std::string page_body(const Query& fields, std::optional<bool> to_group) {
         out.key(name).string(value);
     }
     if (to_group) {
-        out.key("toGroup").boolean(*to_group);
+        out.key("toGroup").raw(*to_group);
     }
     out.end_object();
     return body;

@@ -27,7 +27,7 @@ struct BulkCommand {
     std::string count; ///< the member of a response that counts what was changed
     std::string label; ///< for that number
     Query fields{};    ///< beside the filters
-    std::optional<bool> to_group{};
+    std::optional<std::string> to_group{}; ///< JSON
 };
 /// Posts page after page, and shows the progress. It is safe to interrupt and repeat.
 /// @return Exit::failed if something was skipped

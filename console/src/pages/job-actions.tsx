@@ -61,7 +61,7 @@ export function SendSignal({ job }: { job: JobName & { state: State } }) {
 }
 
 function Retry({ job }: { job: JobDetail }) {
-  const { queue, jobId, children, compensation } = job;
+  const { queue, jobId, children, compensation, givenUpBy } = job;
   const state = job.stepFailures ? 'retrying' : stateOf(job);
   const undoing =
     compensation === 'compensating' && job.hookState !== 'dead' ? 'A failure hook is undoing its steps' : undefined;
@@ -85,14 +85,21 @@ function Retry({ job }: { job: JobDetail }) {
         The job <b>{jobId}</b> {state === 'dead' ? 'leaves the dead letters' : 'stops waiting'} and goes to the next
         free worker, under the same id.
       </p>
-      {compensation && <p class="warning">A failure hook has undone steps of this job. Choose how it goes on.</p>}
+      {givenUpBy && (
+        <p class="warning">Its parent has given this job up, and would not use or undo its effects.</p>
+      )}
+      {compensation && !givenUpBy && (
+        <p class="warning">A failure hook has undone steps of this job. Choose how it goes on.</p>
+      )}
       {job.hookRan && !compensation && (
         <p class="warning">The failure hook of this job has run. A retry does not undo what it did.</p>
       )}
-      {state === 'dead' && (job.hasSteps || compensation) && (
+      {state === 'dead' && !givenUpBy && (job.hasSteps || compensation) && (
         <Check name="restart">Restart: forget all steps, signals and messages</Check>
       )}
-      {compensation && <Check name="force">Force: keep the steps that the hook has undone</Check>}
+      {(givenUpBy ?? compensation) && (
+        <Check name="force">Force: {givenUpBy ? 'run it anyway' : 'keep the steps that the hook has undone'}</Check>
+      )}
       {state === 'dead' && !!children?.dead && (
         <Check name="children">Also retry its dead children ({children.dead})</Check>
       )}

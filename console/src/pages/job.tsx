@@ -83,6 +83,7 @@ export interface JobDetail extends JobStatus {
   progress?: unknown;
   /** `jobId` is null once another job has taken the parent's id. */
   parent?: { queue: string; jobId: string | null } | null;
+  givenUpBy?: { queue: string | null; jobId: string | null } | null;
   children?: ChildCounts | null;
   worker?: WorkerName | null;
   result?: unknown;
@@ -158,11 +159,12 @@ function Properties({ job }: { job: JobDetail }) {
         items={{
           State: <StateBadge job={job} />,
           ...(waitsFor && { 'Waits for': waitsFor, 'Waits until': time(job.runAt) }),
-          ...(job.waitsForPredecessor && { 'Waits for': 'The worker or the hook of an earlier job with this id' }),
+          ...(job.waitsForPredecessor && { 'Waits for': 'An earlier job with this id, its hook, or a child to stop' }),
           ...('progress' in job && { Progress: <Preview value={job.progress} /> }),
           ...(taskName && { Task: <TaskLink queue={queue} taskName={taskName} /> }),
           ...(worker && { Worker: <WorkerLink worker={worker} queue={queue} /> }),
           ...(parent && { Parent: parent.jobId && <JobLink queue={parent.queue} jobId={parent.jobId} /> }),
+          ...(job.givenUpBy && { 'Given up by': job.givenUpBy.jobId ?? 'Its parent' }),
           ...(children && { Children: describeChildren(children) }),
           ...(job.hookRan && { 'Failure hook': 'Has started' }),
           ...(job.hookState && { 'Failure hook': <HookState queue={queue} state={job.hookState} /> }),

@@ -55,9 +55,9 @@ Task<BulkResult> delete_letters(Engine& engine, std::string_view tenant,
 } // namespace
 
 Task<BulkResult> replay_dead_letters(Engine& engine, std::string_view tenant,
-                                     const DeadLetterPage& page, bool to_group) {
-    return change_page(engine, tenant, page, [&engine, tenant, to_group](const auto& ids) {
-        return engine.replayer.replay_all(tenant, ids, to_group);
+                                     const DeadLetterPage& page, const Recipients& recipients) {
+    return change_page(engine, tenant, page, [&engine, tenant, &recipients](const auto& ids) {
+        return engine.replayer.replay_all(tenant, ids, recipients);
     });
 }
 

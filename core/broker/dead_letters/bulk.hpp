@@ -14,9 +14,8 @@ struct DeadLetterPage {
     std::int32_t limit = kMaxLimit;
 };
 
-/// @param to_group see ReplayTarget
 Task<BulkResult> replay_dead_letters(Engine& engine, std::string_view tenant,
-                                     const DeadLetterPage& page, bool to_group);
+                                     const DeadLetterPage& page, const Recipients& recipients);
 Task<BulkResult> delete_dead_letters(Engine& engine, std::string_view tenant,
                                      const DeadLetterPage& page);
 /// Deletes every page. @return the number of dead letters

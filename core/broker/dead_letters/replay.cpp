@@ -42,14 +42,17 @@ struct MoveResult {
     Offset offset;
     bool encrypted; ///< with "refused": the encryption mode that the destination requires
     std::int32_t priority;
+    std::optional<std::string> parent_queue, parent_id; ///< with "given_up", if they are known
 };
 
 const Query<std::vector<MoveResult>(std::vector<ReplayedFrame>, std::vector<SegmentArgument>,
-                                    bool to_group)>
-    kMove{"dlq_move",
-          R"sql(select id, result, partition_id, coalesce("offset", -1), encrypted is true, priority
-from queen.log_dlq_move_v3($1, $2, $3))sql" QUEEN_REPLICATED,
-          {.growth = Growth::data}};
+                                    bool to_group, std::optional<std::string> group)>
+    kMove{
+        "dlq_move",
+        R"sql(select id, result, partition_id, coalesce("offset", -1), encrypted is true, priority,
+       parent_queue, parent_id
+from queen.log_dlq_move_v4($1, $2, $3, $4))sql" QUEEN_REPLICATED,
+        {.growth = Growth::data}};
 
 /// Whether the broker itself made the dead letter, as it does for a timer. Its message was never in
 /// a queue and so has no offset; the name alone could also be that of a client's group.
@@ -117,10 +120,32 @@ bool attach_original_ids(DeadLetter& letter, const Cipher* cipher) {
     return true;
 }
 
+std::string describe_parent(const MoveResult& row) {
+    return "its parent" + (row.parent_id ? " " + json::quoted(*row.parent_id) : "") +
+           (row.parent_queue ? " in queue " + json::quoted(*row.parent_queue) : "");
+}
+
+Error absent_group_error(const std::string& group, const std::string& queue) {
+    const std::string name =
+        group == kQueueModeGroup ? "the default group" : "the group " + json::quoted(group);
+    return {Errc::conflict,
+            name + " does not read queue " + json::quoted(queue) +
+                ", so nobody would receive the message; start its consumer, or name another group "
+                "with toGroup (queenctl: --deliver-to; a group's retry_failed or retryFailed: to)",
+            {}};
+}
+
 } // namespace
 
-Result<void> check_not_compensated(std::string_view state, std::string_view job_id) {
+Result<void> check_may_run_again(std::string_view state, std::string_view job_id,
+                                 std::string_view parent) {
     const std::string job = "job " + json::quoted(job_id);
+    if (state == "given_up") {
+        return fail(Errc::conflict,
+                    job + " was given up by " + std::string(parent) +
+                        ", which would not use or undo its effects; repair the parent instead, or "
+                        "retry this one job with force to run it anyway");
+    }
     if (state == "compensating") {
         return fail(Errc::conflict, "a failure hook is undoing the steps of " + job +
                                         "; retry it with restart once the hook has finished. "
@@ -147,7 +172,7 @@ class Replayer::Batch {
 public:
     Batch(Replayer& owner, std::string_view tenant, std::vector<DeadLetter> letters,
           const ReplayTarget& target)
-        : owner_(owner), tenant_(tenant), to_group_(target.to_group) {
+        : owner_(owner), tenant_(tenant), recipients_(target.recipients) {
         for (DeadLetter& letter : letters) {
             Replay replay{.letter_id = letter.id,
                           .queue = target.queue.value_or(letter.queue),
@@ -222,7 +247,7 @@ private:
             const DeadLetter& first =
                 segment.items.empty() ? item.letter : segment.items[0]->letter;
             segment.closed = segment.closed || first.encrypted != item.letter.encrypted ||
-                             (to_group_ && first.group != item.letter.group);
+                             (recipients_.failed_group && first.group != item.letter.group);
             if (segment.closed) {
                 continue;
             }
@@ -256,7 +281,9 @@ private:
         if (frames.empty()) {
             co_return {};
         }
-        QUEEN_TRY(const auto rows, owner_.database_.run(kMove(frames, arguments, to_group_)));
+        QUEEN_TRY(const auto rows,
+                  owner_.database_.run(
+                      kMove(frames, arguments, recipients_.failed_group, recipients_.named)));
         if (std::ranges::count(rows, "again", &MoveResult::result) == std::ssize(rows)) {
             co_return fail(Errc::store_failed, "the database replayed none of the dead letters");
         }
@@ -292,8 +319,12 @@ private:
         } else if (row.result == "job_exists") {
             item.finish(Replay::Status::rejected,
                         {Errc::conflict, "an unfinished job has the id of this dead letter", {}});
-        } else if (const auto allowed =
-                       check_not_compensated(row.result, item.letter.job_id.value_or(""));
+        } else if (row.result == "no_group") {
+            item.finish(Replay::Status::rejected,
+                        absent_group_error(recipients_.named.value_or(item.letter.group),
+                                           item.replay.queue));
+        } else if (const auto allowed = check_may_run_again(
+                       row.result, item.letter.job_id.value_or(""), describe_parent(row));
                    !allowed) {
             item.finish(Replay::Status::rejected, allowed.error());
         } else if (row.result != "again") {
@@ -318,7 +349,7 @@ private:
 
     Replayer& owner_;
     const std::string_view tenant_;
-    const bool to_group_;
+    const Recipients recipients_;
     std::vector<Item> items_;
 };
 
@@ -331,12 +362,12 @@ Task<Replay> Replayer::replay(std::string_view tenant, Uuid letter_id, ReplayTar
 }
 
 Task<Replay> Replayer::replay_newest(std::string_view tenant, const MessageAddress& address,
-                                     bool to_group) {
+                                     Recipients recipients) {
     QUEEN_AWAIT(auto found, newest_dead_letter(database_, tenant, address));
     if (!found || !*found) {
         co_return found ? Replay{} : Replay{Replay::Status::failed, found.error()};
     }
-    const ReplayTarget target{{}, {}, to_group};
+    const ReplayTarget target{{}, {}, std::move(recipients)};
     QUEEN_RETURN(replay_one(tenant, std::move(**found), target));
 }
 
@@ -349,8 +380,8 @@ Task<Replay> Replayer::replay_one(std::string_view tenant, DeadLetter letter, Re
 }
 
 Task<BulkResult> Replayer::replay_all(std::string_view tenant, std::span<const Uuid> ids,
-                                      bool to_group) {
-    const ReplayTarget target{{}, {}, to_group};
+                                      Recipients recipients) {
+    const ReplayTarget target{{}, {}, std::move(recipients)};
     BulkResult result;
     while (!ids.empty() && !result.error) {
         const auto wanted = ids.first(std::min(ids.size(), kBatchLetters));

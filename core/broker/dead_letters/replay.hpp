@@ -9,10 +9,17 @@ namespace queen::broker {
 
 class Encryption;
 
+/// The consumer groups that receive a replayed message. The default is all of them.
+struct Recipients {
+    bool failed_group = false;          ///< only the group that failed
+    std::optional<std::string> named{}; ///< only this group
+};
+inline const Recipients kFailedGroup{.failed_group = true};
+
 /// Where a dead letter is replayed. The default is where it came from.
 struct ReplayTarget {
     std::optional<std::string> queue, partition;
-    bool to_group = false; ///< only the group that failed receives the message
+    Recipients recipients{};
 };
 
 struct Replay {
@@ -45,9 +52,12 @@ struct BulkResult {
     std::optional<Error> error{};                        ///< the failure that ended the page early
 };
 
-/// @param state of a job or a replay; see sql/functions/jobs/hooks.sql
+/// Rejects the retry of a job that a hook has compensated, or that its parent has given up.
+/// @param state of a job or a replay; see sql/functions/jobs/ownership.sql
+/// @param parent names that parent in a sentence
 /// @errors conflict
-Result<void> check_not_compensated(std::string_view state, std::string_view job_id);
+Result<void> check_may_run_again(std::string_view state, std::string_view job_id,
+                                 std::string_view parent = "its parent");
 
 /// Puts dead letters back into queues. One transaction stores the message and deletes the dead
 /// letter. The message keeps its payload, trace id and producer, and gets a new id and the
@@ -64,10 +74,11 @@ public:
     Task<Replay> replay(std::string_view tenant, Uuid letter_id, ReplayTarget target);
     /// Replays the newest dead letter of a message.
     Task<Replay> replay_newest(std::string_view tenant, const MessageAddress& address,
-                               bool to_group);
+                               Recipients recipients);
     /// Replays dead letters in batches, in order. Stops at the first failure, so that a retry keeps
     /// the order.
-    Task<BulkResult> replay_all(std::string_view tenant, std::span<const Uuid> ids, bool to_group);
+    Task<BulkResult> replay_all(std::string_view tenant, std::span<const Uuid> ids,
+                                Recipients recipients);
 
 private:
     class Batch;

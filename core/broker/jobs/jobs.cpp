@@ -87,7 +87,7 @@ Task<Result<void>> replay_job(Engine& engine, JobName job, Uuid dead_letter) {
     if (!dead_letter.known()) {
         co_return fail(Errc::conflict, "the job is dead, and has no dead letter to run again");
     }
-    const ReplayTarget target{.queue = {}, .partition = {}, .to_group = true};
+    const ReplayTarget target{.queue = {}, .partition = {}, .recipients = kFailedGroup};
     QUEEN_AWAIT(const Replay replay, engine.replayer.replay(job.tenant, dead_letter, target));
     // Without an error, this or a concurrent call has replayed it.
     co_return replay.error.message.empty() ? Result<void>() : fail(replay.error);

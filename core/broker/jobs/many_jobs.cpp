@@ -76,7 +76,7 @@ Task<Result<BulkResult>> change_some_jobs(Engine& engine, const JobPage& page,
         engine.timers.notify_driver_in({});
     }
     QUEEN_AWAIT(BulkResult result,
-                engine.replayer.replay_all(page.tenant, changed->dead_letters, true));
+                engine.replayer.replay_all(page.tenant, changed->dead_letters, kFailedGroup));
     result.changed += changed->count;
     result.next = result.error ? page.after : changed->next;
     co_return result;

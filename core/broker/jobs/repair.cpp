@@ -36,7 +36,7 @@ Task<Result<std::string>> repair_job(Engine& engine, JobName job, const JobRepai
     if (!found) {
         co_return no_such_job();
     }
-    QUEEN_CHECK(check_not_compensated(found->state, job.id));
+    QUEEN_CHECK(check_may_run_again(found->state, job.id));
     if (found->state == "hook_pending") {
         co_return fail(Errc::conflict, "the job's failure hook may have to undo its steps; "
                                        "restart the job once the hook has finished");
@@ -51,7 +51,7 @@ Task<Result<std::string>> repair_job(Engine& engine, JobName job, const JobRepai
     }
     for (std::size_t i = 0; i < children.size() && found->dead_letter.known(); ++i) {
         QUEEN_AWAIT(const BulkResult replayed,
-                    engine.replayer.replay_all(job.tenant, children[i].dead_letters, true));
+                    engine.replayer.replay_all(job.tenant, children[i].dead_letters, kFailedGroup));
         if (replayed.error) {
             co_return fail(*replayed.error);
         }

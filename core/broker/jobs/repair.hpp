@@ -8,7 +8,7 @@ struct JobRepair {
     std::vector<std::string> forget;
     bool children = false;
     bool restart = false; ///< forgets everything
-    bool force = false;   ///< keeps the steps, although a hook has undone them
+    bool force = false;   ///< although a hook has undone the steps, or the parent has given it up
 
     bool any() const { return !forget.empty() || children || restart || force; }
 };
@@ -22,7 +22,7 @@ struct DeadChildren {
 Task<Result<std::vector<DeadChildren>>> find_dead_children(Engine& engine, JobName job);
 
 /// Forgets the steps, replays the children, and then retries the job like retry_job().
-/// @errors not_found; conflict: it is not dead, or is compensated;
+/// @errors not_found; conflict: it is not dead, or is compensated or given up;
 /// invalid_argument: it lacks one of the steps
 Task<Result<std::string>> repair_job(Engine& engine, JobName job, const JobRepair& repair,
                                      std::span<const DeadChildren> children);

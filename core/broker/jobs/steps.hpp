@@ -10,7 +10,7 @@ inline constexpr std::chrono::days kLongestWait{3'660};
 
 struct StepWait {
     std::string name;
-    std::string kind; ///< wait, sleep, join or receive
+    std::string kind; ///< wait, sleep, join, receive, or stop for a join that ends now
     std::optional<std::string> parent{};
     std::vector<std::string> signals{}; ///< or the topics of a receive
     std::optional<std::chrono::milliseconds> wait_ms{};

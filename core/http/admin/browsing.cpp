@@ -2,6 +2,7 @@
 
 #include "base/text/text.hpp"
 #include "http/routing/error_map.hpp"
+#include "model/names.hpp"
 
 namespace queen::http {
 namespace {
@@ -27,6 +28,19 @@ Reply stored_reply(const broker::Replay& replay) {
 }
 
 } // namespace
+
+Result<broker::Recipients> read_recipients(BodyValue to_group) {
+    if (to_group.is(json::Kind::string)) {
+        std::string name = to_group.text();
+        return check_name("toGroup", name).map([&] {
+            return broker::Recipients{.named = std::move(name)};
+        });
+    }
+    if (to_group.given() && !to_group.is(json::Kind::boolean)) {
+        return fail(Errc::invalid_argument, "toGroup must be a boolean, or the name of a group");
+    }
+    return broker::Recipients{.failed_group = to_group.boolean() == true};
+}
 
 Reply replay_reply(const broker::Replay& replay,
                    std::initializer_list<std::pair<std::string_view, std::string_view>> address) {

@@ -1,6 +1,7 @@
 // What the routes of messages and of dead letters have in common.
 #pragma once
 #include "broker/dead_letters/replay.hpp"
+#include "http/parsing/body_value.hpp"
 #include "http/parsing/page_reader.hpp"
 #include "http/server/message.hpp"
 
@@ -19,6 +20,9 @@ read_page_request(const PageQuery& page, std::optional<Key> (*read_cursor)(std::
     }
     return broker::PageRequest<Key>{page.limit, page.offset, after};
 }
+
+/// The member `toGroup` of a replay: a boolean, or the name of a group.
+Result<broker::Recipients> read_recipients(BodyValue to_group);
 
 /// @param address the members that repeat, in an error, which dead letter the path named
 Reply replay_reply(const broker::Replay& replay,

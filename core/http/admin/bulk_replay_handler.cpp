@@ -1,6 +1,7 @@
 // Replaying and deleting many dead letters.
 #include "base/text/text.hpp"
 #include "broker/dead_letters/bulk.hpp"
+#include "http/admin/browsing.hpp"
 #include "http/admin/selection_reader.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
@@ -47,18 +48,18 @@ Result<void> read_field(std::string_view name, BodyValue value, DeadLetterPage& 
     return {};
 }
 
-/// @param to_group null for a command without that field
-Result<DeadLetterPage> read_letter_page(std::string_view body, bool* to_group) {
+/// @param recipients null for a command without that field
+Result<DeadLetterPage> read_letter_page(std::string_view body, broker::Recipients* recipients) {
     DeadLetterPage page;
     const auto read_other = [&](std::string_view name, BodyValue value) -> Result<void> {
         if (name != "toGroup") {
             return read_field(name, value, page);
         }
-        if (to_group == nullptr || !value.is(json::Kind::boolean)) {
-            return fail(Errc::invalid_argument, "toGroup must be a boolean, and is for a replay");
+        if (recipients == nullptr || !value.given()) {
+            return fail(Errc::invalid_argument, "toGroup must not be null, and is for a replay");
         }
-        *to_group = value.boolean() == true;
-        return {};
+        return read_recipients(value).map(
+            [&](broker::Recipients read) { *recipients = std::move(read); });
     };
     auto selection = read_command(body, Selected::dead_letters,
                                   {"queue", "ids", "toGroup", "limit", "after"}, read_other);
@@ -80,11 +81,11 @@ Check check_page(const Call& call, const DeadLetterPage& page) {
 }
 
 Response post_bulk_replay(Call& call) {
-    bool to_group = true;
-    QUEEN_TRY(const auto page, bad_body(read_letter_page(call.request().body, &to_group)));
+    broker::Recipients recipients = broker::kFailedGroup;
+    QUEEN_TRY(const auto page, bad_body(read_letter_page(call.request().body, &recipients)));
     QUEEN_CHECK(check_page(call, page));
     QUEEN_AWAIT(const auto result,
-                broker::replay_dead_letters(call.engine(), call.tenant(), page, to_group));
+                broker::replay_dead_letters(call.engine(), call.tenant(), page, recipients));
     co_return bulk_reply(result, "replayed");
 }
 

@@ -86,7 +86,7 @@ Result<broker::ReplayTarget> read_target(std::string_view tenant, std::string_vi
     BodyObject body(root, {"queue", "partition", "toGroup"});
     broker::ReplayTarget target{read_optional_name(body, "queue", read_queue),
                                 read_optional_name(body, "partition", read_partition),
-                                body.boolean("toGroup", false)};
+                                body.check(read_recipients(body["toGroup"]))};
     body.check(check_fit(tenant, target.queue.value_or(""), {}, target.partition.value_or("")));
     return body.finish(std::move(target));
 }

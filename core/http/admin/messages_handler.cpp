@@ -119,22 +119,20 @@ Response post_dead_letter(Call& call) {
 }
 
 /// Released clients may send a body that is not a JSON object, which has never mattered.
-Result<bool> read_to_group(std::string_view text) {
+Result<broker::Recipients> read_to_group(std::string_view text) {
     const auto root = BodyValue::parse_object(text);
     if (!root) {
-        return text.find("toGroup") == std::string_view::npos ? Result<bool>(false)
+        return text.find("toGroup") == std::string_view::npos ? Result<broker::Recipients>()
                                                               : fail(root.error());
     }
-    BodyObject fields(root, {"toGroup"});
-    const bool to_group = fields.boolean("toGroup", false);
-    return fields.finish(to_group);
+    return read_recipients((*root)["toGroup"]);
 }
 
 Response post_retry(Call& call) {
     QUEEN_TRY(const auto address, allowed_address(call));
-    QUEEN_TRY(const bool to_group, bad_body(read_to_group(call.request().body)));
+    QUEEN_TRY(const auto recipients, bad_body(read_to_group(call.request().body)));
     QUEEN_AWAIT(const auto replay,
-                call.engine().replayer.replay_newest(call.tenant(), address, to_group));
+                call.engine().replayer.replay_newest(call.tenant(), address, recipients));
     const std::string partition = to_string(address.partition_id);
     co_return replay_reply(replay,
                            {{"partitionId", partition}, {"transactionId", address.transaction_id}});

@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <utility>
 
 namespace queen::http {
 namespace {
@@ -70,14 +71,17 @@ StepRequest read_fence(BodyObject& fields) {
 }
 
 Result<broker::StepWait> read_step_wait(BodyValue value) {
-    BodyObject fields(
-        value, {"name", "parent", "signals", "timeoutMs", "until", "sleep", "join", "topics"});
+    BodyObject fields(value, {"name", "parent", "signals", "timeoutMs", "until", "sleep", "join",
+                              "stop", "topics"});
     broker::StepWait wait{.name = read_step_name(fields),
                           .kind = fields.boolean("join", false)    ? "join"
                                   : fields.boolean("sleep", false) ? "sleep"
                                                                    : "wait",
                           .parent = read_parent_step(fields),
                           .wait_ms = read_step_time(fields, "timeoutMs")};
+    if (fields.boolean("stop", false) && std::exchange(wait.kind, "stop") != "join") {
+        fields.reject("stop needs join");
+    }
     fields.each("signals", kMaxWaitSignals, [&](BodyValue name) {
         return check_name("a signal", wait.signals.emplace_back(name.text()));
     });
@@ -164,7 +168,7 @@ Result<std::vector<StepRequest>> read_step_requests(std::string_view body) {
 Result<broker::ChildrenPart> read_children_part(std::string_view body,
                                                 const broker::PushRequest& children) {
     BodyObject fields(body, {"partitionId", "offset", "leaseId", "name", "parent", "first", "list",
-                             "last", "timeoutMs", "cancelOnTimeout"});
+                             "last", "timeoutMs", "cancelOnTimeout", "owned"});
     broker::ChildrenPart part{read_fence(fields), {}, read_step_count(fields, "first")};
     part.parent.name = read_step_name(fields);
     part.parent.wait = read_step_time(fields, "timeoutMs");
@@ -175,6 +179,11 @@ Result<broker::ChildrenPart> read_children_part(std::string_view body,
         if (!part.list->known()) {
             fields.reject("list must not be all zeros");
         }
+    }
+    if (fields.boolean("owned", false) &&
+        (std::exchange(part.parent.kind, "owned").empty() || part.first != 0 || !part.last ||
+         children.items.size() != 1)) {
+        fields.reject("owned needs cancelOnTimeout, and a complete list of one child");
     }
     if ((children.items.empty() && !part.last) || children.items.size() > kMaxStepItems) {
         fields.reject("items must have 1 to 1000 children");

@@ -80,7 +80,8 @@ Response get_capabilities(Call& call) {
         R"({"version":)" + json::quoted(call.services().version) +
         R"(,"features":["workflows","limits","notices","workers","workerDetails",)"
         R"("weights","slidingWindows","refunds","sagas","declarations","jobCounts","allJobs",)"
-        R"("liveWorkers","groups","stoppedChildren","jobSearch","workerHealth"]})");
+        R"("liveWorkers","groups","stoppedChildren","jobSearch","workerHealth",)"
+        R"("ownedChildren","replayToGroup"]})");
 }
 
 constexpr Route kIdentityRoutes[] = {

@@ -6,8 +6,8 @@ CREATE OR REPLACE FUNCTION queen._replay_id(p_letter uuid) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT 'dlq:' || p_letter::text $$;
 
 -- Completes the segment of some locked dead letters, which are in the order of its frames. The messages keep their
--- priorities. One that returns to its own queue continues its job.
-CREATE OR REPLACE FUNCTION queen._replayed_segment(INOUT p_segment queen.segment_v2, p_ids uuid[])
+-- priorities. One that returns to queue mode of its own queue continues its job. p_group is their only group, if any.
+CREATE OR REPLACE FUNCTION queen._replayed_segment(INOUT p_segment queen.segment_v2, p_ids uuid[], p_group text)
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_qid uuid := (queen._queue(p_segment.tenant, p_segment.queue)).id;
@@ -23,16 +23,77 @@ BEGIN
            coalesce(p_segment.encrypted, bool_or(l.encrypted))
     INTO p_segment.jobs, p_segment.encrypted
     FROM unnest(p_ids) WITH ORDINALITY AS u (id, n),
-         LATERAL (SELECT l.encrypted, ROW(u.n - 1, l.priority, CASE WHEN l.queue_id = v_qid THEN queen._job_of_letter(
-                             l.job_id, l.partition_id, l.consumer_group, l."offset") END,
+         LATERAL (SELECT l.encrypted, ROW(u.n - 1, l.priority,
+                             CASE WHEN l.queue_id = v_qid AND coalesce(p_group = queen._queue_mode(), true)
+                                  THEN queen._job_of_letter(l.job_id, l.partition_id, l.consumer_group, l."offset") END,
                              queen._replay_id(l.id), l.task)::queen.job_frame_v2 AS frame
                   FROM queen.log_dlq l WHERE l.id = u.id OFFSET 0) l;
 END $$;
 
+-- The only group that receives a dead letter; null if all do. A timer's dead letter has no group of its own.
+CREATE OR REPLACE FUNCTION queen._recipient(l queen.log_dlq, p_to_group boolean, p_group text) RETURNS text
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT coalesce(p_group, CASE WHEN p_to_group AND l."offset" >= 0 THEN l.consumer_group END)
+$$;
+
+-- Whether a message that is stored for one group can reach it. Other groups skip it, and retention then removes it.
+-- Another queue that nobody has read yet, or that is missing, may get its consumer afterwards.
+CREATE OR REPLACE FUNCTION queen._can_receive(q queen.queues, p_group text, p_is_other boolean) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN queen._group_uses(q.id, p_group)
+           OR EXISTS (SELECT FROM queen.consumer_groups_metadata m
+                      WHERE m.tenant_id = q.tenant_id AND m.consumer_group = p_group AND m.queue_id IS NULL
+                        AND m.namespace IN ('', q.namespace) AND m.task IN ('', q.task))
+           OR p_is_other AND NOT EXISTS (SELECT FROM queen._consuming_groups(q.id));
+END $$;
+
+-- The job that a dead letter would run again. A job that dies again after a seek has several dead letters, and the
+-- others stay at its old message when one is replayed.
+CREATE OR REPLACE FUNCTION queen._job_behind(l queen.log_dlq) RETURNS queen.jobs
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN coalesce((SELECT j FROM queen._job_at(l.partition_id, l."offset") j),
+                    (SELECT j FROM queen.jobs j
+                     WHERE j.queue_id = l.queue_id AND j.job_id = l.job_id COLLATE "C"
+                       AND j.created_at <= l.failed_at));
+END $$;
+
+-- The locked dead letters that must stay, as {id: {result, parent}}. The arguments are those of log_dlq_move_v4.
+CREATE OR REPLACE FUNCTION queen._kept_letters(
+    p_frames queen.replayed_frame[], p_segments queen.segment_v2[], p_to_group boolean, p_group text)
+RETURNS jsonb
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (
+        WITH letters AS MATERIALIZED (
+            SELECT f.id, (p_segments[f.segment]).queue, l.*
+            FROM unnest(p_frames) f, LATERAL (
+                SELECT l.queue_id, l.consumer_group, l.compensated, queen._job_behind(l) AS job,
+                       queen._recipient(l, p_to_group, p_group) AS recipient
+                FROM queen.log_dlq l WHERE l.id = f.id OFFSET 0) l),
+        absent AS MATERIALIZED (
+            SELECT d.* FROM (SELECT DISTINCT l.queue, l.queue_id, l.recipient FROM letters l
+                             WHERE l.recipient IS NOT NULL OFFSET 0) d,
+                            LATERAL (SELECT queen._queue((p_segments[1]).tenant, d.queue) AS q OFFSET 0) k
+            WHERE NOT queen._can_receive(k.q, d.recipient, (k.q).id IS DISTINCT FROM d.queue_id))
+        SELECT coalesce(jsonb_object_agg(l.id, jsonb_build_object('result', o.result, 'parent', CASE
+                            WHEN o.result = 'given_up' THEN queen._given_up_by(l.job) END)), '{}')
+        FROM letters l, LATERAL (SELECT coalesce(
+            -- A named group runs its own copy of the message, and not the job.
+            CASE WHEN (l.job).job_id IS NOT NULL
+                      AND queen._queue_mode() IN (l.consumer_group, coalesce(l.recipient, queen._queue_mode()))
+                 THEN queen._replay_obstacle(l.job) END,
+            CASE WHEN l.compensated THEN queen._compensation(l.id) END,
+            (SELECT 'no_group' FROM absent a
+             WHERE (a.queue, a.queue_id, a.recipient) = (l.queue, l.queue_id, l.recipient))) AS result OFFSET 0) o
+        WHERE o.result IS NOT NULL);
+END $$;
+
 -- p_frames says which dead letter each frame of p_segments holds. The segments belong to one tenant and to distinct
 -- partitions, which are created if necessary. One that does not say whether it is encrypted is like its dead letters.
--- With p_to_group, only the group that failed receives a segment, so its dead letters must share that group. A timer's
--- dead letter has no such group, and goes to all.
+-- With p_to_group, only the group that failed receives a segment, so its dead letters must share that group. With
+-- p_group, only that group does.
 --
 -- A segment is stored whole or not at all. Returns a row for each frame:
 --
@@ -42,11 +103,13 @@ END $$;
 --   gone       the dead letter does not exist, or a concurrent replay locked it first and moved it
 --   refused    the destination needs the encryption mode `encrypted`
 --   again      another frame has kept the segment from being stored
+--   no_group   the group that would receive it does not read the destination
 --
--- A dead letter whose job a hook undoes stays, with the result of _compensation.
-CREATE OR REPLACE FUNCTION queen.log_dlq_move_v3(
-    p_frames queen.replayed_frame[], p_segments queen.segment_v2[], p_to_group boolean)
-RETURNS TABLE (id uuid, result text, partition_id uuid, "offset" bigint, encrypted boolean, priority integer)
+-- A dead letter whose job must not run again stays, with the result of _replay_obstacle and the job's parent.
+CREATE OR REPLACE FUNCTION queen.log_dlq_move_v4(
+    p_frames queen.replayed_frame[], p_segments queen.segment_v2[], p_to_group boolean, p_group text)
+RETURNS TABLE (id uuid, result text, partition_id uuid, "offset" bigint, encrypted boolean, priority integer,
+               parent_queue text, parent_id text)
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 #variable_conflict use_column
 DECLARE
@@ -55,7 +118,7 @@ DECLARE
     v_segments queen.segment_v2[] := '{}';  -- those whose dead letters all exist
     v_places   integer[] := '{}';           -- their positions in p_segments
     v_groups   text[] := '{}';              -- their only groups
-    v_undone   uuid[];
+    v_kept     jsonb;
     v_results  queen.append_result[];
     v_at       record;
 BEGIN
@@ -64,17 +127,17 @@ BEGIN
     WHERE q.id = ANY (ARRAY(SELECT (l.letter).queue_id FROM unnest(v_ids) AS u (id),
                                  LATERAL (SELECT l AS letter FROM queen.log_dlq l WHERE l.id = u.id OFFSET 0) l))
     ORDER BY q.name FOR KEY SHARE;
-    SELECT array_agg(l.id) FILTER (WHERE l.compensated IS NULL),
-           array_agg(l.id) FILTER (WHERE l.compensated IS NOT NULL)
-    INTO v_ids, v_undone
-    FROM (SELECT l.id, l.compensated FROM queen.log_dlq l WHERE l.id = ANY (v_ids) ORDER BY l.id FOR UPDATE) l;
+    v_ids := ARRAY(SELECT l.id FROM queen.log_dlq l WHERE l.id = ANY (v_ids) ORDER BY l.id FOR UPDATE);
+    v_kept := queen._kept_letters(ARRAY(SELECT f FROM unnest(p_frames) f WHERE f.id IN (SELECT unnest(v_ids))),
+                                  p_segments, p_to_group, p_group);
     FOR v_at IN SELECT f.segment, array_agg(f.id ORDER BY f.frame) AS ids FROM unnest(p_frames) f
-                GROUP BY 1 HAVING bool_and(f.id IN (SELECT unnest(v_ids))) ORDER BY 1
+                GROUP BY 1 HAVING bool_and(f.id IN (SELECT unnest(v_ids)) AND NOT v_kept ? f.id::text) ORDER BY 1
     LOOP
-        v_segments := array_append(v_segments, queen._replayed_segment(p_segments[v_at.segment], v_at.ids));
+        v_groups := array_append(v_groups, (SELECT queen._recipient(l, p_to_group, p_group) FROM queen.log_dlq l
+                                            WHERE l.id = v_at.ids[1]));
+        v_segments := array_append(v_segments, queen._replayed_segment(p_segments[v_at.segment], v_at.ids,
+                                                                       v_groups[cardinality(v_groups)]));
         v_places := array_append(v_places, v_at.segment);
-        v_groups := array_append(v_groups, (SELECT l.consumer_group FROM queen.log_dlq l
-                                            WHERE l.id = v_at.ids[1] AND p_to_group AND l."offset" >= 0));
     END LOOP;
     FOR v_at IN SELECT DISTINCT s.queue FROM unnest(v_segments) WITH ORDINALITY s
                 WHERE v_groups[s.ordinality] IS NOT NULL ORDER BY 1
@@ -97,9 +160,10 @@ BEGIN
         DELETE FROM queen.log_dlq l WHERE l.id = ANY (ARRAY(SELECT o.id FROM outcomes o WHERE o.status = 'queued')))
     SELECT o.id, CASE WHEN o.status = 'queued' THEN 'moved' WHEN o.status = 'form' THEN 'refused'
                       WHEN o.pos >= 0 THEN 'duplicate' WHEN o.pos < 0 THEN 'job_exists'
-                      WHEN o.id = ANY (v_undone) THEN queen._compensation(o.id)
+                      WHEN v_kept ? o.id::text THEN v_kept -> o.id::text ->> 'result'
                       WHEN o.id IN (SELECT unnest(v_ids)) THEN 'again' ELSE 'gone' END,
            CASE WHEN o.pos >= 0 THEN o.partition_id END, o.pos, o.encrypted,
-           coalesce((SELECT l.priority FROM queen.log_dlq l WHERE l.id = o.id), 0)
+           coalesce((SELECT l.priority FROM queen.log_dlq l WHERE l.id = o.id), 0),
+           v_kept -> o.id::text -> 'parent' ->> 'queue', v_kept -> o.id::text -> 'parent' ->> 'jobId'
     FROM outcomes o;
 END $$;

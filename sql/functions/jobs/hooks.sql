@@ -49,13 +49,12 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._is_hook_owed(p_qid uuid, p_ending text) RETURNS boolean
 LANGUAGE sql STABLE AS $$ SELECT queen._is_hook_pending(p_qid, p_ending) OR queen._is_hook_dead(p_qid, p_ending) $$;
 
--- `compensating` until a hook has undone the steps of a dead letter's job, and `compensated` afterwards, or if an
--- ancestor has stopped the job. Otherwise null.
+-- `compensating` until a hook has undone the steps of a dead letter's job, and `compensated` afterwards.
+-- Otherwise null.
 CREATE OR REPLACE FUNCTION queen._compensation(p_letter uuid) RETURNS text
 LANGUAGE plpgsql STABLE STRICT AS $$
 BEGIN
-    RETURN (SELECT CASE WHEN l.compensated
-                             AND queen._is_hook_owed(l.queue_id, queen._ending(l.partition_id, l."offset", NULL, NULL))
+    RETURN (SELECT CASE WHEN queen._is_hook_owed(l.queue_id, queen._ending(l.partition_id, l."offset", NULL, NULL))
                         THEN 'compensating' ELSE 'compensated' END
-            FROM queen.log_dlq l WHERE l.id = p_letter AND l.compensated IS NOT NULL);
+            FROM queen.log_dlq l WHERE l.id = p_letter AND l.compensated);
 END $$;

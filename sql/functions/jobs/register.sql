@@ -117,10 +117,11 @@ BEGIN
 END $$;
 
 -- Whether the row of a finished job stays when a new job takes its id. A cancelled job has to keep its message from
--- being delivered, and a dead one has to keep its steps and its parent for a replay. A hook needs the steps too.
+-- being delivered, and a dead one has to keep its steps and its parent for a replay. A hook needs the steps too, and
+-- so does a stop of its children.
 CREATE OR REPLACE FUNCTION queen._outlasts_its_id(j queen.jobs) RETURNS boolean
 LANGUAGE sql STABLE AS $$
-    SELECT queen._cancels_children(j) OR j.undone IS TRUE
+    SELECT queen._cancels_children(j) OR j.undone IS TRUE OR j.run_id IS NOT NULL AND queen._is_stopping(j.run_id, NULL)
            OR coalesce(j.run_id, j.parent_run) IS NOT NULL AND queen._dead_letter_of(j) IS NOT NULL
            OR j.job_id IS NOT NULL AND j.outcome IS DISTINCT FROM 'completed'
               AND queen._is_hook_owed(j.queue_id, queen._ending_of(j))
@@ -132,7 +133,8 @@ LANGUAGE plpgsql AS $$
 DECLARE
     v_row tid;
 BEGIN
-    UPDATE queen.jobs k SET job_id = j.job_id, former_id = NULL, follows = NULL
+    UPDATE queen.jobs k SET job_id = j.job_id, former_id = NULL, stopped_by = k.stopped_by || '{"compensated": false}',
+                            follows = CASE WHEN queen._is_stopping(j.run_id, NULL) THEN '{}'::text[] END
     WHERE k.partition_id = j.partition_id AND k."offset" = j."offset" RETURNING k.ctid INTO v_row;
     PERFORM queen._record_withdrawn(j.partition_id, ARRAY[j."offset"], true);
     PERFORM queen._reopen_waits(j) WHERE j.run_id IS NOT NULL;

@@ -1,4 +1,5 @@
--- A job that reuses an id waits while its predecessor holds a lease, and then at most a minute for its hook.
+-- A job that reuses an id waits while its predecessor holds a lease, and then at most a minute for its hook. A job that
+-- is retried waits in the same way until the children that it has given up have stopped.
 --
 -- Its message is appended as usual, and its row names the predecessors in `follows`. A claim that reaches it too early
 -- hides it for a moment instead of delivering it. Acks and other jobs therefore pay nothing.
@@ -28,7 +29,8 @@ CREATE OR REPLACE FUNCTION queen._waits_for_predecessor(j queen.jobs) RETURNS bo
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN j.follows IS NOT NULL AND j.outcome IS NULL AND j.started_at IS NULL
-           AND queen._active_predecessors(j) <> '{}' AND ((queen._job_status(j)).run).first_at IS NULL;
+           AND (queen._active_predecessors(j) <> '{}' OR queen._is_stopping(j.run_id, NULL))
+           AND ((queen._job_status(j)).run).first_at IS NULL;
 END $$;
 
 -- Takes the ids from the locked, finished jobs at p_rows. Returns an object with the predecessors for each id.

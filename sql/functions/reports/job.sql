@@ -31,6 +31,8 @@ DECLARE
     v_now  timestamptz := queen._clock();
     v_held boolean := queen._run_is_leased(p_run, v_now);
     v_open boolean := queen._is_unfinished(p_state) OR v_held;
+    v_stop text := CASE WHEN p_state IN ('dead', 'cancelled') AND (q.notices_until IS NOT NULL OR j.undone)
+                        THEN queen._replay_obstacle(j) END;
 BEGIN
     IF NOT v_open AND queen._is_past_retention(j, q, v_now) THEN
         RETURN NULL;
@@ -41,16 +43,17 @@ BEGIN
         'partition', queen._job_partition(q, j), 'hasSteps', j.run_id IS NOT NULL, 'timerKey', j.timer_key,
         'hookRan', CASE WHEN v_open OR q.notices_until IS NULL THEN false ELSE queen._hook_ran(q, j) END,
         'hookState', CASE WHEN NOT v_open AND q.notices_until IS NOT NULL THEN queen._hook_state(q, j) END,
-        'compensation', CASE WHEN p_state = 'dead' AND (q.notices_until IS NOT NULL OR j.undone)
-                             THEN queen._compensation(queen._dead_letter_of(j)) END,
+        'compensation', CASE WHEN p_state <> 'dead' THEN NULL WHEN v_stop <> 'given_up' THEN v_stop
+                             WHEN v_stop = 'given_up' AND queen._is_compensated(j) THEN 'compensated' END,
+        'givenUpBy', CASE WHEN v_stop = 'given_up' AND j.undone
+                               AND (j.stopped_by IS NOT NULL OR j.parent_run IS NOT NULL)
+                          THEN queen._given_up_by(j) END,
         'waitsForPredecessor', j.follows IS NOT NULL AND v_open AND queen._waits_for_predecessor(j),
         'attempts', greatest(p_run.attempts, j.attempts) + coalesce(j.earlier_attempts, 0),
         'waitsFor', CASE WHEN p_state = 'scheduled' THEN j.waits_for END, 'failedStep', queen._failed_step(j),
         'stepFailures', CASE WHEN j.waits_for IS NOT NULL THEN queen._step_failures(j) END,
         'suspended', queen._listed_state(j, p_state) = 'suspended', 'encrypted', q.encryption_enabled,
-        'parent', (SELECT jsonb_build_object('queue', (SELECT k.name FROM queen.queues k WHERE k.id = p.queue_id),
-                                             'jobId', queen._shown_job_id(p.job_id))
-                   FROM queen.jobs p WHERE p.run_id = j.parent_run),
+        'parent', (SELECT queen._job_name(p) FROM queen.jobs p WHERE p.run_id = j.parent_run),
         'createdAt', queen._iso_ms(j.created_at), 'runAt', queen._iso_ms(p_run_at),
         'startedAt', queen._iso_ms(least(p_run.first_at, j.started_at)),
         'finishedAt', CASE WHEN NOT v_open THEN queen._iso_ms(j.finished_at) END,

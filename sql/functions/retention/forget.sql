@@ -16,8 +16,8 @@ BEGIN
                    OR j.outcome = 'dead' AND queen._dead_letter_of(j) IS NOT NULL
                    OR j.run_id IS NOT NULL AND j.outcome <> 'completed'
                       AND queen._is_hook_owed(j.queue_id, queen._ending_of(j))
-                   OR j.undone AND (queen._is_stopping(j.run_id, NULL) OR j."offset" >= (
-                       SELECT p.log_start FROM queen.log_partitions p WHERE p.id = j.partition_id))
+                   OR j.undone AND j."offset" >= (
+                       SELECT p.log_start FROM queen.log_partitions p WHERE p.id = j.partition_id)
                    OR j.parent_run IS NOT NULL AND j.errors IS NOT NULL AND queen._awaits_recount(j)) IS TRUE AS needed
            FROM queen.jobs j LEFT JOIN LATERAL (SELECT q FROM queen.queues q WHERE q.id = j.queue_id OFFSET 0) q ON true
            WHERE j.ctid = ANY (v_due) OFFSET 0) d
@@ -79,6 +79,7 @@ BEGIN
            OR (v_status.state = 'cancelled'
                AND queen._is_undelivered(j, (SELECT c.whole
                                              FROM queen._cursor(j.partition_id, queen._queue_mode()) c))) IS TRUE
+           OR j.run_id IS NOT NULL AND queen._is_stopping(j.run_id, NULL)
            OR EXISTS (SELECT FROM queen.job_children c WHERE c.run_id = j.run_id AND c.outcome IS NULL)
               AND (queen._cancels_children(j) OR EXISTS (
                        SELECT FROM queen.job_steps s

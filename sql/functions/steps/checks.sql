@@ -40,6 +40,8 @@ BEGIN
     ELSIF OLD.run_id IS NOT NULL AND v_outcome IS NOT NULL THEN
         PERFORM queen._ask_for_check(OLD.queue_id, OLD.run_id, true) FROM queen.job_children c
         WHERE c.run_id = OLD.run_id AND c.outcome IS NULL LIMIT 1;
+        PERFORM queen._give_up(OLD.run_id, NULL) FROM queen.job_children c  -- only a dead job can come back for them
+        WHERE c.run_id = OLD.run_id AND v_outcome <> 'dead' LIMIT 1;
     END IF;
     RETURN NULL;
 END $$;
@@ -91,11 +93,10 @@ BEGIN
     LOOP
         v_join := queen._check_join(j.run_id, v_step.name);
         o_again := least(o_again, v_join.o_again);
-        IF v_join.o_finished AND queen._is_awaited(j, v_step.name)
-           AND NOT queen._is_stopping(j.run_id, v_step.name) THEN
-            PERFORM queen._make_due(j.queue_id, j.timer_key);
-            o_woken := true;
-        END IF;
+        CONTINUE WHEN NOT (v_join.o_finished AND queen._is_awaited(j, v_step.name));
+        CONTINUE WHEN queen._give_up(j.run_id, v_step.name) OR queen._is_stopping(j.run_id, v_step.name);
+        PERFORM queen._make_due(j.queue_id, j.timer_key);
+        o_woken := true;
     END LOOP;
 END $$;
 
@@ -117,7 +118,8 @@ BEGIN
     -- The list of a job that has ended cannot win any more.
     UPDATE queen.job_steps s SET list = queen._discarded_list()
     WHERE s.run_id = p_uid AND s.kind = 'list' AND s.list <> queen._discarded_list() AND s.at <= j.finished_at;
-    v_step := (SELECT s.name FROM queen.job_steps s WHERE s.run_id = p_uid AND s.list = queen._discarded_list()
+    v_step := (SELECT s.name FROM queen.job_steps s
+               WHERE s.run_id = p_uid AND s.list = queen._discarded_list() AND NOT queen._is_stopping(p_uid, s.name)
                LIMIT 1);
     IF v_step IS NOT NULL THEN
         PERFORM queen._discard_children(p_uid, v_step);

@@ -4,9 +4,6 @@
 -- checks then make the timers due in batches. A list that fits one request, and one without an id, are appended at
 -- once.
 
-CREATE OR REPLACE FUNCTION queen._discarded_list() RETURNS uuid
-LANGUAGE sql IMMUTABLE AS $$ SELECT '00000000-0000-0000-0000-000000000000'::uuid $$;
-
 -- The options of a queue that a child creates, given the queue of its parent. It inherits the lease, retries, retention
 -- and encryption. Expiry, delays and limits are sized for the parents, and so is a retry limit of 0.
 CREATE OR REPLACE FUNCTION queen._child_queue_options(p_parent queen.queues) RETURNS jsonb
@@ -89,7 +86,8 @@ BEGIN
 END $$;
 
 -- Adds children to the step w.name from the position p_first on: p_segments at once, or p_timers parked. p_queues and
--- p_ids name them in order. With p_last, the list p_list wins. The statuses:
+-- p_ids name them in order. With p_last, the list p_list wins. w.kind is empty, `cancel_on_timeout`, or `owned` for one
+-- child that the join also owns. The statuses:
 --
 --   saved   the step has `created` children. Unless it had exactly p_first, nothing was added.
 --   exists  another list has won
@@ -171,11 +169,12 @@ BEGIN
         PERFORM queen._reject_children('rejected', 'the queue of a child cannot track jobs');
     ELSIF p_list IS NOT NULL AND (p_last OR v_step.name IS NULL) THEN
         INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, started_at, deadline, parent, list,
-                                     started, expired)
+                                     started, expired, ownership)
         VALUES (v_job.run_id, v_now, false, w.name, CASE WHEN p_last THEN 'join' ELSE 'list' END, 'null', v_now,
                 v_now + coalesce(w.wait_ms * interval '1 ms', queen._default_wait()), w.parent, p_list,
                 CASE WHEN v_starts THEN created WHEN p_last THEN 0 END,
-                CASE WHEN w.kind = 'cancel_on_timeout' THEN false END)
+                CASE WHEN w.kind IN ('cancel_on_timeout', 'owned') THEN false END,
+                CASE WHEN w.kind = 'owned' THEN 'owned' END)
         ON CONFLICT (run_id, name) DO UPDATE SET kind = excluded.kind, started = excluded.started;
         PERFORM queen._ask_for_check(v_job.queue_id, v_job.run_id, false) WHERE p_last AND NOT v_starts;
     END IF;

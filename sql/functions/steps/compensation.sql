@@ -20,14 +20,14 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._prepare_compensation(q queen.queues, p_notice queen.jobs, p_id text) RETURNS text
 LANGUAGE plpgsql AS $$
 DECLARE
-    j        queen.jobs := queen._ended_job(q, p_notice, p_id);
-    v_letter uuid := queen._dead_letter_of(j);
+    j         queen.jobs := queen._ended_job(q, p_notice, p_id);
+    v_letters uuid[] := ARRAY(SELECT l.id FROM queen._dead_letters_at(j.partition_id, j."offset") l);  -- one per death
 BEGIN
     IF j.job_id IS NULL THEN
         RETURN NULL;
     END IF;
-    PERFORM FROM queen.log_dlq l WHERE l.id = v_letter FOR UPDATE SKIP LOCKED;
-    IF NOT FOUND AND v_letter IS NOT NULL THEN
+    IF (SELECT count(*) FROM (SELECT FROM queen.log_dlq l WHERE l.id = ANY (v_letters) FOR UPDATE SKIP LOCKED) l)
+       < cardinality(v_letters) THEN
         RETURN 'again';
     END IF;
     SELECT * INTO j FROM queen.jobs k
@@ -43,8 +43,8 @@ BEGIN
             RETURN 'again';
         END IF;
     END IF;
-    UPDATE queen.log_dlq l SET compensated = true WHERE l.id = v_letter AND l.compensated IS NOT TRUE;
-    PERFORM queen._mark_undone(j) WHERE j.undone IS NULL;
+    UPDATE queen.log_dlq l SET compensated = true WHERE l.id = ANY (v_letters) AND l.compensated IS NOT TRUE;
+    PERFORM queen._mark_undone(j, NULL) WHERE NOT queen._is_compensated(j);
     RETURN CASE WHEN queen._is_stopping(j.run_id, NULL) THEN 'again' END;
 END $$;
 

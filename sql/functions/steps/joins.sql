@@ -152,12 +152,3 @@ BEGIN
       AND (p_outcome IS NULL OR p_outcome = coalesce(c.outcome, 'unfinished'))
     ORDER BY c.n LIMIT p_limit;
 END $$;
-
--- For brokers of 0.3.0.
-CREATE OR REPLACE FUNCTION queen.job_children_v2(
-    p_tenant uuid, p_queue text, p_id text, p_step text, p_outcome text, p_after integer, p_limit integer)
-RETURNS TABLE (n integer, queue text, job_id text, outcome text, state text, error text, result bytea,
-               encrypted boolean)
-LANGUAGE sql STABLE AS $$
-    SELECT * FROM queen.job_children_v3(p_tenant, p_queue, p_id, p_step, p_outcome, p_after, p_limit, NULL)
-$$;

@@ -39,9 +39,6 @@ BEGIN
     END IF;
 END $$;
 
-CREATE OR REPLACE FUNCTION queen._step(p_run uuid, p_name text) RETURNS SETOF queen.job_steps
-LANGUAGE sql STABLE AS $$ SELECT * FROM queen.job_steps s WHERE s.run_id = p_run AND s.name = p_name COLLATE "C" $$;
-
 -- What counts against the limits of a job, and the number of its last entry. Messages count as signals.
 CREATE OR REPLACE FUNCTION queen._step_totals(
     p_uid uuid, OUT names bigint, OUT signals bigint, OUT bytes bigint, OUT seq integer)
@@ -116,7 +113,9 @@ BEGIN
                    FILTER (WHERE s.kind NOT IN ('list', 'read', 'interrupted', 'cancelling', 'stopping')) AS listed,
                bool_or(s.kind = 'unstorable' OR s.topics IS NOT NULL) AS is_new,
                bool_or(s.kind IN ('unstorable', 'interrupted')) AS has_doubts,
-               array_agg(s.name COLLATE "default") FILTER (WHERE s.kind = 'timeout' AND s.sleeps IS NOT TRUE) AS expired
+               array_agg(s.name COLLATE "default") FILTER (  -- not a join that the job has stopped early
+                   WHERE s.kind = 'timeout' AND s.sleeps IS NOT TRUE
+                     AND (s.started IS NULL OR s.at < s.deadline IS NOT TRUE)) AS expired
         FROM queen.job_steps s WHERE s.run_id = j.run_id AND s.name > '') r;
 END $$;
 

@@ -1,26 +1,5 @@
 -- What changes in the records of a dead job when it runs again.
 
--- Whether the job has gone on from an entry: it has saved a step or created children since.
-CREATE OR REPLACE FUNCTION queen._is_passed(s queen.job_steps) RETURNS boolean
-LANGUAGE plpgsql STABLE AS $$
-BEGIN
-    RETURN EXISTS (SELECT FROM queen.job_steps l
-                   WHERE l.run_id = s.run_id AND l.name <> s.name
-                     AND (l.kind IN ('step', 'failure', 'abandoned', 'unstorable')
-                          AND (coalesce(l.seq, 0), l.at) > (coalesce(s.seq, 0), s.at)
-                          OR l.started IS NOT NULL AND l.started_at > s.at));
-END $$;
-
--- Whether an entry of the kind `timeout` is why a job has died. A worker that names no step has reported the error type
--- of the libraries.
-CREATE OR REPLACE FUNCTION queen._has_killed(s queen.job_steps, j queen.jobs) RETURNS boolean
-LANGUAGE plpgsql STABLE AS $$
-BEGIN
-    RETURN coalesce(s.name = queen._failed_step(j), j.error_type = 'StepTimeoutError' AND NOT EXISTS (
-               SELECT FROM queen.job_steps l WHERE l.run_id = s.run_id AND l.kind = 'timeout' AND l.at > s.at), false)
-           AND NOT queen._is_passed(s);
-END $$;
-
 -- Makes pending again the joins that a dead job has not passed, and the wait whose timeout has killed it.
 CREATE OR REPLACE FUNCTION queen._reopen_waits(j queen.jobs) RETURNS void
 LANGUAGE plpgsql AS $$
@@ -30,8 +9,8 @@ DECLARE
 BEGIN
     FOREACH v_step IN ARRAY ARRAY(
         SELECT s FROM queen.job_steps s
-        WHERE s.run_id = j.run_id AND CASE s.kind WHEN 'children' THEN NOT queen._is_passed(s)
-                                                  WHEN 'timeout' THEN queen._has_killed(s, j) END)
+        WHERE s.run_id = j.run_id
+          AND CASE WHEN s.kind IN ('children', 'timeout', 'join') THEN queen._may_reopen(s, j) END)
     LOOP
         DELETE FROM queen.job_steps s WHERE s.run_id = j.run_id AND s.name = v_step.name;
         PERFORM queen._recount_children(j.run_id, v_step.name);
@@ -40,6 +19,7 @@ BEGIN
         v_step.deadline := v_now + (v_step.deadline - v_step.started_at);
         v_step.started_at := v_now;
         v_step.seq := NULL;
+        v_step.ownership := CASE WHEN v_step.ownership IS NOT NULL THEN 'owned' END;
         v_step.value := 'null';
         INSERT INTO queen.job_steps SELECT (v_step).*;
     END LOOP;
@@ -57,18 +37,23 @@ BEGIN
 END $$;
 
 -- Deletes the named records of a locked job, with the signals that they have taken. The children of a step stay as jobs
--- of their own.
+-- of their own. One that the step owns is stopped first, and the job is not delivered until then.
 CREATE OR REPLACE FUNCTION queen._delete_steps(j queen.jobs, p_names text[]) RETURNS void
 LANGUAGE plpgsql AS $$
+DECLARE
+    v_owning text[] := ARRAY(SELECT s.name FROM queen.job_steps s
+                             WHERE s.run_id = j.run_id AND s.name = ANY (p_names) AND s.ownership IS NOT NULL);
 BEGIN
     DELETE FROM queen.job_steps s WHERE s.run_id = j.run_id AND s.name = ANY (ARRAY(
         SELECT unnest(ARRAY[n, queen._interruption_key(n), queen._stop_key(n),
                             queen._signal_key(CASE WHEN k.name IS NULL THEN n ELSE k.signal END)])
         FROM unnest(p_names) n LEFT JOIN LATERAL queen._step(j.run_id, n) k ON true));
-    INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, list)
-    SELECT j.run_id, queen._clock(), false, n, 'list', 'null', queen._discarded_list()
+    INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, list, ownership)
+    SELECT j.run_id, queen._clock(), false, n, 'list', 'null', queen._discarded_list(),
+           CASE WHEN n = ANY (v_owning) THEN 'given_up' END
     FROM (SELECT DISTINCT unnest(p_names)) AS u (n) WHERE queen._children_created(j.run_id, n) > 0;
     PERFORM queen._ask_for_check(j.queue_id, j.run_id, true) WHERE FOUND;
+    PERFORM queen._begin_stop(j.queue_id, j.run_id, v_owning);
 END $$;
 
 -- Deletes the named records of a locked job, or with p_restart all. It counts that, which changes idempotency keys.
@@ -102,12 +87,12 @@ BEGIN
 END $$;
 
 -- Prepares the retry of a job if it is dead and can be replayed: forgets steps, and keeps any hook from compensating.
--- Returns its state, its dead letter, and a name that it lacks. The state is that of _compensation if that forbids the
--- retry. There is no row for an unknown job.
+-- Returns its state, its dead letter, and a name that it lacks. The state is that of _replay_obstacle if that forbids
+-- the retry. There is no row for an unknown job.
 --
 -- A restart is rejected as `hook_pending` until the hook has finished. It changes the idempotency keys, so nothing
 -- could undo the first run's effects afterwards. If a hook has died while compensating, only p_force retries the job,
--- and the state is otherwise `hook_dead`. p_force also lets the job's dead children be retried.
+-- and the state is otherwise `hook_dead`. Both options also let a job run that its parent has given up and stopped.
 CREATE OR REPLACE FUNCTION queen.forget_steps_v1(
     p_tenant uuid, p_queue text, p_id text, p_names text[], p_restart boolean DEFAULT false,
     p_force boolean DEFAULT false)
@@ -127,12 +112,13 @@ BEGIN
     IF dead_letter IS DISTINCT FROM v_locked THEN
         RAISE serialization_failure USING MESSAGE = 'the job has just changed';
     END IF;
-    state := queen._compensation(dead_letter);
+    state := CASE WHEN dead_letter IS NOT NULL THEN queen._replay_obstacle(v_job) END;
     IF state = 'compensating' AND NOT queen._is_hook_pending(v_job.queue_id, queen._ending_of(v_job)) THEN
         state := CASE WHEN NOT p_force THEN 'hook_dead' END;
+    ELSIF state <> 'compensating' AND (p_restart OR p_force) AND NOT queen._is_being_given_up(v_job) THEN
+        state := NULL;
     END IF;
-    state := coalesce(nullif(state, CASE WHEN p_restart OR p_force THEN 'compensated' END),
-                      queen._listed_state(v_job, (queen._job_status(v_job)).state));
+    state := coalesce(state, queen._listed_state(v_job, (queen._job_status(v_job)).state));
     IF state = 'dead' AND p_restart AND queen._is_hook_pending(v_job.queue_id, queen._ending_of(v_job)) THEN
         state := 'hook_pending';
     END IF;
@@ -140,10 +126,11 @@ BEGIN
     IF state = 'dead' AND dead_letter IS NOT NULL AND unknown IS NULL THEN
         PERFORM queen._forget_steps(queen._with_run(v_job), p_names, p_restart) WHERE p_restart OR p_names <> '{}';
         PERFORM queen._drop_notices(ARRAY[dead_letter]);
-        UPDATE queen.log_dlq l SET compensated = NULL WHERE l.id = dead_letter AND l.compensated IS NOT NULL;
         UPDATE queen.log_dlq l SET compensated = NULL
-        WHERE p_force AND NOT l.compensated
-          AND l.id = ANY (ARRAY(SELECT unnest(d.dead_letters) FROM queen.dead_children_v1(p_tenant, p_queue, p_id) d));
+        WHERE l.id = ANY (ARRAY(SELECT d.id FROM queen._dead_letters_at(v_job.partition_id, v_job."offset") d))
+          AND l.compensated IS NOT NULL;
+        UPDATE queen.jobs k SET undone = NULL
+        WHERE k.queue_id = v_job.queue_id AND k.job_id = v_job.job_id AND k.undone AND (p_restart OR p_force);
     END IF;
     RETURN NEXT;
 END $$;

@@ -1,26 +1,11 @@
--- Stops the children of a step with all their descendants: before a hook compensates their parent, or at the deadline
--- of a join that asks for it.
+-- Stops the children of a step with all their descendants: before a hook compensates their parent, at the deadline of a
+-- join that asks for it, and before a parent goes on without a child that it owns. functions/jobs/ownership.sql keeps
+-- them from running again.
 --
 -- A hidden record of the parent holds the progress, and checks advance it. They go through the children twice, and
 -- `attempts` is the next position. While the record's kind is `cancelling`, they cancel children and begin the same for
 -- the children's own steps. While it is `stopping`, they wait for each child's worker and descendants. Then they
 -- delete the record.
-
-CREATE OR REPLACE FUNCTION queen._stop_key(p_step text) RETURNS text
-LANGUAGE sql IMMUTABLE AS $$ SELECT chr(5) || p_step $$;
-
--- The planner inlines this.
-CREATE OR REPLACE FUNCTION queen._stops(p_uid uuid) RETURNS SETOF queen.job_steps
-LANGUAGE sql STABLE AS $$
-    SELECT * FROM queen.job_steps s WHERE s.run_id = p_uid AND s.name > chr(5) AND s.name < chr(6)
-$$;
-
--- Whether descendants of a step, or with null of any step, have yet to stop.
-CREATE OR REPLACE FUNCTION queen._is_stopping(p_uid uuid, p_step text) RETURNS boolean
-LANGUAGE plpgsql STABLE AS $$
-BEGIN
-    RETURN EXISTS (SELECT FROM queen._stops(p_uid) s WHERE p_step IS NULL OR s.name = queen._stop_key(p_step));
-END $$;
 
 CREATE OR REPLACE FUNCTION queen._begin_stop(p_qid uuid, p_uid uuid, p_steps text[]) RETURNS void
 LANGUAGE plpgsql AS $$
@@ -31,32 +16,62 @@ BEGIN
     PERFORM queen._ask_for_check(p_qid, p_uid, true) WHERE FOUND;
 END $$;
 
--- Keeps a locked job that has ended from being delivered again, and begins to stop its descendants.
-CREATE OR REPLACE FUNCTION queen._mark_undone(j queen.jobs) RETURNS void
+-- Keeps a locked job that has ended from being delivered again, and begins to stop its descendants. p_by is the new
+-- stopped_by, or null if the job's own hook compensates it.
+CREATE OR REPLACE FUNCTION queen._mark_undone(j queen.jobs, p_by jsonb) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
-    UPDATE queen.jobs k SET undone = true WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id;
-    UPDATE queen.log_dlq l SET compensated = false WHERE l.id = queen._dead_letter_of(j) AND l.compensated IS NULL;
+    PERFORM FROM queen.log_dlq l
+    WHERE l.id = ANY (ARRAY(SELECT d.id FROM queen._dead_letters_at(j.partition_id, j."offset") d)) FOR UPDATE;
+    UPDATE queen.jobs k SET undone = true, stopped_by = coalesce(p_by, k.stopped_by) || CASE
+        WHEN p_by IS NULL OR queen._is_compensated(k) THEN '{"compensated": true}'::jsonb ELSE '{}' END
+    WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id;
     PERFORM queen._begin_stop(j.queue_id, j.run_id, ARRAY(SELECT f.name FROM unnest(queen._fan_outs(j.run_id)) f))
     WHERE j.run_id IS NOT NULL;
 END $$;
 
--- Begins to stop the children of a join at its deadline. The join then waits for them.
+-- Begins to stop the children of a join at its deadline, or because its job asks for that. The join then waits for
+-- them, and times out if one was cancelled.
 CREATE OR REPLACE FUNCTION queen._expire_join(p_uid uuid, p_name text) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
-    UPDATE queen.job_steps s SET expired = true, deadline = s.deadline + queen._default_wait()
-    WHERE s.run_id = p_uid AND s.name = p_name COLLATE "C";
-    PERFORM queen._begin_stop(j.queue_id, p_uid, ARRAY[p_name]) FROM queen.jobs j WHERE j.run_id = p_uid;
+    UPDATE queen.job_steps s SET expired = true, deadline = s.deadline + queen._default_wait(),
+                                 ownership = CASE WHEN s.ownership IS NOT NULL THEN 'given_up' END
+    WHERE s.run_id = p_uid AND s.name = p_name COLLATE "C" AND s.expired IS NOT TRUE;
+    PERFORM queen._begin_stop(j.queue_id, p_uid, ARRAY[p_name]) FROM queen.jobs j WHERE j.run_id = p_uid AND FOUND;
 END $$;
 
--- Cancels some children of a job. Unless that job is undone, it leaves those alone that have ended in another way.
+-- Begins to stop the child that a pending join owns, unless that has completed. With a null name, it does so for every
+-- such join. Returns whether it has begun any stop.
+CREATE OR REPLACE FUNCTION queen._give_up(p_uid uuid, p_name text) RETURNS boolean
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_names text[];
+BEGIN
+    WITH given_up AS (
+        UPDATE queen.job_steps s SET ownership = 'given_up'
+        WHERE s.run_id = p_uid AND s.name = coalesce(p_name, s.name) COLLATE "C" AND s.kind = 'join'
+          AND s.ownership = 'owned'
+          AND EXISTS (SELECT FROM queen.job_children c
+                      WHERE c.run_id = p_uid AND c.step = s.name AND c.outcome IS DISTINCT FROM 'completed' OFFSET 0)
+        RETURNING s.name)
+    SELECT array_agg(g.name) INTO v_names FROM given_up g;
+    PERFORM queen._begin_stop(j.queue_id, p_uid, v_names) FROM queen.jobs j
+    WHERE j.run_id = p_uid AND v_names IS NOT NULL;
+    RETURN v_names IS NOT NULL;
+END $$;
+
+-- Cancels and marks some children of one step. It leaves those alone whose outcome the parent is about to use: one that
+-- has completed, and a dead one that it does not own.
 CREATE OR REPLACE FUNCTION queen._cancel_to_stop(p_parent queen.jobs, p_children queen.job_children[]) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
+    v_step queen.job_steps := (SELECT s FROM queen._step(p_parent.run_id, (p_children[1]).step) s);
+    v_by   jsonb := queen._job_name(p_parent) || jsonb_build_object('compensated', queen._is_compensated(p_parent));
     v_at   record;
     v_jobs queen.jobs[];
 BEGIN
+    v_by := v_by || jsonb_strip_nulls(jsonb_build_object('jobId', p_parent.former_id));
     FOR v_at IN SELECT (SELECT q FROM queen.queues q WHERE q.id = c.queue_id) AS queue, array_agg(c.job_id) AS ids
                 FROM unnest(p_children) c GROUP BY c.queue_id
     LOOP
@@ -64,11 +79,11 @@ BEGIN
         v_jobs := ARRAY(
             SELECT s.job FROM queen._with_states(v_jobs) s
             WHERE (s.job).parent_run = p_parent.run_id AND (s.job).parent_step = (p_children[1]).step COLLATE "C"
-              AND (s.job).undone IS NULL
-              AND (p_parent.undone OR queen._is_unfinished(s.state) OR s.state = 'cancelled'));
+              AND (p_parent.undone OR v_step.list = queen._discarded_list() OR queen._is_unfinished(s.state)
+                   OR s.state = 'cancelled' OR v_step.ownership IS NOT NULL AND s.state <> 'completed'));
         CONTINUE WHEN v_jobs = '{}';
         PERFORM queen._cancel_jobs(v_at.queue, v_jobs);
-        PERFORM queen._mark_undone(v_jobs[i]) FROM generate_subscripts(v_jobs, 1) i;
+        PERFORM queen._mark_undone(v_jobs[i], v_by) FROM generate_subscripts(v_jobs, 1) i;
     END LOOP;
 END $$;
 
@@ -121,6 +136,8 @@ BEGIN
         ELSE
             DELETE FROM queen.job_steps s WHERE s.run_id = j.run_id AND s.name = v_stop.name;
             PERFORM queen._ask_for_check(j.queue_id, j.run_id, false) WHERE j.outcome IS NULL;
+            PERFORM queen._ask_for_check(j.queue_id, j.run_id, true)
+            FROM queen._step(j.run_id, substr(v_stop.name, 2)) s WHERE s.list = queen._discarded_list();
             CONTINUE;
         END IF;
         UPDATE queen.job_steps s SET kind = v_stop.kind, attempts = v_stop.attempts

@@ -33,7 +33,7 @@ BEGIN
     INTO v_names, v_taken FROM queen.job_steps s WHERE s.run_id = p_uid AND s.name > '';
     SELECT e.error, w.name INTO o_error, o_name
     FROM unnest(v_new) WITH ORDINALITY w, LATERAL (SELECT CASE
-        WHEN w.kind = 'join' AND queen._children_created(p_uid, w.name) = 0 THEN 'the step has no children'
+        WHEN w.kind IN ('join', 'stop') AND queen._children_created(p_uid, w.name) = 0 THEN 'the step has no children'
         WHEN w.kind = 'wait' AND w.signals && v_taken
         THEN format('an earlier wait has taken the signal %s',
                     (SELECT min(s) FROM unnest(w.signals) s WHERE s = ANY (v_taken)))
@@ -46,11 +46,11 @@ BEGIN
     DELETE FROM queen.job_steps s USING unnest(v_new) w WHERE s.run_id = p_uid AND s.name = w.name COLLATE "C";
     INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, started_at, deadline, parent, signals,
                                  topics, sleeps, started)
-    SELECT p_uid, v_now, false, w.name, CASE WHEN w.kind = 'join' THEN 'join' ELSE 'wait' END, 'null', v_now,
+    SELECT p_uid, v_now, false, w.name, CASE WHEN w.kind IN ('join', 'stop') THEN 'join' ELSE 'wait' END, 'null', v_now,
            greatest(coalesce(w.until, v_now + w.wait_ms * interval '1 ms', v_now + queen._default_wait()), v_now),
            w.parent, CASE WHEN w.kind IN ('wait', 'sleep') AND NOT w.signals && v_taken THEN w.signals END,
            CASE WHEN w.kind = 'receive' THEN w.signals END, w.kind = 'sleep',
-           CASE WHEN w.kind = 'join' THEN queen._children_created(p_uid, w.name) END
+           CASE WHEN w.kind IN ('join', 'stop') THEN queen._children_created(p_uid, w.name) END
     FROM unnest(v_new) w;
 END $$;
 
@@ -68,7 +68,7 @@ DECLARE
 BEGIN
     FOR v_wait IN
         SELECT s.name, g.signal, coalesce(g.value, m.value) AS value, coalesce(g.encrypted, m.encrypted) AS encrypted,
-               c.counts, s.expired, m.name AS message, m.topic
+               c.counts, s.expired, s.ownership, m.name AS message, m.topic
         FROM (SELECT u.name, min(u.n) AS n FROM unnest(p_names) WITH ORDINALITY AS u (name, n) GROUP BY 1) u
         CROSS JOIN LATERAL (SELECT * FROM queen._step(p_uid, u.name) s WHERE s.kind IN ('wait', 'join') OFFSET 0) s
         LEFT JOIN LATERAL (SELECT n AS signal, g.at, g.value, g.encrypted
@@ -76,7 +76,8 @@ BEGIN
                                 LATERAL (SELECT * FROM queen._step(p_uid, queen._signal_key(n)) OFFSET 0) g
                            ORDER BY g.at LIMIT 1) g ON true
         LEFT JOIN LATERAL queen._next_message(p_uid, s.topics, array_remove(p_names[u.n:], u.name)) m ON true
-        CROSS JOIN LATERAL (SELECT CASE WHEN s.expired AND queen._is_stopping(p_uid, s.name) THEN NULL
+        CROSS JOIN LATERAL (SELECT CASE WHEN (s.expired OR s.ownership = 'given_up')
+                                             AND queen._is_stopping(p_uid, s.name) THEN NULL
                                         WHEN s.kind = 'join' THEN queen._join_value(p_uid, s.name) END AS counts
                             OFFSET 0) c
         WHERE num_nonnulls(g.signal, m.name, c.counts) > 0 OR s.deadline <= p_until
@@ -87,6 +88,9 @@ BEGIN
         ELSIF NOT v_wait.expired AND v_wait.counts IS NULL THEN
             PERFORM queen._expire_join(p_uid, v_wait.name);
             CONTINUE;
+        ELSIF v_wait.ownership = 'owned' THEN
+            -- The job must not see the error of its child before that has stopped. A check may have begun the stop.
+            CONTINUE WHEN queen._give_up(p_uid, v_wait.name) OR queen._is_stopping(p_uid, v_wait.name);
         ELSIF v_wait.expired AND convert_from(v_wait.counts, 'UTF8')::jsonb -> 'cancelled' <> '0' THEN
             v_wait.counts := NULL;  -- it has timed out, unless all children ended by themselves after all
         END IF;
@@ -162,6 +166,9 @@ BEGIN
     IF o_error IS NULL THEN
         v_names := ARRAY(SELECT n.name FROM unnest(w.waits) n);
         PERFORM queen._finish_waits(j.run_id, v_names, CASE WHEN w.kind <> 'wait' THEN queen._clock() END);
+        PERFORM queen._expire_join(j.run_id, s.name)
+        FROM unnest(w.waits) n, LATERAL (SELECT * FROM queen._step(j.run_id, n.name) OFFSET 0) s
+        WHERE n.kind = 'stop' AND s.kind = 'join';
         o_records := ARRAY(SELECT queen._step_record(s.s, v_now)
                            FROM (SELECT u.name, min(u.n) AS n FROM unnest(v_names) WITH ORDINALITY AS u (name, n)
                                  GROUP BY 1) u,

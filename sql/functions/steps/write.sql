@@ -49,6 +49,7 @@ BEGIN
         o_error := CASE WHEN o_status = 'rejected' THEN o_error END;
         RETURN;
     ELSIF o_step.name IS NOT NULL THEN
+        PERFORM queen._give_up(j.run_id, o_step.name) WHERE o_step.ownership = 'owned';
         DELETE FROM queen.job_steps s WHERE s.run_id = j.run_id AND s.name = o_step.name;
         IF o_step.kind = 'list' THEN
             o_step.list := queen._discarded_list();
@@ -56,12 +57,13 @@ BEGIN
         END IF;
     END IF;
     INSERT INTO queen.job_steps AS s (run_id, at, encrypted, name, kind, value, seq, started_at, deadline, attempts,
-                                      bytes, parent, list, started)
+                                      bytes, parent, list, started, ownership)
     VALUES (j.run_id, v_now, w.encrypted, w.name, w.kind, w.value,
             CASE WHEN w.kind <> 'attempt' THEN v_totals.seq + 1 END,
             coalesce(o_step.started_at, v_now - w.duration_ms * interval '1 ms'),
             CASE WHEN w.kind = 'attempt' THEN v_now + coalesce(w.wait_ms, 0) * interval '1 ms' END,
-            coalesce(w.attempts, o_step.attempts), w.bytes, w.parent, o_step.list, o_step.started)
+            coalesce(w.attempts, o_step.attempts), w.bytes, w.parent, o_step.list, o_step.started,
+            CASE WHEN o_step.ownership IS NOT NULL THEN 'given_up' END)
     RETURNING s.name, s.kind, s.seq, s.at, 'null', false
     INTO o_step.name, o_step.kind, o_step.seq, o_step.at, o_step.value, o_step.encrypted;  -- the caller has the value
 END $$;

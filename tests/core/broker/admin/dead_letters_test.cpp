@@ -137,14 +137,14 @@ TEST_F(DeadLetters, AQueueThatKeepsChangingItsEncryptionFailsTheReplay) {
 TEST_F(DeadLetters, ABulkReplayStoresASegmentForEachBatchAndStopsAtAFailure) {
     const std::string large = '"' + std::string(600'000, 'x') + '"';
     const std::vector<Uuid> letters{add(), add(large), add(large), add()};
-    const test::Started first(replayer_.replay_all(kDefaultTenant, letters, false));
+    const test::Started first(replayer_.replay_all(kDefaultTenant, letters, {}));
     database_.complete("dlq_find");
     database_.complete("dlq_move");
     database_.fail("dlq_find", {Errc::unavailable, "no connection", {}});
     EXPECT_TRUE(first.result().error);
     EXPECT_EQ(first.result().changed, 2);
 
-    const BulkResult rest = run(replayer_.replay_all(kDefaultTenant, letters, false));
+    const BulkResult rest = run(replayer_.replay_all(kDefaultTenant, letters, {}));
     EXPECT_EQ(rest.changed, 2);
     EXPECT_FALSE(rest.error);
     EXPECT_THAT(source_->marks, ElementsAre(queue_ + "/p*2", queue_ + "/p*2"));
@@ -153,7 +153,7 @@ TEST_F(DeadLetters, ABulkReplayStoresASegmentForEachBatchAndStopsAtAFailure) {
 TEST_F(DeadLetters, ABulkReplayGoesOnPastADeadLetterThatMustStay) {
     const std::vector<Uuid> letters{add(), add(key_of('2')->seal("1"), true),
                                     add(encryption_.cipher()->seal("1"), true), add()};
-    const BulkResult result = run(replayer_.replay_all(kDefaultTenant, letters, false));
+    const BulkResult result = run(replayer_.replay_all(kDefaultTenant, letters, {}));
     EXPECT_EQ(result.changed, 3);
     ASSERT_EQ(result.skipped.size(), 1U);
     EXPECT_EQ(result.skipped[0].first, letters[1]);
