@@ -1,6 +1,7 @@
 """Consumers: their retries, their start, their groups and the messages that they emit."""
 import itertools
 from datetime import datetime, timezone
+from urllib.parse import quote
 
 from support.broker import eventually
 from support.proxy import LOSE
@@ -98,6 +99,35 @@ class Groups(StreamScenario):
         self.check_groups(worker, lambda: [*map(self.wait_for_group, ("mail", "billing"))])
         worker.call(queueObject=self.queue, method="counts")
         self.events.wait_for_log("has the consumer groups billing, mail")
+
+    def test_the_dead_letters_of_a_deleted_group_stay_until_another_is_named(self):
+        def retry(**options):
+            return client.call(queueObject=self.queue, group="old", method="retryFailed",
+                               **options)["value"]
+
+        old = self.worker(consumers=[{**self.consumers()[0], "group": "old"}])
+        self.broker.push(self.queue, [{"n": 0}])
+        eventually(lambda: self.broker.dead_letters(self.queue))
+        old.stop()
+        self.broker.call(f"consumer-groups/old/queues/{quote(self.queue, safe='')}",
+                         method="DELETE")
+        client = self.worker(consumers=[{**self.consumers()[1], "start": "new"}])
+        self.wait_for_group("billing")
+        self.assertEqual(retry(), 0)
+        self.events.wait_for_log("name another group")
+        self.assertEqual(retry(to="billing"), 1)
+        self.events.wait("end", by="billing", n=0)
+
+    def test_the_test_mode_sends_dead_letters_to_another_group(self):
+        driver = self.driver(capture=True, consumers=self.consumers())
+        driver.send([{"queue": self.queue, "payload": {"n": 0}}])
+        driver.capture("run")
+        self.assertEqual(driver.call(queueObject=self.queue, group="mail", method="retryFailed",
+                                     to="billing")["value"], 1)
+        driver.capture("run")
+        self.assertEqual(self.events.numbers("end", by="billing"), [0, 0])
+        counts = driver.call(queueObject=self.queue, group="mail", method="counts")["value"]
+        self.assertEqual((counts["dead"], counts["lag"]), (0, 0))
 
     def test_the_test_mode_has_groups(self):
         driver = self.driver(capture=True, consumers=self.consumers())

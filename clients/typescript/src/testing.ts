@@ -25,6 +25,7 @@ import { CapturedGroups } from './testing/groups.js';
 import type { CapturedJob } from './testing/job.js';
 import { CapturedQueue } from './testing/queue.js';
 import { CapturedSteps, countChildren, isFinished, type Item } from './testing/steps.js';
+import { CapturedStops } from './testing/stops.js';
 import { CapturedTimers } from './testing/timers.js';
 
 export type { CapturedJob };
@@ -77,8 +78,11 @@ class Capture {
   readonly #endings = new WeakMap<CapturedJob, { notice: CapturedJob; started?: true; compensates?: boolean }>();
   /** The jobs that have been cancelled. Their ids are free, even while they still run. */
   readonly #cancelled = new WeakSet<CapturedJob>();
-  /** The jobs that their own compensation, or an ancestor, has stopped for good. */
-  readonly #undone = new WeakSet<CapturedJob>();
+  readonly #stops = new CapturedStops({
+    stepsOf: (job) => this.#steps.get(job)!,
+    cancel: (job) => this.#cancel(job),
+    hasOwnCompensation: (job) => this.#endings.get(job)?.compensates ?? false,
+  });
   /** The job that had the id of each job before. */
   readonly #predecessors = new WeakMap<CapturedJob, CapturedJob>();
   /** The queues and keys that `Throttled` holds, or that wait for a postponed job. */
@@ -163,7 +167,7 @@ class Capture {
       groups: this.#groups,
       paused: this.#paused,
       hasRun: (job) => this.#attempts.has(job),
-      isCompensated: (job) => this.#compensationOf(job) !== undefined,
+      needsForce: (job) => this.#stops.needsForce(job),
       retry: (job) => this.#retry(job),
       report: (jobId) => this.#report(name, jobId, 'read', {}),
     });
@@ -202,21 +206,15 @@ class Capture {
     const job = this.#failed.get(notice.id)!;
     if (this.#endings.get(job)?.notice !== notice) return 'retried';
     this.#endings.set(job, { notice, started: true, compensates });
-    if (compensates) this.#undo(job);
+    if (compensates) this.#stops.stop(job);
     const newest = this.#find(job.queue, job.jobId!) ?? job;
     return newest !== job && (this.#attempts.has(newest) || isFinished(newest)) ? 'superseded' : 'saved';
   }
 
   #compensationOf(job: CapturedJob): JobStatus['compensation'] {
     const ending = this.#endings.get(job);
-    if (job.state !== 'dead' || !this.#undone.has(job)) return undefined;
+    if (job.state !== 'dead' || !this.#stops.isCompensated(job) || !this.#stops.needsForce(job)) return undefined;
     return ending?.compensates && ending.notice.state !== 'completed' ? 'compensating' : 'compensated';
-  }
-
-  #undo(job: CapturedJob): void {
-    this.#cancel(job);
-    this.#undone.add(job);
-    for (const child of this.#childrenOf(job)) this.#undo(child);
   }
 
   /** Returns the notices that have finished. One that is postponed or suspended stays for the next call. */
@@ -309,7 +307,7 @@ class Capture {
         create,
         startHooks,
         savedErrorOf,
-        undo: (child) => this.#undo(child),
+        stop: (child, step) => this.#stops.stop(child, [job, step]),
       }),
     );
     return job;
@@ -340,8 +338,14 @@ class Capture {
     if (state !== 'dead' && (state !== 'waiting' || repair)) throw new BrokerError(`the job is ${state}`, 409);
     const compensation = this.#compensationOf(job);
     const notice = this.#endings.get(job)?.notice;
+    const parent = this.#stops.givenUpBy(job);
     if (compensation === 'compensating' && notice?.state === 'dead') {
       if (!repair?.force) throw new BrokerError("the job's failure hook has died before it could undo the steps", 409);
+    } else if (parent && !repair?.restart && !repair?.force) {
+      throw new BrokerError(
+        `the job was given up by its parent ${parent.jobId}; retry it with force to run it anyway`,
+        409,
+      );
     } else if (compensation === 'compensating' || (compensation && !repair?.restart && !repair?.force)) {
       throw new BrokerError(
         "a failure hook undoes the job's steps; once it has finished, retry with restart or force",
@@ -357,10 +361,9 @@ class Capture {
     this.#groups.revive(job);
     this.#notices.delete(job);
     this.#endings.delete(job);
-    for (const each of [job, ...this.#childrenOf(job)])
-      if (!this.#endings.get(each)?.compensates) this.#undone.delete(each);
+    this.#stops.release(job);
     for (const child of repair?.children ? this.#childrenOf(job) : []) {
-      if (child.state === 'dead' && !this.#compensationOf(child)) this.#retry(child);
+      if (child.state === 'dead' && !this.#stops.needsForce(child)) this.#retry(child);
     }
   }
 
@@ -379,7 +382,9 @@ class Capture {
     const { state, attempts, result, progress, waitsFor } = job;
     const errors = job.errors.map((error, index) => ({ at: new Date().toISOString(), attempt: index + 1, error }));
     const counts = countChildren(this.#childrenOf(job));
+    const parent = this.#stops.givenUpBy(job);
     const steps = {
+      givenUpBy: parent && { queue: parent.queue, jobId: parent.jobId! },
       waitsFor,
       failedStep: this.#steps.get(job)!.failedStep,
       hookRan: this.#endings.get(job)?.started,
@@ -399,10 +404,12 @@ class Capture {
   }
 
   #cancel(job: CapturedJob): void {
-    if (!isFinished(job)) this.#cancelled.add(job);
+    const wasOpen = !isFinished(job);
+    if (wasOpen) this.#cancelled.add(job);
     if (job.state === 'running') this.#attempts.get(job)?.withdraw('cancelled');
     else if (!isFinished(job))
       this.#recordNotice(Object.assign(job, { state: 'cancelled', waitsFor: undefined }), 'cancelled');
+    if (wasOpen) this.#steps.get(job)!.stopOwned();
     for (const child of this.#childrenOf(job)) this.#cancel(child);
   }
 

@@ -169,7 +169,7 @@ async function call({ queueObject, concurrency, ...command }) {
   const { method, group, to, ...filter } = command;
   if (group) {
     const object = app.queues(queueObject).group(group);
-    return object[method](to ?? filter);
+    return object[method](method === 'seek' ? to : { ...filter, ...(to && { to }) });
   }
   if (queueObject) return app.queues(queueObject)[method](filter);
   if (concurrency !== undefined) return worker.setConcurrency(concurrency);

@@ -191,7 +191,7 @@ class Interpreter {
     if (node.gate) await this.until(node.gate);
     if (node.delayMs !== undefined) await sleep(node.delayMs);
     if (outcome === 'halt') await this.until('never');
-    while (outcome === 'deaf' && !existsSync(counter(this.id, `${name}#${n}`))) await sleep(50);
+    if (outcome === 'deaf') await this.untilDeaf(`${name}#${n}`);
     if (outcome === 'pause') await this.until(`${name}#${n}`);
     if (outcome === 'withdraw') await this.withdraw();
     if (outcome === 'overrun' || outcome === 'late') await this.overrun();
@@ -297,9 +297,13 @@ class Interpreter {
     this.report('marked', { name, n: count(this.id, name) });
   }
 
-  hold(_, name) {
+  async untilDeaf(gate) {
+    while (!existsSync(counter(this.id, gate))) await sleep(50);
+  }
+
+  hold({ deaf }, name) {
     this.report('held', { name });
-    return this.until(name);
+    return deaf ? this.untilDeaf(name) : this.until(name);
   }
 
   async loop({ times, body }, _, suffix) {

@@ -176,6 +176,11 @@ class Interpreter:
                 raise RuntimeError("interrupted")
             await self.pause(0.01)
 
+    async def hold_deaf(self, gate: str) -> None:
+        while not counter(self.id, gate).exists():
+            with suppress(BaseException):
+                await self.pause(0.05)
+
     async def cancel(self) -> None:
         handle = TASKS["app"].job(self.job.queue, self.job.job_id)
         await handle.cancel_async() if self.is_async else handle.cancel()
@@ -239,9 +244,8 @@ class Interpreter:
                 await self.pause(node["delayMs"] / 1000)
             if outcome == "halt":
                 await self.hold("never")
-            while outcome == "deaf" and not counter(self.id, f"{name}#{n}").exists():
-                with suppress(BaseException):
-                    await self.pause(0.05)
+            if outcome == "deaf":
+                await self.hold_deaf(f"{name}#{n}")
             if outcome == "pause":
                 await self.hold(f"{name}#{n}")
             if outcome == "withdraw":
@@ -361,9 +365,9 @@ class Interpreter:
     async def op_mark(self, _, name, __):
         self.report("marked", name=name, n=count(self.id, name))
 
-    async def op_hold(self, _, name, __):
+    async def op_hold(self, node, name, _):
         self.report("held", name=name)
-        await self.hold(name)
+        await (self.hold_deaf if node.get("deaf") else self.hold)(name)
 
     async def op_loop(self, node, _, suffix):
         return [await self.block(node["body"], f"{suffix}.{n}") for n in range(node["times"])]

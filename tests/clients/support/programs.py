@@ -128,9 +128,9 @@ def mark(name):
     return op("mark", name=name)
 
 
-def hold(gate):
-    """Waits for a gate outside a step."""
-    return op("hold", name=gate)
+def hold(gate, deaf=None):
+    """Waits for a gate outside a step. If it is `deaf`, it ignores every interruption."""
+    return op("hold", name=gate, deaf=deaf)
 
 
 def progress(count, awaited=None, last=None):

@@ -38,7 +38,7 @@ export type Eventually<Value> = Value | Promise<Value>;
 export interface GroupBackend {
   counts(): Eventually<GroupCounts>;
   deadLetters(limit: number): Eventually<DeadLetter[]>;
-  retryFailed(): Eventually<number>;
+  retryFailed(to?: string): Eventually<number>;
   clearFailed(): Eventually<number>;
   seek(time?: Date): Eventually<void>;
 }
@@ -76,9 +76,13 @@ export class Group {
     return this.#backend().deadLetters(limit);
   }
 
-  /** Appends the dead letters to their partitions for this group, and returns their number. */
-  async retryFailed(): Promise<number> {
-    return this.#backend().retryFailed();
+  /**
+   * Appends the dead letters to their partitions for this group, and returns their number. They stay, with a warning,
+   * if the group no longer exists. With `to`, another group of the queue receives them instead, as after a rename.
+   */
+  async retryFailed(options: { to?: string } = {}): Promise<number> {
+    const { to } = checkOptions('retryFailed', options, { to: 'string' }, this.#warn);
+    return this.#backend().retryFailed(to);
   }
 
   /** Deletes the group's dead letters, and returns their number. */

@@ -91,7 +91,10 @@ export class QueueRequests implements QueueBackend {
     return {
       counts: () => this.#countsOf(name),
       deadLetters: (limit) => this.#deadLetters(new URLSearchParams(filter), limit),
-      retryFailed: () => this.#changeAll('dlq/replay', 'replayed', { ...filter, toGroup: true }),
+      retryFailed: async (to) => {
+        if (to !== undefined) await this.#require('replayToGroup', 'replaying to another group');
+        return this.#changeAll('dlq/replay', 'replayed', { ...filter, toGroup: to ?? true });
+      },
       clearFailed: () => this.#changeAll('dlq/delete', 'deleted', filter),
       seek: (timestamp) => this.#request(seekPath, 'success', timestamp ? { timestamp } : { toEnd: true }),
     };

@@ -69,7 +69,8 @@ export interface RunningJob<Payload = unknown> extends Job<Payload> {
   emit(queue: string, payload: unknown, options?: EmitOptions): void;
   /**
    * Returns the name and value of the first function to resolve, or rejects with the first error. The others take no
-   * further message and start no further step.
+   * further message and start no further step. A child that one of them has invoked with `cancelOnTimeout` is stopped
+   * first; if it completes instead, its branch wins.
    */
   race<Branches extends RaceBranches>(name: string, branches: Branches): Promise<Winner<Branches>>;
 }

@@ -1,6 +1,7 @@
 // Finds out what an older broker lacks, and adapts requests and responses to it.
 // Other modules pass the features on, and may require one. Only this module branches on them.
 import { checkRange, describe, hasStatus, QueenError } from '../base/errors.js';
+import type { Logger } from '../base/logger.js';
 import { pause } from '../base/time.js';
 import { objectWith } from './http/shapes.js';
 import type { RequestOptions, Transport } from './http/transport.js';
@@ -19,7 +20,9 @@ const FEATURES = {
   limits: ['keyed', 'maxRunning', 'rate', 'rateBurst', 'partitionRate', 'partitionRateBurst'],
   liveWorkers: [],
   notices: [],
+  ownedChildren: [],
   refunds: [],
+  replayToGroup: [],
   sagas: [],
   slidingWindows: ['rateWindow', 'partitionRateWindow'],
   stoppedChildren: [],
@@ -29,6 +32,7 @@ const FEATURES = {
   workers: [],
   workflows: [],
 };
+const warnedOfChildren = new WeakSet<Logger>();
 /** How often a worker asks whether an old broker has been upgraded. A guess. */
 const UPGRADE_CHECK_MS = 30_000;
 
@@ -260,11 +264,13 @@ export class StepDialect {
   readonly #hasSagas: boolean;
   /** Whether it can stop children, list them for a hook, and raise the priority of a job that waits. */
   readonly stopsChildren: boolean;
+  readonly #ownsChildren: boolean;
 
   constructor(known: Features) {
     this.#hasWorkflows = known.includes('workflows');
     this.#hasSagas = known.includes('sagas');
     this.stopsChildren = known.includes('stoppedChildren');
+    this.#ownsChildren = known.includes('ownedChildren');
   }
 
   get listingPath(): string {
@@ -305,6 +311,16 @@ export class StepDialect {
       if (until) return { timeoutMs: this.#toLength(Math.max(Date.parse(until) - Date.now(), 0)) };
     }
     return 'timeoutMs' in wait ? { ...wait, timeoutMs: this.#toLength(timeoutMs!) } : wait;
+  }
+
+  ownsChildren(log: Logger): boolean {
+    if (this.stopsChildren && !this.#ownsChildren && !warnedOfChildren.has(log)) {
+      warnedOfChildren.add(log);
+      log.warn(
+        tooOldFor('stopping a child with cancelOnTimeout that has lost a race, or whose error its parent has caught'),
+      );
+    }
+    return this.#ownsChildren;
   }
 
   joinTimeout(timeoutMs?: number, cancels = false): { timeoutMs?: number; cancelOnTimeout?: true } {

@@ -43,6 +43,8 @@ export interface JobStatus<Result = unknown> {
   /** The counts of all its children, if it has any. */
   readonly children?: ChildCounts & { readonly unfinished: number };
   readonly parent?: { readonly queue: string; readonly jobId: string };
+  /** The parent that has stopped this job and gone on, if it is known. */
+  readonly givenUpBy?: { readonly queue: string | null; readonly jobId: string | null };
   readonly lastError?: string;
   /** The last ten, oldest first. */
   readonly errors: readonly { at: string; attempt: number; error: string }[];
@@ -61,7 +63,7 @@ export interface RetryOptions {
   children?: boolean;
   /** The job forgets all its steps, signals and messages. */
   restart?: boolean;
-  /** The job keeps its steps, although a hook has undone them. */
+  /** The job runs with its steps, although a hook has undone them, or its parent has given it up. */
   force?: boolean;
 }
 
@@ -104,6 +106,7 @@ export function toStatus<Result>(job: JobReport<Result>): JobStatus<Result> {
     hookState: job.hookState ?? undefined,
     children: job.children ?? undefined,
     parent: job.parent ?? undefined,
+    ...(job.givenUpBy && { givenUpBy: job.givenUpBy }),
     lastError,
     errors: errors ?? [],
     createdAt,

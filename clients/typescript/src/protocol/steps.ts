@@ -26,6 +26,8 @@ export interface Wait extends Named {
   readonly topics?: readonly string[];
   readonly sleep?: true;
   readonly join?: true;
+  /** Stops the children of the join now. */
+  readonly stop?: true;
   readonly timeoutMs?: number;
   readonly until?: string;
 }

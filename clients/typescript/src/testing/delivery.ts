@@ -165,6 +165,7 @@ export class CapturedDelivery {
     if (outcome.status === 'completed') {
       captured.result = outcome.result && JSON.parse(outcome.result);
       for (const item of JSON.parse(`[${outcome.emits ?? ''}]`) as Item[]) this.#capture.add(item);
+      steps.stopOwned();
       return (standing.state = 'completed');
     }
     steps.savedError = outcome.result && JSON.parse(outcome.result);

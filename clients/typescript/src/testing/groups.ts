@@ -36,9 +36,9 @@ export class CapturedGroups {
 
   backend(group: string, jobs: CapturedJob[]): GroupBackend {
     const inState = (state: Standing['state']) => jobs.filter((job) => this.of(job, group).state === state);
-    const move = (moved: CapturedJob[], state?: 'completed') => {
+    const move = (moved: CapturedJob[], state?: 'completed', to = group) => {
       for (const job of moved) {
-        this.#jobs.get(job)!.groups.set(group, { state, failures: 0 });
+        this.#jobs.get(job)!.groups.set(to, { state, failures: 0 });
         if (!state) job.state = 'waiting';
       }
       return moved.length;
@@ -53,7 +53,10 @@ export class CapturedGroups {
     return {
       counts: () => ({ waiting: lag, running: 0, ready: lag, dead: dead.length, lag, lagSeconds: 0 }),
       deadLetters: (limit) => dead.slice(-limit).reverse().map(toDeadLetter),
-      retryFailed: () => move(dead),
+      retryFailed: (to) => {
+        move(dead, 'completed');
+        return move(dead, undefined, to);
+      },
       clearFailed: () => move(dead, 'completed'),
       seek: (time) => {
         move(unfinished, 'completed');

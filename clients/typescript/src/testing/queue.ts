@@ -23,7 +23,7 @@ export interface CaptureAccess {
   readonly groups: CapturedGroups;
   readonly paused: Set<string>;
   hasRun(job: CapturedJob): boolean;
-  isCompensated(job: CapturedJob): boolean;
+  needsForce(job: CapturedJob): boolean;
   retry(job: CapturedJob): void;
   report(jobId: string): Promise<JobReport | undefined>;
 }
@@ -104,7 +104,7 @@ export class CapturedQueue implements QueueBackend {
   }
 
   retryFailed(task?: string): number {
-    const dead = this.#select('dead', task).filter((job) => !this.#capture.isCompensated(job));
+    const dead = this.#select('dead', task).filter((job) => !this.#capture.needsForce(job));
     for (const job of dead) this.#capture.retry(job);
     return dead.length;
   }

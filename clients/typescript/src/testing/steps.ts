@@ -26,7 +26,7 @@ type Write = Omit<Entry, 'kind'> & {
   op?: string;
   kind?: Entry['kind'] | 'attempt' | 'interrupted';
   attempts?: number;
-} & Partial<Record<'renew' | 'forget' | 'suspend' | 'last' | 'compensates' | 'cancelOnTimeout', boolean>> & {
+} & Partial<Record<'renew' | 'forget' | 'suspend' | 'last' | 'compensates' | 'cancelOnTimeout' | 'owned', boolean>> & {
     waits: Wait[];
     first: number;
     items: Item[];
@@ -51,8 +51,8 @@ export interface Surroundings {
   /** Returns an error, and creates nothing, if the broker would reject a child. */
   create(items: Item[]): CapturedJob[] | string;
   savedErrorOf(child: CapturedJob): unknown;
-  /** Cancels a job and its descendants for good. */
-  undo(job: CapturedJob): void;
+  /** Cancels a child of this step, and its descendants. */
+  stop(child: CapturedJob, step: string): void;
   /** For a notice. */
   startHooks(compensates: boolean): StepResponse['status'];
 }
@@ -87,6 +87,10 @@ export class CapturedSteps {
   readonly #messageIds = new Set<string>();
   /** The joins that cancel their children when they time out. */
   readonly #cancelling = new Set<string>();
+  /** The joins that own their child. */
+  readonly #owned = new Set<string>();
+  /** The last `seq` when each join began. */
+  readonly #joinedAfter = new Map<string, number>();
   readonly #interrupted = new Set<string>();
   readonly #forgotten = new Map<string, number>();
   /** The lists that are not complete, and the outcomes of those that have been joined. */
@@ -146,7 +150,25 @@ export class CapturedSteps {
     return true;
   }
 
+  /** Stops the children that these steps own, unless they have completed. */
+  stopOwned(names: Iterable<string> = this.#owned): void {
+    for (const name of names) {
+      const child = this.#owned.has(name) ? this.children.get(name)![0]! : undefined;
+      if (child && child.state !== 'completed') this.#around.stop(child, name);
+    }
+  }
+
+  /** Whether the job may yet use the result of a child that it has stopped. */
+  wants(name: string, child: CapturedJob): boolean {
+    if (!this.children.get(name)?.includes(child)) return false;
+    const isDead = this.#job.state === 'dead';
+    if (this.#pending.has(name) && (isDead || !isFinished(this.#job))) return true;
+    return !this.#owned.has(name) || (isDead && this.#reopened().some((each) => each.name === name));
+  }
+
   restart(): void {
+    this.stopOwned();
+    this.#owned.clear();
     const received = [this.#signals, this.#unread, this.#messageIds];
     const records = [this.#entries, this.#pending, this.children, this.#interrupted, this.#forgotten];
     for (const each of [...received, ...records]) each.clear();
@@ -160,15 +182,15 @@ export class CapturedSteps {
     const known = [...records, this.#signals, new Set([this.failedStep])];
     const unknown = forget.find((name) => !known.some((each) => each.has(name)));
     if (unknown !== undefined) throw new BrokerError(`the job has no step ${unknown}`, 400);
+    this.stopOwned(forget);
     for (const name of new Set(forget)) {
+      this.#owned.delete(name);
       this.#forgotten.set(name, (this.#forgotten.get(name) ?? 0) + 1);
       const signal = records.some((each) => each.has(name)) ? this.#entries.get(name)?.signal : name;
       if (signal !== undefined) this.#signals.delete(signal);
       for (const each of records) each.delete(name);
     }
-    for (const { name, kind, parent } of [...this.#entries.values()].reverse()) {
-      if (kind === 'step' || kind === 'failure' || kind === 'unstorable') break;
-      if (kind !== 'children' && !(kind === 'timeout' && name === this.failedStep)) continue;
+    for (const { name, parent } of this.#reopened()) {
       this.#entries.delete(name);
       if (this.children.has(name)) this.#pending.set(name, { name, parent, kind: 'join' });
     }
@@ -194,6 +216,21 @@ export class CapturedSteps {
       if (forget && this.#entries.get(name)?.kind === 'failure') this.#entries.delete(name);
     }
     return { status: 'saved' };
+  }
+
+  /** Returns the finished waits for which a dead job waits again when it is retried. */
+  #reopened(): Entry[] {
+    const entries: Entry[] = [];
+    const diedOfChild = this.children.has(this.failedStep ?? '');
+    let lastJoin = -1;
+    for (const entry of [...this.#entries.values()].reverse()) {
+      const { name, kind, seq } = entry;
+      if (kind === 'step' || kind === 'failure' || kind === 'unstorable') break;
+      const hasGoneOn = this.#owned.has(name) && (!diedOfChild || lastJoin >= seq);
+      if (kind === 'children' ? !hasGoneOn : kind === 'timeout' && name === this.failedStep) entries.push(entry);
+      lastJoin = Math.max(lastJoin, this.#joinedAfter.get(name) ?? -1);
+    }
+    return entries;
   }
 
   /** Counts a new signal or message. */
@@ -227,7 +264,7 @@ export class CapturedSteps {
     return this.#entries.set(entry.name, { ...entry, seq: ++this.#seq, bytes }).get(entry.name)!;
   }
 
-  #create({ name, parent, first, last, items, timeoutMs = MAX_WAIT_MS, cancelOnTimeout }: Write): StepResponse {
+  #create({ name, parent, first, last, items, timeoutMs = MAX_WAIT_MS, cancelOnTimeout, owned }: Write): StepResponse {
     if (this.children.has(name)) return { status: 'exists' };
     this.#lists.set(name, first === 0 ? items : [...this.#lists.get(name)!, ...items]);
     if (!last) return { status: 'saved' };
@@ -235,6 +272,8 @@ export class CapturedSteps {
     if (typeof children === 'string') return { status: 'rejected', error: children };
     this.children.set(name, children);
     if (cancelOnTimeout) this.#cancelling.add(name);
+    if (owned) this.#owned.add(name);
+    this.#joinedAfter.set(name, this.#seq);
     this.#pending.set(name, { name, parent, kind: 'join', deadline: this.#around.time() + timeoutMs });
     return { status: 'saved' };
   }
@@ -244,10 +283,11 @@ export class CapturedSteps {
     const open = waits.filter(({ name }) => !this.#entries.has(name));
     const records = open.map((wait) => {
       const due = wait.until ? Date.parse(wait.until) - Date.now() : time + (wait.timeoutMs ?? MAX_WAIT_MS);
-      const deadline = this.#pending.get(wait.name)?.deadline ?? Math.max(due, time);
+      const deadline = wait.stop ? time : (this.#pending.get(wait.name)?.deadline ?? Math.max(due, time));
       return { ...wait, kind: wait.join ? 'join' : wait.topics ? 'receive' : 'wait', deadline } as const;
     });
-    for (const { name, signals, deadline } of records) {
+    for (const { name, signals, deadline, stop } of records) {
+      if (stop && !this.children.has(name)) return { status: 'rejected', name, error: 'the step has no children' };
       if (deadline > time + LONGEST_WAIT_MS)
         return { status: 'rejected', name, error: 'a wait lasts at most ten years' };
       const taken = signals?.find((signal) => this.#isTaken(signal));
@@ -280,10 +320,11 @@ export class CapturedSteps {
       const { wait, id, kind, value, signal, topic } = first;
       if (id !== undefined) this.#unread.delete(id);
       if (kind === 'timeout' && this.#cancelling.delete(wait.name)) {
-        for (const child of this.children.get(wait.name)!) if (!isFinished(child)) this.#around.undo(child);
+        for (const child of this.children.get(wait.name)!) if (!isFinished(child)) this.#around.stop(child, wait.name);
       }
+      this.stopOwned([wait.name]);
       if (kind === 'children') this.#outcomes.set(wait.name, this.rowsOf(wait.name));
-      this.#store({ name: wait.name, parent: wait.parent, sleep: wait.sleep, kind, value, signal, topic });
+      this.#store({ name: wait.name, parent: wait.parent, sleep: wait.sleep ?? wait.stop, kind, value, signal, topic });
     }
   }
 
@@ -303,9 +344,10 @@ export class CapturedSteps {
     // A signal or a message counts even after the deadline, because its sender has been told so.
     if (events.length > 0) return events;
     const order = this.#arrivals + 1;
-    if (wait.deadline! <= time) return [{ at: wait.deadline!, order, wait, kind: 'timeout', value: null }];
     const children = this.children.get(wait.name);
-    if (!children?.every(isFinished)) return [];
+    if (!children?.every(isFinished) || (wait.deadline! <= time && !this.#owned.has(wait.name))) {
+      return wait.deadline! <= time ? [{ at: wait.deadline!, order, wait, kind: 'timeout', value: null }] : [];
+    }
     const { total, completed, dead, cancelled, removed } = countChildren(children);
     const value = { total, completed, dead, cancelled, removed };
     return [{ at: time, order: order + 1, wait, kind: 'children', value }];

@@ -210,12 +210,17 @@ class Group:
         return await self._queue._run_async(
             lambda queue: queue.group(self.name).dead_letters(limit))
 
-    def retry_failed(self) -> int:
-        """Appends the dead letters to their partitions for this group, and returns their number."""
-        return self._queue._run(lambda queue: queue.group(self.name).retry_failed())
+    def retry_failed(self, *, to: str | None = None) -> int:
+        """Appends the dead letters to their partitions for this group, and returns their number.
 
-    async def retry_failed_async(self) -> int:
-        return await self._queue._run_async(lambda queue: queue.group(self.name).retry_failed())
+        They stay, with a warning, if the group no longer exists.
+
+        to: Another group of the queue receives them instead, as after a rename.
+        """
+        return self._queue._run(lambda queue: queue.group(self.name).retry_failed(to))
+
+    async def retry_failed_async(self, *, to: str | None = None) -> int:
+        return await self._queue._run_async(lambda queue: queue.group(self.name).retry_failed(to))
 
     def clear_failed(self) -> int:
         """Deletes the group's dead letters, and returns their number."""

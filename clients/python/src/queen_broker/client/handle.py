@@ -101,10 +101,13 @@ class JobStatus:
     """Whether a hook is undoing the steps of a dead job, or has done so."""
     hook_state: JobState | None = None
     """The state of the failure hook's own job. A dead hook has not compensated."""
+    given_up_by: tuple[str | None, str | None] | None = None
+    """The queue and the id of the parent that has stopped this job and gone on, if known."""
 
 
 def to_status(job: Any) -> JobStatus:
     parent, counts, get = job.get("parent"), job.get("children"), job.get
+    stopper = get("givenUpBy")
     created, due, started, finished = (
         get(key) and parse_time(job[key])
         for key in ("createdAt", "runAt", "startedAt", "finishedAt"))
@@ -115,7 +118,7 @@ def to_status(job: Any) -> JobStatus:
                      compat.is_suspended(job), get("failedStep"),
                      counts and ChildCounts(*map(counts.get, ChildCounts._fields)),
                      get("jobId"), get("taskName"), get("hookRan", False), get("compensation"),
-                     get("hookState"))
+                     get("hookState"), stopper and (stopper["queue"], stopper["jobId"]))
 
 
 def _unread(listing: Any) -> list[UnreadMessage]:
@@ -202,7 +205,8 @@ class JobHandle(Generic[R]):
         forget: The steps that a dead job runs again, with new idempotency keys.
         children: Also retries the dead children of a dead job.
         restart: A dead job forgets all its steps, signals and messages.
-        force: A dead job keeps its steps, although a hook has undone them.
+        force: A dead job runs with its steps, although a hook has undone them, or its parent has
+            given it up.
         """
         return wait_for(self._retry(forget, children, restart, force))
 

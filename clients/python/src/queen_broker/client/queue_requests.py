@@ -199,8 +199,11 @@ class GroupRequests:
                            each["errorMessage"], each.get("errorType"),
                            parse_time(each["failedAt"])) for each in found[:limit]]
 
-    async def retry_failed(self) -> int:
-        return await self._queue._change_all("dlq/replay", "replayed", **self._filter, toGroup=True)
+    async def retry_failed(self, to: str | None) -> int:
+        if to is not None:
+            await self._queue._require("replayToGroup", "replaying to another group")
+        return await self._queue._change_all("dlq/replay", "replayed", **self._filter,
+                                             toGroup=True if to is None else to)
 
     async def clear_failed(self) -> int:
         return await self._queue._change_all("dlq/delete", "deleted", **self._filter)

@@ -254,8 +254,9 @@ class Job:
 
         Raises ChildFailedError if the child has ended in another way, such as a cancellation.
 
-        cancel_on_timeout: StepTimeoutError is raised only when the child has been cancelled and has
-            stopped. If it completes instead, its result is returned.
+        cancel_on_timeout: The child never runs once this job has gone on without it: after a
+            timeout, its error, a lost race or `forget`. It has stopped before the job continues. If
+            it completes instead, its result is returned, and its branch wins the race.
         """
         return blocking(self.invoke_async(name, call, timeout, cancel_on_timeout=cancel_on_timeout))
 
@@ -292,7 +293,8 @@ class Job:
     def race(self, name: str, branches: Mapping[str, Callable[[], object]]) -> Winner:
         """Returns the name and value of the first function to return, or raises the first error.
 
-        The others take no further message and start no further step.
+        The others take no further message and start no further step. A child that one of them has
+        invoked with `cancel_on_timeout` is stopped first; if it completes instead, its branch wins.
         """
         return blocking(self.race_async(name, branches))
 

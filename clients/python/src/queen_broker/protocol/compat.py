@@ -31,7 +31,9 @@ ALL_FEATURES: Features = frozenset([
     "limits",
     "liveWorkers",
     "notices",
+    "ownedChildren",
     "refunds",
+    "replayToGroup",
     "sagas",
     "slidingWindows",
     "stoppedChildren",
@@ -354,10 +356,16 @@ class StepDialect:
             return {"until": until.isoformat(timespec="milliseconds")}
         return self.timeout(max(until.timestamp() - time(), 0))
 
-    def join_timeout(self, length: Duration | None, cancels: bool) -> dict[str, Any]:
+    def owns_children(self, warn: Callable[[str], None]) -> bool:
+        if "ownedChildren" not in self._known and "stoppedChildren" in self._known:
+            warn(f"{TOO_OLD} to stop a child with cancel_on_timeout that has lost a race, or whose "
+                 "error its parent has caught")
+        return "ownedChildren" in self._known
+
+    def join_timeout(self, length: Duration | None, cancels: bool, owns: bool) -> dict[str, Any]:
         if cancels and "stoppedChildren" not in self._known:
             raise StepError(too_old_for("cancel_on_timeout"))
-        fields = {"cancelOnTimeout": True} if cancels else {}
+        fields = {key: True for key, on in [("cancelOnTimeout", cancels), ("owned", owns)] if on}
         if length is None:
             return fields
         if "sagas" not in self._known:

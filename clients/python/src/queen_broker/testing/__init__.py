@@ -262,7 +262,7 @@ class Recorder:
             return {"status": "retried"}
         notice._compensates |= compensates
         if compensates:
-            ended._undo()
+            ended._undo(None, True)
         is_late = any((each.queue, each.job_id) == (ended.queue, ended.job_id)
                       and (each.attempts or each.waits_for or each.state not in UNFINISHED)
                       for each in self._jobs[self._jobs.index(ended) + 1:])
@@ -280,6 +280,8 @@ class Recorder:
                     raise StepError(f"the job id {item['jobId']} is in use")
             job.children[chunk["name"]] = [
                 self._add(item, item.get("taskName"), None, job._depth + 1) for item in job._list]
+            if chunk.get("owned"):
+                job._steps.owned.add(chunk["name"])
             timeout = chunk.get("timeoutMs", MAX_WAIT * 1000)
             job._steps.add_wait({"name": chunk["name"], "join": True, "timeoutMs": timeout,
                                  "cancelOnTimeout": chunk.get("cancelOnTimeout")}, self._now)
@@ -331,6 +333,7 @@ class Recorder:
             self._holds.add((job.queue, job._group, delivery.partition))
         if status == "completed":
             job.state, job.result = "completed", json.loads(outcome.get("result", "null"))
+            job._stop_owned()
             for item in json.loads(f"[{outcome.get('emits', '')}]"):
                 self._add(item, None, None)
         elif job.state == "cancelled":
@@ -346,6 +349,7 @@ class Recorder:
             job._failure = json.loads(outcome.get("result", "null"))
             job.error = error or JobFailedError(outcome["error"])
             job.state = "dead" if status == "dlq" or delivery.last_attempt else "retrying"
+            job._is_undone |= job.state == "dead" and job._stopped_by is not None
             if job.state == "dead" and raise_errors and not delivery._is_invoked:
                 self._error = self._error or job.error
 
@@ -481,6 +485,7 @@ class _RecordedHandle(JobHandle[Any]):
             failed_step=job._steps.failed_step,
             children=count_children(job._all_children()) if job.children else None,
             job_id=job.job_id, task=job.task, compensation=job._compensation,
+            given_up_by=(parent.queue, parent.job_id) if (parent := job._given_up_by) else None,
             hook_state=job._notice.state if job._notice and job._notice.attempts else None,
             hook_ran=bool(job._notice and job._notice.state != "waiting")))
 

@@ -67,7 +67,11 @@ class RecordedJob:
         self._compensates = False
         """Of a notice: a hook that compensates has started."""
         self._is_undone = False
-        """Its own compensation, or an ancestor, has stopped it for good."""
+        """Its own compensation, or its parent, has stopped it."""
+        self._stopped_by: tuple[RecordedJob, str] | None = None
+        """That parent, and its step."""
+        self._is_compensated = False
+        """A hook has stopped it or an ancestor."""
         self._created_at = datetime.now(timezone.utc).isoformat()
         self._copies: dict[str, RecordedJob] = {}
         """What has become of the message in each named group."""
@@ -121,14 +125,41 @@ class RecordedJob:
 
     def _stop_step(self, name: str) -> None:
         for child in self.children[name]:
-            if child.state in UNFINISHED:
-                child._undo()
+            is_owned = name in self._steps.owned and child.state != "completed"
+            if is_owned or child.state in UNFINISHED:
+                child._undo((self, name), False)
 
-    def _undo(self) -> None:
+    def _stop_owned(self) -> None:
+        for name in self._steps.owned:
+            self._stop_step(name)
+
+    def _undo(self, by: tuple["RecordedJob", str] | None, compensates: bool) -> None:
         self._cancel()
-        self._is_undone = True
-        for child in self._all_children():
-            child._undo()
+        self._is_compensated = compensates or self._is_undone and self._is_compensated
+        self._is_undone, self._stopped_by = True, by or self._stopped_by
+        for name, children in self.children.items():
+            for child in children:
+                child._undo((self, name), self._is_compensated)
+
+    @property
+    def _given_up_by(self) -> "RecordedJob | None":
+        """The parent that has stopped it, unless that may yet use its result."""
+        if not (self._is_undone and self._stopped_by) or self.state == "completed":
+            return None
+        parent, name = self._stopped_by
+        steps = parent._steps
+        is_awaited = name in steps.pending and parent.state in (*UNFINISHED, "dead")
+        is_wanted = (
+            self in parent.children.get(name, ())
+            and not (parent._is_undone and (parent.state != "dead" or parent._is_stopped))
+            and (name not in steps.owned or is_awaited
+                 or parent.state == "dead" and name in steps.reopened()))
+        return None if is_wanted else parent
+
+    @property
+    def _is_stopped(self) -> bool:
+        """Whether only `force` or `restart` runs a dead job again."""
+        return bool(self._compensation or self._given_up_by)
 
     def _due_notice(self) -> "RecordedJob | None":
         if self.state in ("dead", "cancelled") and not self._notice:
@@ -147,6 +178,7 @@ class RecordedJob:
         was_running = self.state == "running"
         if self.state in UNFINISHED:
             self.state, self.waits_for = "cancelled", None
+            self._stop_owned()
         if was_running and self._delivery:
             cancel_running(self._delivery)
         for child in self._all_children() if self.state != "completed" else ():
@@ -157,7 +189,9 @@ class RecordedJob:
         if not (self.state == "dead" and self._is_undone):
             return None
         hook = self._notice.state if self._notice and self._notice._compensates else None
-        return "compensating" if hook in (*UNFINISHED, "dead") else "compensated"
+        if hook in (*UNFINISHED, "dead"):
+            return "compensating"
+        return "compensated" if hook or self._is_compensated and self._given_up_by else None
 
     def _revive(self, now: int, forget: Sequence[str] = (), children: bool = False,
                 restart: bool = False, force: bool = False) -> None:
@@ -165,26 +199,32 @@ class RecordedJob:
             if not force:
                 raise BrokerError("the job's failure hook has died before it could undo the steps "
                                   "(status 409)", 409, "conflict")
+        elif (parent := self._given_up_by) and not (restart or force):
+            raise BrokerError(f"the job was given up by its parent {parent.job_id}; retry it with "
+                              "force to run it anyway (status 409)", 409, "conflict")
         elif self._compensation == "compensating" or self._compensation and not (restart or force):
             raise BrokerError("a failure hook undoes the job's steps; once it has finished, retry "
                               "with restart or force (status 409)", 409, "conflict")
         if restart and self._notice and self._notice.state in ("running", "scheduled", "retrying"):
             raise BrokerError("restart the job once its hook has finished (status 409)", 409,
                               "conflict")
+        given_up = [(name, self.children[name]) for name in self._steps.owned
+                    if restart or name in forget]
         if restart:
             self._steps = StoredSteps(self._join, self._stop_step, self._steps.restarts + 1)
             self.children, self.progress = {}, None
         self._steps.repair(list(forget), now)
+        for name, [child] in given_up:
+            child._undo((self, name), False)
         self.state, self.failures, self._notice = "waiting", 0, None
-        for job in (self, *self._all_children()):
-            job._is_undone = bool(job._notice and job._notice._compensates)
+        self._is_undone = self._is_compensated = False
         for copy in self._copies.values():
             if copy.state == "dead":
                 copy._revive(now)
         for name in forget:
             self.children.pop(name, None)
         for child in self._all_children() if children else ():
-            if child.state == "dead" and not child._compensation:
+            if child.state == "dead" and not child._is_stopped:
                 child._revive(now)
 
 

@@ -28,6 +28,8 @@ class StoredSteps:
         self.signals: dict[str, Any] = {}
         self.failed_step: str | None = None
         self.suspension: list[str] = []
+        self.owned: set[str] = set()
+        """The joins that own their child."""
         self.restarts = restarts
         self._forgotten = Counter[str]()
         self._interrupted: set[str] = set()
@@ -45,7 +47,7 @@ class StoredSteps:
     def listing(self, now: int) -> Any:
         def names(kind: str) -> set[str]:
             return {name for name, each in self.entries.items()
-                    if each["kind"] == kind and not each.get("sleep")}
+                    if each["kind"] == kind and not (each.get("sleep") or each.get("stop"))}
 
         return {"steps": list(self.entries.values()), "signals": list(self.signals.values()),
                 "pending": self._remaining(list(self.pending), now), "children": [],
@@ -75,6 +77,8 @@ class StoredSteps:
         size = 0 if item["kind"] == "unstorable" else len(to_json(item["value"]).encode())
         if size + sum(each.get("bytes", 0) for each in self.entries.values()) > _MAX_BYTES:
             raise StepError(f"the steps of a job can hold at most {_MAX_BYTES} bytes")
+        if name in self.owned:
+            self._stop(name)
         return {"status": "saved", "seq": self._finish(item, bytes=size)["seq"]}
 
     def add_wait(self, wait: Any, now: int) -> None:
@@ -96,7 +100,8 @@ class StoredSteps:
                 if any(name in self.entries for name in names):  # the receive may have lost a race
                     break
                 del self._unread[fields.pop("id")]
-            if fields["kind"] == "timeout" and wait.get("cancelOnTimeout"):
+            if wait["name"] in self.owned or (
+                    fields["kind"] == "timeout" and wait.get("cancelOnTimeout")):
                 self._stop(wait["name"])
             self._finish(wait, **fields)
         return any(name in self.entries for name in names)
@@ -130,14 +135,24 @@ class StoredSteps:
         for name in forget:
             record = self.entries.pop(name, None) or self.pending.pop(name, None)
             self.signals.pop(record.get("signal", "") if record else name, None)
+        self.owned -= set(forget)
+        for name in self.reopened():
+            if self.entries.pop(name).get("join"):
+                self.add_wait({"name": name, "join": True}, now)
+
+    def reopened(self) -> list[str]:
+        """Returns the finished waits for which a dead job waits again when it is retried."""
+        names, created = [], -1
+        died_of_child = self.entries.get(self.failed_step or "", {}).get("join")
         for name, entry in reversed(list(self.entries.items())):
             if entry["kind"] in ("step", "unstorable", *FAILURES):
                 break
             has_killed = entry["kind"] == "timeout" and name == self.failed_step
-            if has_killed or entry["kind"] == "children":
-                del self.entries[name]
-                if entry.get("join"):
-                    self.add_wait({"name": name, "join": True}, now)
+            has_gone_on = name in self.owned and (not died_of_child or created > entry["ended"])
+            if has_killed or entry["kind"] == "children" and not has_gone_on:
+                names.append(name)
+            created = max(created, entry["event"] if entry.get("join") else -1)
+        return names
 
     def _require_room(self) -> None:
         if len(self.signals) + len(self._message_ids) >= _MAX_SIGNALS:
@@ -150,8 +165,13 @@ class StoredSteps:
             if used := taken.intersection(wait.get("signals", ())):
                 return {"status": "rejected", "name": wait["name"],
                         "error": f"another wait has taken the signal {min(used)}"}
+            if wait.get("stop") and wait["name"] not in self.pending:
+                return {"status": "rejected", "name": wait["name"],
+                        "error": "the step has no children"}
             if wait["name"] not in self.pending:
                 self.add_wait(wait, now)
+            elif wait.get("stop"):
+                self.pending[wait["name"]] |= {"deadline": now, "stop": True}
         if not self.finish_waits(names, now) and suspend:
             self.suspension = names
             return {"status": "suspended"}
@@ -184,7 +204,8 @@ class StoredSteps:
 
     def _finish(self, item: Any, **fields: Any) -> Any:
         self.pending.pop(item["name"], None)
-        entry = self.entries[item["name"]] = {**item, **fields, "seq": next(self._seq)}
+        entry = self.entries[item["name"]] = {**item, **fields, "seq": next(self._seq),
+                                              "ended": next(_events)}
         return entry
 
     def _taken(self) -> set[str]:

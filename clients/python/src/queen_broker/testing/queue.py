@@ -89,8 +89,8 @@ class RecordedQueue:
 
     async def retry_failed(self, task: str | None) -> int:
         groups = {name for job in self._select() for name in job._copies if task is None}
-        count = sum([await self.group(name).retry_failed() for name in groups])
-        dead = [job for job in self._select("dead", task) if not job._compensation]
+        count = sum([await self.group(name).retry_failed(None) for name in groups])
+        dead = [job for job in self._select("dead", task) if not job._is_stopped]
         for job in dead:
             job._revive(self._recorder._now)
         return count + len(dead)
@@ -132,8 +132,11 @@ class RecordedGroup:
                            job.last_error, job._error_type, parse_time(job._created_at))
                 for job in self._dead[::-1][:limit]]
 
-    async def retry_failed(self) -> int:
-        return self._move(self._dead, "waiting")
+    async def retry_failed(self, to: str | None) -> int:
+        if to is None:
+            return self._move(self._dead, "waiting")
+        self._move(self._dead, "completed")
+        return self._move([job._original._in_group(to) for job in self._dead], "waiting")
 
     async def clear_failed(self) -> int:
         return self._move(self._dead, "completed")

@@ -60,7 +60,8 @@ export interface WaitOptions {
 export interface JoinOptions extends WaitOptions {
   /**
    * The timeout cancels the unfinished children, and the wait rejects only when they have stopped. If they all complete
-   * instead, it resolves as usual.
+   * instead, it resolves as usual. The child of `invoke` also never runs once its parent has gone on without it in
+   * another way: after its error, a lost race or `forget`.
    */
   cancelOnTimeout?: boolean;
 }

@@ -67,6 +67,10 @@ export class Journal {
     return [...this.entries.values(), ...this.pending.values()];
   }
 
+  hasStored(name: string): boolean {
+    return this.entries.has(name) || this.pending.has(name);
+  }
+
   /** Returns the entry, with the value as every attempt gets it. */
   async save(step: Operation, value: unknown): Promise<Entry> {
     const { name } = step;

@@ -98,7 +98,7 @@ export class Replay {
     // A step may report its progress without end.
     const siblings = operation.sort === 'request' && operation.state === 'delivered' && operation.parent?.inner;
     if (siblings) operation.parent.inner = siblings.filter((each) => each !== operation);
-    this.operations.delete(operation);
+    this.#remove(operation);
     this.#moves++;
     if (this.operations.size > 0 || this.#phase !== 'open') this.schedule();
   }
@@ -121,9 +121,22 @@ export class Replay {
     if (state === 'queued') this.#queued--;
     if (state === 'ready') this.#ready.splice(this.#ready.indexOf(operation), 1);
     if (parent) parent.inner = parent.inner?.filter((each) => each !== operation);
-    this.operations.delete(operation);
+    this.#remove(operation);
     this.onWithdrawn?.(operation);
     this.schedule();
+  }
+
+  #remove(operation: Operation): void {
+    this.operations.delete(operation);
+    for (const notify of operation.onGone) notify();
+  }
+
+  /** Ends the attempt with a wait for a saved step, so the broker releases the job at once. */
+  runAgain(step: string, scope?: Scope): Promise<never> {
+    const wait = this.#job.dialect.suspension([{ name: step }]);
+    this.halt(new Suspended(`${this.#job.toString()} runs again after ${step}`), { status: 'postponed', wait });
+    const operation = this.open(step, 'wait', scope);
+    return this.block(operation).finally(() => this.close(operation));
   }
 
   /** Returns when the steps that a step's function has left behind have finished. */

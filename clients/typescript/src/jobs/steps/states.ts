@@ -58,6 +58,8 @@ const PAUSED: readonly State[] = ['queued', 'resting', 'waiting', 'postponed', '
 /** One side of `job.race`. */
 export class Branch {
   isWithdrawn = false;
+  /** A child that it owns has completed, and it has reached no wait since. */
+  hasCompletedChild = false;
 
   constructor(
     readonly name: string,
@@ -65,6 +67,10 @@ export class Branch {
     readonly isKnownLoser: boolean,
     readonly outer?: Branch,
   ) {}
+
+  get withOuter(): Branch[] {
+    return [this, ...(this.outer?.withOuter ?? [])];
+  }
 
   get hasLost(): boolean {
     return this.isWithdrawn || (this.outer?.hasLost ?? false);
@@ -99,6 +105,8 @@ export class Operation {
   timeoutError?: Error;
   /** The stored failures whose branch the handler had yet to follow when it reached this operation. */
   follows: readonly Failure[] = [];
+  /** Are called when it has ended or is withdrawn. */
+  readonly onGone: (() => void)[] = [];
   resolve!: (entry?: Entry) => void;
   reject!: (error: unknown) => void;
   #state: State = 'active';
@@ -115,6 +123,10 @@ export class Operation {
 
   get state(): State {
     return this.#state;
+  }
+
+  get branches(): Branch[] {
+    return this.branch?.withOuter ?? [];
   }
 
   /** Only the replay moves an operation out of these states. */

@@ -44,6 +44,7 @@ import { Branches, isSaved, type Failure } from './branches.js';
 import { readOutcomes, sendChildren, toError } from './children.js';
 import { Functions } from './functions.js';
 import { Journal } from './journal.js';
+import { OwnedChildren } from './owned.js';
 import { RaceGuesser } from './race-guessing.js';
 import { runRace } from './races.js';
 import { Replay } from './replay.js';
@@ -73,6 +74,7 @@ export class Steps {
   readonly #rules: Rules;
   readonly #log: Logger;
   readonly #journal: Journal;
+  readonly #owned: OwnedChildren;
   readonly #branches = new Branches((failure) => this.#journal.saveFailure(failure));
   readonly #reached = new Map<string, Operation>();
   #inHandler = false;
@@ -97,6 +99,7 @@ export class Steps {
     this.replay = new Replay(job, this.#rules, this.#branches, guesser);
     this.#journal = new Journal(job, handler, this.replay);
     this.functions = new Functions(job, this.replay, this.#journal, this.#branches);
+    this.#owned = new OwnedChildren(this.#journal, this.replay);
     if (job.interruption) this.interrupt();
   }
 
@@ -231,9 +234,10 @@ export class Steps {
   }
 
   async race(name: string, branches: RaceBranches): Promise<Winner> {
-    const winner = await runRace(this.functions, this.replay, name, branches, this.#journal.entries.get(name)?.value);
-    await this.step(name, () => winner.name);
-    return winner;
+    const { ending, late } = await runRace(this, this.#owned, name, branches, this.#journal.entries.get(name)?.value);
+    const winner = late ?? (await ending).name;
+    await this.step(name, () => winner);
+    return late === undefined ? ending : this.replay.runAgain(name, this.functions.scope);
   }
 
   async sleep(name: string, durationMs: number): Promise<void> {
@@ -252,7 +256,8 @@ export class Steps {
   }
 
   async invoke(name: string, call: Call, options?: Checked<JoinOptions>): Promise<unknown> {
-    const children = await this.children(name, [call?.invoked?.() ?? call], options);
+    const owns = options?.cancelOnTimeout && this.#job.dialect.ownsChildren(this.#log);
+    const children = await this.children(name, [call?.invoked?.() ?? call], options, owns);
     for await (const outcome of children.total === 1 ? children.outcomes() : []) {
       if (outcome.state === 'completed') return outcome.result ?? undefined; // as from a handle
       const error = toError(name, outcome, (saved) => this.#rebuild(saved));
@@ -262,11 +267,12 @@ export class Steps {
     throw new StepError(`${name} invokes one child now, but is saved as a list of children`);
   }
 
-  async children(name: string, calls: Calls, options?: Checked<JoinOptions>): Promise<Children> {
-    const { kind, value } = await this.#perform(name, 'list of children', async (operation, pending) => {
-      const entry = pending ? undefined : await this.#create(operation, calls, options);
+  async children(name: string, calls: Calls, options?: Checked<JoinOptions>, owns = false): Promise<Children> {
+    const produce = async (operation: Operation, pending?: Pending) => {
+      const entry = pending ? undefined : await this.#create(operation, calls, options, owns);
       return entry ?? this.#await(operation, { join: true, timeoutMs: MAX_WAIT_MS });
-    });
+    };
+    const { kind, value } = await this.#perform(name, 'list of children', produce, owns);
     if (kind === 'signal') throw new StepError(`step ${name} has received a signal instead of its children`);
     if (kind === 'timeout') {
       throw this.#endAt(name, new StepTimeoutError(`the children of step ${name} have not finished in time`));
@@ -277,15 +283,21 @@ export class Steps {
   }
 
   /** Stores the children, or else returns the operation's entry. */
-  async #create(operation: Operation, calls: Calls, options?: Checked<JoinOptions>): Promise<Entry | undefined> {
+  async #create(
+    operation: Operation,
+    calls: Calls,
+    options: Checked<JoinOptions> | undefined,
+    owns: boolean,
+  ): Promise<Entry | undefined> {
     const { name, parent } = operation;
     const { dialect } = this.#job;
     const timeout = checked(() => dialect.joinTimeout(options?.timeoutMs, options?.cancelOnTimeout));
     await this.#admitWait(operation);
+    if (owns) this.#owned.joins.add(operation);
     const list = [...(typeof calls === 'function' ? await this.functions.call(operation, calls) : calls)];
     if (list.length === 0 && !dialect.stores('join')) return this.#journal.save(operation, NO_CHILDREN);
     const asList = dialect.stores('join') && !this.#journal.lists.includes(name);
-    const head = dialect.head({ name, parent: parent?.name, ...timeout });
+    const head = dialect.head({ name, parent: parent?.name, ...timeout, owned: owns || undefined });
     const send = (...request: StepRequest) => this.#send(operation, ...request);
     if (list.length > 0 || asList) await sendChildren(send, head, list, asList, this.#job.resumePriority);
     return undefined;
@@ -338,10 +350,12 @@ export class Steps {
     name: string,
     sort: keyof typeof KINDS,
     produce: (operation: Operation, pending?: Pending) => Promise<Entry>,
+    owns = false,
   ): Promise<Entry> {
     const { replay } = this;
     const operation = this.#reach(name, sort);
     if (!operation) return new Promise(() => undefined);
+    if (owns && this.#journal.hasStored(name)) this.#owned.joins.add(operation);
     try {
       if (this.#job.hasSteps) await Promise.resolve(); // lets the handler reach this operation's siblings
       if (replay.halted || this.#job.interruption) await replay.block(operation);
@@ -364,6 +378,7 @@ export class Steps {
       // The failures that followed the same entry keep their order.
       const turn = replay.finish(operation, failure?.after === undefined ? seq : failure.after + seq / 1e6, !stored);
       if (turn) await turn;
+      if (owns) this.#owned.finish(operation, entry);
       this.#seen = Math.max(this.#seen, failure?.after ?? seq);
       if (!failure) return entry;
       const error = this.#rebuild(failure);
@@ -405,7 +420,9 @@ export class Steps {
     // A wait may have finished after the last attempt, but a saved step has not.
     if (sort !== 'step' || this.#journal.pending.has(name)) this.#journal.ahead.delete(name);
     if (sort === 'step' || sort === 'list of children') this.#endedAt = undefined;
-    if (sort !== 'step') this.#failureBeforeWait = this.#branches.last;
+    if (sort === 'step') return operation;
+    this.#failureBeforeWait = this.#branches.last;
+    for (const branch of operation.branches) branch.hasCompletedChild = false;
     return operation;
   }
 

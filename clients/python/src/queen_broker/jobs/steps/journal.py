@@ -81,7 +81,8 @@ class Journal:
     def may_finish(self, wait: Any) -> bool:
         """Whether a poll is likely to save the job a suspension."""
         return (wait["name"] in self.pending or wait.get("timeoutMs") == 0 or "until" in wait
-                or "topics" in wait or not self.signals.isdisjoint(wait.get("signals", ())))
+                or "topics" in wait or "stop" in wait
+                or not self.signals.isdisjoint(wait.get("signals", ())))
 
     def position(self, entry: Any) -> tuple[float, float]:
         """A failure is saved later than it is seen, so its value has its place in the order."""

@@ -1,7 +1,8 @@
 """Runs the branches of `Job.race`.
 
 A replay runs the losers too, as far as their steps are saved, because they may have changed the
-handler's variables.
+handler's variables. That is also how a branch wins after it was withdrawn: its name is saved, and
+the handler runs again.
 """
 import asyncio
 import inspect
@@ -10,7 +11,9 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from ...base.background import complete, running_loop
+from ...errors import Postpone, decisive
 from .lockstep import Lockstep
+from .owned import OwnedChildren
 from .replay import Line, Replay
 from .states import BRANCH, Attempt, Branch
 
@@ -31,12 +34,28 @@ class Race:
         self._branches = {
             name: Branch(attempt, step, replay.branch_in(step), saved not in (None, name))
             for name in functions}
+        self._is_saved = saved is not None
         self._outcome: Winner | BaseException | None = None
         self._decided = asyncio.Event()
 
-    async def run(self) -> Winner:
-        """Returns the first branch to end, or raises its error."""
+    async def run(self, owned: OwnedChildren) -> str | None:
+        """Returns when a branch has ended, and the children that the others own have stopped.
+
+        Returns the name of another branch if that must win, because its child has completed.
+        """
         await (self._run_tasks() if running_loop() else self._run_threads())
+        outcome = self._outcome
+        goes_on = isinstance(outcome, Winner) or (
+            isinstance(outcome, Exception) and not isinstance(decisive(outcome), Postpone))
+        if self._is_saved or not goes_on:
+            return None
+        await owned.stop_losers([each for each in self._branches.values() if each.is_withdrawn])
+        names = [name for name, each in self._branches.items() if each.has_completed_child]
+        has_won = any(not self._branches[name].is_withdrawn for name in names)
+        return names[0] if names and not has_won else None
+
+    def result(self) -> Winner:
+        """Returns the first branch to end, or raises its error."""
         if isinstance(self._outcome, Winner):
             return self._outcome
         raise self._outcome or asyncio.CancelledError

@@ -229,6 +229,20 @@ class Replay:
         await self._until(lambda: not any(
             step in each.ancestors() and each.state != "waiting" for each in self._alive()))
 
+    async def wait_for_function(self, operation: Operation) -> None:
+        """Returns when the function of an operation that has lost its race has ended."""
+        await self._until(lambda: operation.state != "running" or operation not in self.operations)
+
+    async def run_again(self, step: str) -> None:
+        """Ends the attempt with a wait for a saved step, so the broker releases the job at once."""
+        write = self._journal.dialect.suspension([{"name": step}], None, 0)
+        self._attempt.halt(Halt("suspended", suspension=(step, write)))
+        operation = self.open(step, "wait")
+        try:
+            await self.pause(operation, "blocked")
+        finally:
+            self.close(operation)
+
     async def abort(self) -> None:
         """Cancels the running steps. The job's ack must not overtake the save of another, and
         its retry must not run beside a step that has outlasted its own timeout."""

@@ -4,7 +4,7 @@ docs/internals/worker-contract.md has the diagrams. The TypeScript library has t
 """
 import asyncio
 import threading
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 from concurrent.futures import Future
 from contextvars import ContextVar
 from dataclasses import dataclass
@@ -137,6 +137,8 @@ class Branch:
     is_known_loser: bool
     """An earlier attempt has saved another winner."""
     is_withdrawn: bool = False
+    has_completed_child: bool = False
+    """A child that it owns has completed, and it has reached no wait since."""
 
     def with_outer(self) -> Iterator["Branch"]:
         yield self
@@ -191,14 +193,16 @@ class Operation:
         return (self.parent.timeout_error or self.parent.overrun) if self.parent else None
 
     @property
+    def branches(self) -> Iterable[Branch]:
+        return self.branch.with_outer() if self.branch else ()
+
+    @property
     def has_lost(self) -> bool:
-        return self.branch is not None and any(
-            each.is_withdrawn for each in self.branch.with_outer())
+        return self.branch is not None and any(each.is_withdrawn for each in self.branches)
 
     @property
     def will_lose(self) -> bool:
-        return self.branch is not None and any(
-            each.is_known_loser for each in self.branch.with_outer())
+        return self.branch is not None and any(each.is_known_loser for each in self.branches)
 
     def ancestors(self) -> Iterator["Operation"]:
         if self.parent:

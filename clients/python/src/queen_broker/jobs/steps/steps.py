@@ -35,6 +35,7 @@ from .branches import Branches
 from .failures import rebuild, to_failure
 from .functions import Detached, Functions
 from .journal import MAX_NAMES, Journal
+from .owned import OwnedChildren
 from .races import Race, Winner
 from .replay import Replay
 from .rules import Rules
@@ -60,6 +61,7 @@ class StepOptions(NamedTuple):
 class JoinTimeout(NamedTuple):
     length: Duration | None
     cancels: bool
+    owns: bool = False
 
 
 class Steps:
@@ -72,6 +74,7 @@ class Steps:
         self.replay = Replay(job, attempt, self.journal)
         self.functions = Functions(job, attempt, self.journal, self.replay)
         self.branches = Branches(job, self.journal, self._rules)
+        self._owned = OwnedChildren(job, attempt, self.journal, self.replay)
 
     def free_frames(self) -> None:
         """Follows the attempt. An asyncio task has its own reference to its error's traceback."""
@@ -109,6 +112,8 @@ class Steps:
     async def step(
         self, name: str, function: Callable[[], Any], options: StepOptions, returns: Any
     ) -> Any:
+        if self._owned.joins:
+            await self._owned.stop_cancelled()
         with self._operation(name, "step") as operation:
             if not operation.entry:
                 await self._run(operation, function, options)
@@ -118,6 +123,8 @@ class Steps:
 
     async def wait(self, name: str, signals: list[str], until: Any, is_sleep: bool) -> Any:
         """Returns the entry. `until` is a datetime or a duration."""
+        if self._owned.joins:
+            await self._owned.stop_cancelled()
         with self._operation(name, "wait") as operation:
             await self._wait(operation, signals, until, {"sleep": True} if is_sleep else {})
             return await self._result(operation, None if is_sleep else (
@@ -125,6 +132,8 @@ class Steps:
 
     async def receive(self, name: str, topics: list[str], timeout: Duration) -> Any:
         """Returns the entry."""
+        if self._owned.joins:
+            await self._owned.stop_cancelled()
         with self._operation(name, "receive") as operation:
             if guesser := self.replay.guesser:
                 guesser.add(operation, topics)
@@ -139,13 +148,19 @@ class Steps:
         saved = self.journal.unreached.get(name, {}).get("value")
         if saved not in (None, *branches):
             raise StepError(f"the race {name} no longer has its saved winner {saved}")
-        winner = await Race(self.replay, self._attempt, branches, saved).run()
+        race = Race(self.replay, self._attempt, branches, saved)
+        if late := await race.run(self._owned):
+            await self.step(name, lambda: late, StepOptions(), None)
+            await self.replay.run_again(name)
+        winner = race.result()
         await self.step(name, lambda: winner.name, StepOptions(), None)
         return winner
 
     async def invoke(self, name: str, call: Call[Any], timeout: JoinTimeout) -> Any:
         if isinstance(call, Call):  # or else `children` rejects it
             call = replace(call, is_invoked=True)
+        if timeout.cancels and self.journal.dialect.owns_children(self._attempt.handler.warn):
+            timeout = timeout._replace(owns=True)
         outcomes, _ = await (await self.children(name, [call], timeout))._page(-1)
         if len(outcomes) != 1:
             raise StepError(f"{name} invokes one child now, but is saved as a fan-out")
@@ -156,8 +171,13 @@ class Steps:
         return call.decode(outcomes[0].result)
 
     async def children(self, name: str, calls: Any, timeout: JoinTimeout) -> children.Children:
+        if self._owned.joins:
+            await self._owned.stop_cancelled()
         with self._operation(name, "fan-out") as operation:
-            if not operation.entry and name not in self.journal.pending:
+            is_stored = operation.entry or name in self.journal.pending
+            if is_stored and timeout.owns:
+                self._owned.joins[name] = operation
+            if not is_stored:
                 await self._create(operation, calls, timeout)
             elif not operation.entry:
                 await self._start_wait(operation)
@@ -264,6 +284,8 @@ class Steps:
             parent.inner.append(operation)
         if entry and entry["kind"] == "abandoned":
             operation.due = monotonic() + entry["value"]["elapsedMs"] / 1000 + _MARGIN
+        for branch in operation.branches if sort != "step" else ():
+            branch.has_completed_child = False
         if sort in ("step", "fan-out") and not self._attempt.ended:
             branches.ended_at = None
         return operation
@@ -281,7 +303,8 @@ class Steps:
         if self._job.interruption:
             self.branches.ended_at = operation.name
             self._attempt.enter("closed")
-        is_wait = operation.sort in ("wait", "receive") or operation.wait
+        is_wait = (operation.sort in ("wait", "receive") or operation.wait
+                   or operation.name in self._owned.joins)
         has_lost_race = is_wait and self.replay.reacting_to
         if operation.has_lost or self.replay.must_stop(operation):
             operation.stop()
@@ -457,6 +480,8 @@ class Steps:
                                          self._attempt.handler.resume_priority)
 
         await self._start_wait(operation)
+        if timeout.owns:
+            self._owned.joins[operation.name] = operation
         started_at = monotonic()
         count = await self.functions.call(operation, create)
         if error := operation.error:
@@ -501,6 +526,8 @@ class Steps:
             await replay.despite_timers(operation, replay.finish, operation)
         else:
             await replay.finish(operation)
+        if operation.name in self._owned.joins:
+            self._owned.finish(operation, entry)
         if entry["kind"] == "failure":
             operation.error = operation.error or rebuild(entry["value"])
             self.branches.failed.append(operation)
