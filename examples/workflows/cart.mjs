@@ -18,3 +18,5 @@ export const cart = app.workflow('cart', { queue: 'workflows' }, async ({ custom
   await job.step('charge', () => payments.create(items.join(', '), job.idempotencyKey('charge')));
   return items;
 });
+
+cart.onFailure((job) => payments.undo(job.idempotencyKey('charge')), { compensates: true });

@@ -3,7 +3,7 @@ from itertools import count
 
 from services import app, mail, payments
 
-from queen_broker import StepTimeoutError, current_job
+from queen_broker import FailedJob, StepTimeoutError, current_job
 
 
 @app.workflow(queue="workflows")
@@ -21,3 +21,8 @@ def cart(customer: str) -> list[str]:
         items = [*items, item] if topic == "add" else [each for each in items if each != item]
     job.step("charge", lambda: payments.create(", ".join(items), job.idempotency_key("charge")))
     return items
+
+
+@cart.on_failure(compensates=True)
+def undo_cart(job: FailedJob) -> None:
+    payments.undo(job.idempotency_key("charge"))

@@ -1,18 +1,24 @@
 """Pays by card, or else from a wallet, and never with both."""
-from services import CardDeclined, app, charge_card, payments
+from services import CardDeclined, app, charge_card_async, charge_wallet, payments
 
-from queen_broker import StepOverrunError, current_job
+from queen_broker import FailedJob, StepOverrunError, current_job
 
 
 @app.workflow(queue="workflows")
-async def checkout(card: str) -> None:
+async def checkout(customer: str) -> None:
     job = current_job()
     key = job.idempotency_key("card")
     try:
-        await job.step_async("card", lambda: charge_card(card, key), timeout="1s")
+        await job.step_async("card", lambda: charge_card_async(customer, key), timeout="1s")
         return
     except CardDeclined:
         pass
     except StepOverrunError:  # the card may have been charged, or may yet be
         await job.step_async("undo card", lambda: payments.undo(key))
-    await job.step_async("wallet", lambda: payments.create("wallet", job.idempotency_key("wallet")))
+    await job.step_async("wallet", lambda: charge_wallet(customer, job.idempotency_key("wallet")))
+
+
+@checkout.on_failure(compensates=True)
+def undo_checkout(job: FailedJob) -> None:
+    payments.undo(job.idempotency_key("card"))
+    payments.undo(job.idempotency_key("wallet"))

@@ -1,4 +1,6 @@
 // The App, and stand-ins for other services. They print their effects.
+import { once } from 'node:events';
+import { setTimeout } from 'node:timers/promises';
 import { App, PermanentError } from 'queen-broker';
 
 export const app = new App({ name: 'workflows', strict: true, guessRaces: false });
@@ -8,6 +10,7 @@ function ledger(name) {
   const entries = new Map();
   return {
     create(entry, key) {
+      if (entries.get(key) === null) throw new PermanentError(`the ${name} has been undone`);
       if (entries.has(key)) return;
       entries.set(key, entry);
       console.log(`${name}: ${entry}`);
@@ -26,17 +29,23 @@ export const shipments = ledger('shipment');
 
 export class CardDeclined extends Error {}
 
-/** The card "slow" is charged late, even if its caller has given up. */
-export function chargeCard(card, key, signal) {
-  return new Promise((resolve, reject) => {
-    if (card === 'expired') throw new CardDeclined();
-    const provider = () => {
-      resolve(payments.create('card', key));
-      console.log('the provider has answered');
-    };
-    setTimeout(provider, card === 'slow' ? 2000 : 0);
-    signal.addEventListener('abort', () => reject(signal.reason));
-  });
+/**
+ * The card of the customer "expired" is declined, and the bank of "offline" does not answer. The customer "slow" is
+ * charged late, even if the caller has given up.
+ */
+export async function chargeCard(customer, key, signal) {
+  if (customer === 'expired') throw new CardDeclined();
+  if (customer === 'offline') throw new Error('the bank does not answer');
+  if (customer !== 'slow') return payments.create('card', key);
+  const provider = setTimeout(2000)
+    .then(() => payments.create('card', key))
+    .finally(() => console.log('the provider has answered'));
+  await Promise.race([provider, once(signal, 'abort')]);
+  signal.throwIfAborted();
+}
+
+export function chargeWallet(customer, key) {
+  payments.create('wallet', key);
 }
 
 export function ship(item, address, key) {

@@ -1,5 +1,6 @@
 """The App, and stand-ins for other services. They print their effects."""
 import asyncio
+from contextlib import suppress
 
 from queen_broker import App, PermanentError
 
@@ -14,6 +15,8 @@ class Ledger:
         self._entries: dict[str, str | None] = {}
 
     def create(self, entry: str, key: str) -> None:
+        if self._entries.get(key, entry) is None:
+            raise PermanentError(f"the {self._name} has been undone")
         if key not in self._entries:
             self._entries[key] = entry
             print(f"{self._name}: {entry}", flush=True)
@@ -32,16 +35,31 @@ class CardDeclined(Exception):
     pass
 
 
-async def charge_card(card: str, key: str) -> None:
-    """The card "slow" is charged late, even if its caller has given up."""
+def charge_card(customer: str, key: str) -> None:
+    """The card of the customer "expired" is declined, and the bank of "offline" does not answer."""
+    if customer == "expired":
+        raise CardDeclined
+    if customer == "offline":
+        raise ConnectionError("the bank does not answer")
+    payments.create("card", key)
+
+
+async def charge_card_async(customer: str, key: str) -> None:
+    """The customer "slow" is charged late, even if the caller has given up."""
     async def provider() -> None:
-        await asyncio.sleep(2 if card == "slow" else 0)
-        payments.create("card", key)
+        await asyncio.sleep(2)
+        with suppress(PermanentError):
+            charge_card(customer, key)
         print("the provider has answered", flush=True)
 
-    if card == "expired":
-        raise CardDeclined
-    await asyncio.shield(provider())
+    if customer == "slow":
+        await asyncio.shield(provider())
+    else:
+        charge_card(customer, key)
+
+
+def charge_wallet(customer: str, key: str) -> None:
+    payments.create("wallet", key)
 
 
 def ship(item: str, address: str, key: str) -> None:

@@ -3,6 +3,7 @@ import './agent.mjs';
 import './approval.mjs';
 import './cart.mjs';
 import './checkout.mjs';
+import './purchase.mjs';
 import './saga.mjs';
 import './subscription.mjs';
 import { app } from './services.mjs';

@@ -70,21 +70,28 @@ class Examples(unittest.TestCase):
         self.assert_effects(*PAID, *UNDONE, *PAID, *UNDONE)
 
     def test_the_manual_shows_these_programs(self) -> None:
-        for name in ("saga", "checkout"):
+        for name in ("saga", "checkout", "purchase"):
             source = (EXAMPLES / f"{name}.{'py' if LANGUAGE == 'python' else 'mjs'}").read_text()
             self.assertIn(source[source.index("app.workflow"):],
                           (ROOT / "docs/workers/sagas.md").read_text())
 
     def test_the_wallet_pays_for_a_declined_card(self) -> None:
-        self.start("checkout", card="expired")
+        self.start("checkout", customer="expired")
         self.assert_effects("payment: wallet")
 
     def test_a_provider_that_answers_late_causes_no_second_payment(self) -> None:
-        self.start("checkout", card="slow")
+        self.start("checkout", customer="slow")
         self.await_status(state="completed")
         effects = eventually(lambda: "answered" in (text := Path(self.output.name).read_text())
                              and text)
         self.assertEqual(effects.count("payment:") - effects.count("payment undone:"), 1)
+
+    def test_a_customer_whose_bank_is_offline_can_choose_the_wallet(self) -> None:
+        self.start("purchase", customer="offline")
+        self.await_status(suspended=True)
+        self.post("signals/use%20wallet")
+        self.await_status(state="completed")
+        self.assert_effects("payment: wallet")
 
     def test_a_subscription_renews_until_it_is_cancelled(self) -> None:
         self.start("subscription", customer="c")

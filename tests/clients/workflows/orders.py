@@ -1,23 +1,28 @@
 """Random orders pay through children, at a provider that may answer late.
 
-An order has paid once if it has completed, and otherwise not at all, unless its hook is dead. With
-QUEEN_WORKFLOW_API=0.3.0, the libraries of that release run what they can express, and fail.
+An order has paid once if it has completed, and otherwise not at all, unless its hook is dead. That
+still holds after repairs, a seek and bulk retries. With QUEEN_WORKFLOW_API=0.3.0 or 0.4.0, the
+libraries of that release run what they can express, and fail.
 """
 import os
 from random import Random
+from urllib.parse import quote
 
 from support.flows import FINISHED, Flow, FlowScenario
 from support.programs import (
-    DAY, attempt, bug, children, first, invoke, nap, race, receive, sleep, step,
+    DAY, attempt, bug, children, first, invoke, nap, race, receive, sleep, step, wait,
 )
 from support.scenario import slow
 
 RELEASED = os.environ.get("QUEEN_WORKFLOW_API")
+LACKS_RACES = RELEASED == "0.3.0"
+FATES = ("completes", "cancelled", "dies", "falls back", "times out", "is declined", "loses a race",
+         "is forgotten")
 Program = list[dict[str, object]]
 
 
 def any_of(name: str, one: Program, other: Program) -> Program:
-    return [race(one, other) if RELEASED else first(name, one=one, other=other)]
+    return [race(one, other) if LACKS_RACES else first(name, one=one, other=other)]
 
 
 class Order:
@@ -25,9 +30,12 @@ class Order:
 
     def __init__(self, seed: int) -> None:
         self.seed, self._random = seed, Random(seed)
-        self.fate = ("completes", "cancelled", "dies", "falls back", "times out")[seed % 5]
+        self.fate = FATES[seed % len(FATES)]
         self.hook = self._random.choice(["works", "works", "dies", "is mended"])
         self.is_late = self.fate != "completes" or self._random.random() < 0.5
+        self.is_declined = self.fate in ("is declined", "is forgotten")
+        if self.fate == "is forgotten":
+            self.hook = "works"
         ending = bug("dies", fatal=True) if self.fate == "dies" else step("ship")
         self.program = [*self._lost_receive(), nap(), attempt([receive("vote", "vote", 0)]),
                         *self._payment(), ending]
@@ -39,29 +47,34 @@ class Order:
         return any_of("start", loser, [step("reserve")])
 
     def _payment(self) -> Program:
-        program = [step("charge", "deaf" if self.is_late else "value")]
+        outcome = "permanent" if self.is_declined else "deaf" if self.is_late else "value"
+        program = [step("charge", outcome)]
         for depth in range(self._random.randrange(3)):
             name, call = f"level {depth}", {"task": "child", "program": program, "shares": True}
-            program = self._random.choice([[invoke(name, **call)], [children(name, 1, **call)],
+            program = self._random.choice([[invoke(name, **call)],
+                                           [children(name, 1, strict=self.is_declined, **call)],
                                            any_of(name, program, [sleep(f"{name} ends", DAY)])])
-        if self.fate not in ("falls back", "times out"):
+        if self.fate in ("completes", "cancelled", "dies"):
             return program
-        cancels = {"cancelOnTimeout": True} if self.fate == "falls back" and not RELEASED else {}
-        pay = invoke("pay", task="child", program=program, shares=True,
-                     options={"timeoutMs": 1500, **cancels})
+        options = {"timeoutMs": 1500 if self.fate in ("falls back", "times out") else DAY}
+        if self.fate != "times out" and not LACKS_RACES:
+            options["cancelOnTimeout"] = True
+        pay = invoke("pay", task="child", program=program, shares=True, options=options)
         fallback = [step("undo"), step("wallet")]
-        return [attempt([pay], fallback) if self.fate == "falls back" else pay]
+        if self.fate == "loses a race":  # a workflow that is cancelled in a step never completes
+            return [*any_of("method", [pay], [wait("use wallet")]), *fallback]
+        return [attempt([pay], fallback) if self.fate in ("falls back", "is declined") else pay]
 
     def balance(self) -> int:
         """The provider applies a charge when it answers, and ignores an undo that comes earlier."""
-        charged = set()
+        charges = 0
         for each in self.flow.app.events.of(self.flow.id):
-            ended = each["name"] if each["event"] == "left" else None
+            ended = each["event"] == "left" and each["outcome"] != "permanent" and each["name"]
             if ended in ("charge", "wallet"):
-                charged.add(each["name"])
+                charges += 1
             elif ended == "undo" or each["event"] == "compensated":
-                charged.clear()
-        return len(charged)
+                charges = 0
+        return charges
 
     def has_settled(self) -> bool:
         job = self.flow.app.broker.job(self.flow.queue, self.flow.id)
@@ -72,7 +85,7 @@ class Orders(FlowScenario):
     def check(self, seeds: range) -> None:
         app, orders = self.own_app(), list(map(Order, seeds))
         app.add_saga()
-        app.settings["appOptions"] = {} if RELEASED else {"guessRaces": False}
+        app.settings["appOptions"] = {} if LACKS_RACES else {"guessRaces": False}
         app.work(released=RELEASED, concurrency=2 * len(orders))
         for order, flow in zip(orders, app.submit_all([each.program for each in orders])):
             order.flow = flow
@@ -88,7 +101,13 @@ class Orders(FlowScenario):
         for order in orders:
             if order.hook == "is mended":
                 order.flow.open("hook mended")
+            if order.fate == "is forgotten":
+                order.flow.call("retry", force=True, forget=["pay"])
         app.replay_dead_letters("$failures")
+        app.replay_dead_letters()
+        self.settle(orders)
+        app.seek_to_start()
+        self.settle(orders)
         app.replay_dead_letters()
         self.settle(orders)
         for order in orders:
@@ -113,6 +132,16 @@ class Orders(FlowScenario):
         for order in orders:
             if order.fate == "times out":
                 order.flow.error()
+            elif order.fate == "loses a race":
+                self.lose_race(order.flow)
+
+    def lose_race(self, flow: Flow) -> None:
+        """The provider answers once the child has been asked to stop, or the wallet has paid."""
+        flow.wait("ran", name="charge")
+        flow.signal("use wallet")
+        job = f"jobs/{quote(flow.queue, safe='')}/{flow.id}/children?name=pay"
+        self.app.until(lambda: flow.find("left", name="wallet")
+                       or self.app.broker.call(job)["children"][0]["state"] == "cancelled")
 
     def settle(self, orders: list[Order]) -> None:
         for order in orders:
@@ -121,8 +150,10 @@ class Orders(FlowScenario):
 
     def verify(self, order: Order) -> None:
         status = order.flow.status()
-        self.assertEqual(status["state"] == "completed", order.fate in ("completes", "falls back"))
-        self.assertLessEqual(order.flow.effects().count("charge"), 1)
+        self.assertEqual(status["state"] == "completed",
+                         order.fate not in ("cancelled", "dies", "times out"))
+        self.assertLessEqual(order.flow.effects().count("charge"),
+                             2 if order.fate == "is forgotten" else 1)
         if status["state"] == "completed" or order.hook != "dies":
             self.assertEqual(order.balance(), int(status["state"] == "completed"))
         else:
@@ -131,8 +162,8 @@ class Orders(FlowScenario):
         self.assertEqual(order.flow.find("saw", name="vote", error="StepTimeoutError"), [])
 
     def test_an_order_pays_once_or_is_refunded(self) -> None:
-        self.check(range(15))
+        self.check(range(24))
 
     @slow
     def test_many_more(self) -> None:
-        self.check(range(100, 200))
+        self.check(range(100, 260))
