@@ -155,6 +155,17 @@ class Differences(Declared):
             self.keep_declaring(older)
             self.resolve('ordering is "partition" (declared by other code) instead of "none"', older)
 
+    def test_a_new_limit_after_a_rollback_leaves_encryption_on(self) -> None:
+        for owner in "renamed", "shop":
+            self.setUp()
+            self.declare({"encryptionEnabled": False})
+            self.declare({"encryptionEnabled": True})
+            self.keep_declaring({"encryptionEnabled": False})
+            self.keep_declaring(options := {"encryptionEnabled": False, "maxRunning": 5}, owner)
+            self.assert_options(encryptionEnabled=True, maxRunning=5)
+        self.resolve("encryptionEnabled stays on", options)
+        self.assert_options(encryptionEnabled=False)
+
     def test_defaults_that_came_too_late(self) -> None:
         for use in lambda: self.replace(ordering="none"), lambda: self.queue.start(None):
             self.setUp()
@@ -181,6 +192,71 @@ class Differences(Declared):
         self.assertEqual(list(self.problems()), ["differs"])
         self.stop(worker)
         self.assertEqual(self.problems(), {})
+
+
+class Warnings(Declared):
+    def restore(self, text: str) -> None:
+        """Runs the command in the only warning."""
+        [warning] = self.warnings
+        self.assertIn(text, warning)
+        result = broker.ctl(*shlex.split(warning.split("`")[-2])[1:])
+        self.assertEqual(result.returncode, 0, result.stderr)
+
+    def test_an_operators_value_outlasts_a_new_version_with_a_value_that_was_seen_before(self) -> None:
+        self.declare({"maxRunning": 20})
+        self.declare({"maxRunning": 200})
+        self.queue.configure(maxRunning=1)
+        self.keep_declaring({"maxRunning": 20})
+        self.declare({"maxRunning": 200, "leaseTime": 45})
+        self.assert_options(maxRunning=1, leaseTime=45)
+        self.assertEqual(self.warnings, [])
+
+    def test_the_end_of_an_operators_value_or_of_encryption(self) -> None:
+        for declare in self.declare, self.declare_once:
+            for before, merged, after, text in [
+                    ({"maxRunning": 20}, {"maxRunning": 1}, {"maxRunning": 200}, "maxRunning was 1 and is now 200"),
+                    ({"maxRunning": 20}, {"maxRunning": 1}, {"maxRunning": 1}, "maxRunning is still 1"),
+                    ({"encryptionEnabled": True}, {}, {"encryptionEnabled": False}, "switched encryption off"),
+                    ({}, {"encryptionEnabled": True}, {"encryptionEnabled": False}, "switched encryption off")]:
+                self.setUp()
+                declare(before)
+                self.assertEqual(self.warnings, [])
+                self.queue.configure(**merged)
+                declare(after)
+                self.restore(text)
+                declare(after)
+                self.assert_options(**before | merged)
+                self.assertEqual(self.warnings, [])
+
+    def test_a_producer_that_brings_a_deleted_queue_back_without_encryption(self) -> None:
+        self.declare_once(None, encryptionEnabled=True)
+        broker.native("DELETE", self.queue.path)
+        self.declare_once(None)
+        self.restore("switched encryption off")
+        self.assert_options(encryptionEnabled=True)
+
+    def test_the_defaults_that_the_first_worker_gives_to_a_configured_queue(self) -> None:
+        defaults = DEFAULTS | {"retentionEnabled": True}
+        self.queue.configure(ordering="none", maxRunning=5)
+        self.declare({"retryLimit": 4}, defaults=defaults)
+        self.restore("leaseTime was 300 and is now 30, retentionEnabled was false and is now true, "
+                     "retryDelay was not set and is now 5000; ")
+        self.declare({"retryLimit": 4}, defaults=defaults)
+        self.assert_options(leaseTime=300, retentionEnabled=False, retryDelay=0, retryLimit=4, maxRunning=5)
+        self.assertEqual((self.warnings, self.detail), ([], ""))
+
+    def test_a_schedule_that_is_older_than_the_encryption_unless_its_worker_sets_it_again(self) -> None:
+        self.declare({})
+        self.schedule("@yearly")
+        self.timer["timerKey"] = "task:digest:7"
+        self.set_timer("@yearly")
+        self.declare({})
+        self.assertEqual(self.warnings, [])
+        self.declare({"encryptionEnabled": True})
+        self.assertRegex(str(self.warnings), "task:digest:7 .* readable")
+        self.set_timer("@yearly")
+        self.declare({"encryptionEnabled": True})
+        self.assertEqual(self.warnings, [])
 
 
 class Owners(Declared):

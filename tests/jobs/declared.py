@@ -23,10 +23,11 @@ class Declared(Case):
         self.timer = {"queue": self.queue.name, "timerKey": "schedule:bill"}
 
     def declare(self, options: Json | None, owner: str | None = "shop", role: str = "admin", **fields: object) -> str:
-        """Without the field `worker`, as a worker of 0.3.0. Keeps the response's `detail`."""
+        """Without the field `worker`, as a worker of 0.3.0. Keeps the response's `detail` and `warnings`."""
         response = self.broker.using(role).post("/declarations", queue=self.queue.name, owner=owner, options=options,
                                                 **{"defaults": DEFAULTS, **fields})
         self.detail = response.get("detail", "")
+        self.warnings = response.get("warnings", [])
         return response["status"]
 
     def stop(self, worker: str) -> None:
@@ -42,8 +43,8 @@ class Declared(Case):
 
     def declare_once(self, options: Json | None, **defaults: object) -> None:
         """As a worker of 0.2.0, or without options as a producer."""
-        self.broker.post("/configure", queue=self.queue.name, mode="declare", defaults=DEFAULTS | defaults,
-                         options=options)
+        self.warnings = self.broker.post("/configure", queue=self.queue.name, mode="declare",
+                                         defaults=DEFAULTS | defaults, options=options).get("warnings", [])
 
     def replace(self, **options: object) -> Json:
         return self.broker.post("/configure", queue=self.queue.name, options=options)

@@ -27,6 +27,8 @@ class Model:
         self.silence: dict[Worker, int] = {}  # of each live worker
         self.current = self.newest = -1
         self.declared: Json = {}
+        self.seen: set[tuple[str, object]] = set()  # the values of the versions that have applied
+        self.ended: set[str] = set()  # the options whose protection the last declaration has ended
         self.overrides: Json = {}
         self.encrypted = False  # below the operator's value
         self.events: Counter[str] = Counter()
@@ -37,24 +39,29 @@ class Model:
 
     def declare(self, worker: Worker) -> bool:
         """Returns whether the worker's version applies."""
-        self.silence[worker] = 0
+        self.silence[worker], self.ended = 0, set()
         if worker.version < max(each.version for each in self.silence):
             self.events["an older version waits"] += 1
             return False
-        options, is_new = self.versions[worker.version] or {}, worker.version > self.newest
+        options, was_encrypted = self.versions[worker.version] or {}, self.options()[ENCRYPTION]
+        new = {name for name, _ in options.items() - self.seen}
+        cause = "a new version with an old value" if worker.version > self.newest else "a rollback"
         for name, _ in options.items() - self.declared.items():
             if name in self.overrides:
-                self.events["an override ends" if is_new else "an override lasts"] += 1
-            if is_new:
-                self.overrides.pop(name, None)
-        if ENCRYPTION in options and (options[ENCRYPTION] or is_new or not self.options()[ENCRYPTION]):
+                self.events["an override ends" if name in new else f"{cause} keeps an override"] += 1
+        self.ended = new & self.overrides.keys()
+        self.overrides = {name: value for name, value in self.overrides.items() if name not in new}
+        if ENCRYPTION in options and (options[ENCRYPTION] or ENCRYPTION in new or not self.options()[ENCRYPTION]):
             self.events[f"encryption goes to {options[ENCRYPTION]}"] += self.encrypted != options[ENCRYPTION]
             self.encrypted = options[ENCRYPTION]
         else:
-            self.events["a rollback keeps encryption"] += self.encrypted and ENCRYPTION in options
+            self.events[f"{cause} keeps encryption"] += self.encrypted and ENCRYPTION in options
             self.events["an omission keeps encryption"] += self.encrypted and ENCRYPTION not in options
         self.events["a rollback"] += worker.version < self.current
         self.current, self.newest, self.declared = worker.version, max(self.newest, worker.version), options
+        self.seen |= options.items()
+        if was_encrypted and not self.options()[ENCRYPTION]:
+            self.ended.add(ENCRYPTION)
         return True
 
     def options(self) -> Json:
@@ -73,7 +80,7 @@ class RandomDeploys(Declared):
                     self.choose.choice([self.start, self.drain, self.stop_one, self.stop_one, self.kill, self.minute,
                                         self.minute, self.minute, self.outage, self.configure])()
                 events += self.model.events
-        self.assertEqual(len(events), 8, events)
+        self.assertEqual(len(events), 10, events)
 
     def repeat(self, worker: Worker) -> None:
         options, applies = self.model.versions[worker.version], self.model.declare(worker)
@@ -81,6 +88,8 @@ class RandomDeploys(Declared):
             self.declare_once({"maxRunning": 77, "rate": "1/s"})
             self.set_timer("@yearly")
         self.assertEqual(self.declare(options, worker=worker.id) != "waiting", applies)
+        self.assertEqual({name for name in VALUES if f" {name}=" in str(self.warnings)}, self.model.ended,
+                         self.warnings)
         self.schedule(f"{worker.version} 0 29 2 *", worker.id)
         self.check()
         for name, value in (options or {}).items():

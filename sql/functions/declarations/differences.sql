@@ -5,6 +5,7 @@ CREATE OR REPLACE FUNCTION queen._version_status(v queen.declared_versions, p_op
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_kept   text[] := queen._differing_options(p_options, (queen._declaration(v.tenant_id, v.queue)).options);
+    v_others text[] := nullif(array_remove(v_kept, 'encryptionEnabled'), '{}');
     v_rivals text;
 BEGIN
     SELECT string_agg(format('it declares %s as %s, and %s as %s', o.option, left((p_options -> o.option)::text, 80),
@@ -13,8 +14,10 @@ BEGIN
     INTO v_rivals FROM queen._owned_options(v.tenant_id, v.queue) o WHERE o.value <> p_options -> o.option;
     RETURN CASE
         WHEN v_rivals IS NOT NULL THEN jsonb_build_object('status', 'conflict', 'detail', v_rivals)
-        WHEN v_kept <> '{}' THEN jsonb_build_object('status', 'partial', 'detail', format(
-            'only a new version or an operator changes %s', array_to_string(v_kept, ', ')))
+        WHEN v_kept <> '{}' THEN jsonb_build_object('status', 'partial', 'detail', concat_ws('; ',
+            'only a new version or an operator changes ' || array_to_string(v_others, ', '),
+            CASE WHEN 'encryptionEnabled' = ANY (v_kept)
+                 THEN 'encryptionEnabled stays on, because false was declared before and may be a rollback' END))
         ELSE '{"status": "current"}' END;
 END $$;
 

@@ -32,8 +32,18 @@ $$;
 CREATE OR REPLACE FUNCTION queen._is_rollback(v queen.declared_versions) RETURNS boolean
 LANGUAGE sql STABLE AS $$ SELECT EXISTS (SELECT FROM queen._versions_like(v) o WHERE o.accepted AND o.rank > v.rank) $$;
 
+-- Those of v's options whose value no version of the queue has had while it was current, in whichever application.
+-- Any other value may have come back with a rollback, also if something else in the version is new.
+CREATE OR REPLACE FUNCTION queen._new_values(v queen.declared_versions, p_options jsonb) RETURNS jsonb
+LANGUAGE sql STABLE AS $$
+    SELECT coalesce(jsonb_object_agg(n.key, n.value), '{}') FROM jsonb_each(p_options) n
+    WHERE NOT v.accepted AND NOT EXISTS (
+        SELECT FROM queen.declared_versions o
+        WHERE (o.tenant_id, o.queue, o.kind) = (v.tenant_id, v.queue, v.kind) AND o.options -> n.key = n.value)
+$$;
+
 -- The options that v changes even if they are structural. p_owned are those of the version that it replaces.
--- Any version switches encryption on, and only one that was never current switches it off, by saying so.
+-- Any version switches encryption on, and only a new value switches it off.
 CREATE OR REPLACE FUNCTION queen._deliberate_options(
     d queen.queue_declarations, v queen.declared_versions, p_options jsonb, p_owned text[])
 RETURNS text[]
@@ -47,7 +57,7 @@ BEGIN
     ELSIF p_options IS NOT NULL AND v.owns IS NULL AND NOT queen._is_rollback(v) THEN
         v_names := p_owned || queen._option_names(p_options);
     END IF;
-    IF p_options -> c_encryption = 'true' OR p_options -> c_encryption = 'false' AND NOT v.accepted THEN
+    IF p_options -> c_encryption = 'true' OR queen._new_values(v, p_options) -> c_encryption = 'false' THEN
         RETURN v_names || c_encryption;
     END IF;
     RETURN array_remove(v_names, c_encryption);
@@ -124,6 +134,9 @@ DECLARE
     v_names text[] := queen._option_names(p_options);
 BEGIN
     PERFORM queen._make_current(v, coalesce(p_options, '{}'));
+    UPDATE queen.declared_versions o SET options = p_options
+    WHERE (o.tenant_id, o.queue, o.kind, o.subject, o.digest) = (v.tenant_id, v.queue, v.kind, v.subject, v.digest)
+      AND v.options IS DISTINCT FROM p_options;
     UPDATE queen.declared_versions o SET owns = CASE WHEN o.subject = '' THEN '{}' ELSE o.owns - v_names END
     WHERE (o.tenant_id, o.queue, o.kind) = (v.tenant_id, v.queue, v.kind) AND o.subject <> v.subject
       AND (o.owns ?| v_names OR o.subject = '' AND o.owns <> '{}' AND p_options IS NOT NULL) AND queen._outlives(v, o);
@@ -142,11 +155,15 @@ DECLARE
     v_declared   queen.queue_declarations := queen._declaration(p_tenant, p_name);
     v_unused     boolean := v_queue.id IS NULL OR v_queue.implicit AND NOT queen._was_consumed(v_queue.id);
     v_owned      text[] := queen._option_names((SELECT o.owns FROM queen._versions_like(v) o WHERE o.owns IS NOT NULL));
+    v_earlier    jsonb := queen._earlier_values(v_queue, v_declared);
     v_dropped    text[] := v_owned;
     v_deliberate text[];
     v_needed     jsonb := '{}';
     v_fresh      jsonb := '{}';
+    v_untouched  text[] := '{}';
     v_unmet      text[];
+    v_operator   jsonb;
+    v_result     jsonb;
 BEGIN
     IF v_declared.name IS NULL THEN
         v_declared := ROW(p_tenant, p_name, '{}', '{}', NULL, NULL, NULL);
@@ -159,8 +176,8 @@ BEGIN
     END IF;
 
     -- A worker without the role may only take over the values with which a producer has created the queue.
-    IF NOT v.accepted AND (p_may_change OR v_declared.overrides IS NULL) THEN
-        v_fresh := queen._changed_options(v_declared, p_options);
+    IF p_may_change OR v_declared.overrides IS NULL THEN
+        v_fresh := queen._changed_options(v_declared, queen._new_values(v, p_options));
     END IF;
     v_deliberate := queen._deliberate_options(v_declared, v, p_options, v_owned);
     IF p_options IS NOT NULL THEN
@@ -180,6 +197,7 @@ BEGIN
         v_declared.defaults := queen._later_defaults(v_queue, v_declared, p_defaults, p_may_change);
         IF p_may_change THEN
             v_needed := queen._untouched_defaults(v_queue, v_declared, p_defaults);
+            v_untouched := queen._option_names(v_needed - queen._option_names(p_options));
         END IF;
         IF NOT queen._is_rollback(v) THEN
             v_needed := v_needed || queen._needed_defaults(v_queue, p_defaults, p_options);
@@ -187,15 +205,19 @@ BEGIN
     END IF;
 
     PERFORM queen._take_options(v, p_options, v_owned) WHERE v.rank IS NOT NULL;
-    RETURN queen._apply_layer(v_queue, v_declared, queen._agreed_layer(v_queue, v_declared, v_dropped, v_deliberate),
-                              v_needed, v_fresh, p_may_change OR v_unused);
+    v_operator := queen._operator_layer(v_queue, v_declared);
+    v_result := queen._apply_layer(v_queue, v_declared,
+                                   queen._agreed_layer(v_queue, v_declared, v_dropped, v_deliberate),
+                                   v_needed, v_fresh, p_may_change OR v_unused);
+    RETURN queen._with_warnings(v_result, queen._ended_protections(p_tenant, p_name, v_earlier, v_operator)
+                                          || queen._late_defaults(p_tenant, p_name, v_earlier, v_untouched));
 END $$;
 
 -- Records a worker's declaration, and applies it if it counts. p_owner is empty for an application without a name, and
 -- p_options is null if its code has no options for the queue. p_error says why the broker has found them invalid.
 --
--- Returns {queue, status, detail, applied}, also with the result of _set_options if the queue has changed. The
--- status is current, waiting, conflict, partial or forbidden. Invalid options return {error, invalid}.
+-- Returns {queue, status, detail, applied, warnings}, also with the result of _set_options if the queue has changed.
+-- The status is current, waiting, conflict, partial or forbidden. Invalid options return {error, invalid}.
 -- With p_stopped, it only ends the worker's declaration, and the status is stopped.
 CREATE OR REPLACE FUNCTION queen.repeat_declaration_v1(
     p_tenant uuid, p_name text, p_owner text, p_retention_ms bigint, p_defaults jsonb, p_options jsonb,
@@ -243,7 +265,8 @@ BEGIN
         END IF;
         v_result := jsonb_build_object('status', 'forbidden', 'detail', SQLERRM);
     END;
-    v_result := v_base || v_result;
+    v_result := queen._with_warnings(v_base || v_result,
+                                     ARRAY[queen._readable_schedule(queen._queue(p_tenant, p_name))]);
     v_detail := concat_ws('; ', v_result ->> 'detail', queen._describe_differences(v_version, p_defaults, p_options));
     IF v_detail = '' THEN
         RETURN v_result;
