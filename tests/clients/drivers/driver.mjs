@@ -96,7 +96,7 @@ const app = new App(settings.urls, {
   tls: settings.ca && { ca: readFileSync(settings.ca) },
   pushTimeoutMs: settings.pushTimeoutMs ?? 60_000,
   maxBufferBytes: settings.maxBufferBytes,
-  logger: { info: log(false), warn: log(true), error: log(true) },
+  logger: settings.defaultLog ? undefined : { info: log(false), warn: log(true), error: log(true) },
   ...settings.appOptions,
 });
 const tasks = settings.tasks.map((queue) =>
@@ -142,7 +142,7 @@ async function sendAll({ send: calls, database, commit }) {
   await connection.connect();
   await connection.query('BEGIN');
   const results = [];
-  for (const call of calls) results.push(await send(call, connection));
+  for (const call of calls) results.push(await send(call, connection).catch((error) => error));
   await connection.query(commit ? 'COMMIT' : 'ROLLBACK');
   await connection.end();
   return results;

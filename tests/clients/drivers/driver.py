@@ -185,7 +185,8 @@ def failure_hook(owner: str) -> Any:
     return async_hook if settings.get("async") else hook
 
 
-logging.basicConfig(level=logging.INFO, handlers=[LogEvents()])
+if not settings.get("defaultLog"):
+    logging.basicConfig(level=logging.INFO, handlers=[LogEvents()])
 tokens = iter(settings.get("tokens", []))
 app = App(
     settings["urls"],
@@ -266,7 +267,8 @@ async def send_all(command: dict[str, Any]) -> list[Any]:
         return list(await asyncio.gather(*map(send, command["send"]), return_exceptions=True))
     import psycopg  # only here, because it takes long
     async with await psycopg.AsyncConnection.connect(**command["database"]) as connection:
-        results = [await send(call, connection) for call in command["send"]]
+        results = [(await asyncio.gather(send(call, connection), return_exceptions=True))[0]
+                   for call in command["send"]]
         await (connection.commit() if command["commit"] else connection.rollback())
     return results
 
@@ -301,7 +303,8 @@ def call_queue(queueObject: str, method: str, group: str = "", **options: Any) -
 
 
 def call_schedules(schedules: str, method: str, args: Any = (), **options: Any) -> Any:
-    own = TASKS[schedules].options(priority=options.pop("priority", 0)).schedules
+    own = TASKS[schedules].options(priority=options.pop("priority", 0),
+                                   job_id=options.pop("jobId", None)).schedules
     if settings.get("async"):
         return asyncio.run(getattr(own, f"{method}_async")(*args, **to_python(options)))
     return getattr(own, method)(*args, **to_python(options))

@@ -84,6 +84,7 @@ export async function aroundRun(job, next) {
 
 export function aroundEnqueue({ options }, next) {
   options.headers.noted = options.id;
+  options.jobId = options.headers.jobId ?? options.jobId;
   return next();
 }
 

@@ -119,6 +119,7 @@ def around_run(job):
 
 def around_enqueue(job):
     job.headers["noted"] = str(job.id)
+    job.job_id = job.headers.get("jobId", job.job_id)
     yield
 
 

@@ -83,7 +83,7 @@ class _Parts:
         self._guess_races = guess_races
         self._brokers = Brokers(url, token, tenant, tls, headers)
         self._registry = Registry(name, self._mistakes,
-                                  lambda job, is_async: self._producer.prepare(job, is_async))
+                                  lambda *emitted: self._producer.prepare_emitted(*emitted))
         self._producer: Producer = Producer(
             self._brokers, self._registry, limit("push_timeout", push_timeout), max_buffer_bytes)
         self.queues = Queues(self._producer, self._registry)

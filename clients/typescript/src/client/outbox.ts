@@ -27,15 +27,25 @@ interface PushResult {
 export class Outbox {
   readonly #transport: Transport;
   readonly #prepare: (deadline: number) => Promise<void>;
+  readonly #jobIdError: () => Promise<Error | undefined>;
   readonly #entries: Entry[] = [];
 
   /** Resolves when no message is left. The owner must not add one after that. */
   readonly done: Promise<void>;
 
-  /** `prepare` runs before each request. `onEmpty` is called in the same tick in which the last request ends. */
-  constructor(transport: Transport, prepare: (deadline: number) => Promise<void>, onEmpty: () => void) {
+  /**
+   * `prepare` runs before each request. An error that `jobIdError` returns fails the messages whose callers have chosen
+   * a job id. `onEmpty` is called in the same tick in which the last request ends.
+   */
+  constructor(
+    transport: Transport,
+    prepare: (deadline: number) => Promise<void>,
+    jobIdError: () => Promise<Error | undefined>,
+    onEmpty: () => void,
+  ) {
     this.#transport = transport;
     this.#prepare = prepare;
+    this.#jobIdError = jobIdError;
     this.done = this.#run(onEmpty);
   }
 
@@ -58,9 +68,11 @@ export class Outbox {
   /** Settles every entry, and never rejects. */
   async #send(batch: Entry[]): Promise<void> {
     const { deadline } = batch.at(-1)!;
-    const body = `{"items":[${batch.map((entry) => entry.message.json).join(',')}]}`;
     try {
       await this.#prepare(deadline);
+      batch = await this.#withoutRejected(batch);
+      if (batch.length === 0) return;
+      const body = `{"items":[${batch.map((entry) => entry.message.json).join(',')}]}`;
       const expect = listOf(batch.length, 'status');
       const results = await this.#transport.request<PushResult[]>('push', { body, deadline, expect });
       const failed = batch.filter((entry, index) => {
@@ -78,6 +90,14 @@ export class Outbox {
       if (batch.length > 1 && isCausedByAnItem(error)) return sendHalves(batch, (half) => this.#send(half));
       for (const entry of batch) entry.reject(error);
     }
+  }
+
+  async #withoutRejected(batch: Entry[]): Promise<Entry[]> {
+    const chosen = batch.filter(({ message }) => message.hasChosenJobId);
+    const error = chosen.length > 0 && (await this.#jobIdError());
+    if (!error) return batch;
+    for (const entry of chosen) entry.reject(error);
+    return batch.filter(({ message }) => !message.hasChosenJobId);
   }
 }
 

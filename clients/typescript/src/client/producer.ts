@@ -1,12 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { toTime, type Duration } from '../base/durations.js';
-import { BufferFullError, describe, hasStatus, QueenError } from '../base/errors.js';
+import { BufferFullError, hasStatus, QueenError } from '../base/errors.js';
 import type { Logger, Warn } from '../base/logger.js';
 import type { Checked } from '../base/options.js';
 import { now } from '../base/time.js';
 import type { Registry } from '../jobs/registry.js';
-import { featuresOf, isNotFound, lacksRoute, requireRepair } from '../protocol/compat.js';
+import { featuresOf, isNotFound, requireRepair } from '../protocol/compat.js';
 import { objectWith } from '../protocol/http/shapes.js';
 import { MAX_CONNECTIONS, type Request, type RequestOptions, type Transport } from '../protocol/http/transport.js';
 import {
@@ -24,6 +24,7 @@ import type { JobAction, JobPost, JobReport, JobRequest } from '../protocol/stat
 import { MAX_WAIT_MS, type ChildRow, type StepResponse } from '../protocol/steps.js';
 import { Tenant } from '../protocol/tenant.js';
 import { Outbox } from './outbox.js';
+import { QueueChecks } from './queue-checks.js';
 import type { QueueBackend } from './queue-state.js';
 
 /** How long a request waits for a job while others wait for its connection. A guess. */
@@ -57,8 +58,7 @@ export class Producer {
   readonly #maxBytes: number;
   readonly #tenant: Tenant;
   readonly #outboxes = new Map<string, Outbox>();
-  /** The declared queues that need not be created again. */
-  readonly #checked = new Set<string>();
+  readonly #checks: QueueChecks;
   readonly #closed = new AbortController();
   #bytes = 0;
   #waits = 0;
@@ -71,6 +71,7 @@ export class Producer {
     readonly warn: Warn,
   ) {
     this.queues = new Queues(transport, log);
+    this.#checks = new QueueChecks(this.queues, registry, log);
     this.#registry = registry;
     this.log = log;
     this.#timeoutMs = options.pushTimeoutMs ?? 30_000;
@@ -122,7 +123,7 @@ export class Producer {
 
   /** The broker would create a missing queue without the options of its tasks. */
   async prepareQueue(queue: string, isEncrypted?: () => Promise<boolean>): Promise<void> {
-    if (this.interceptor || this.#checked.has(queue)) return;
+    if (this.interceptor || this.#checks.isCreated(queue)) return;
     await this.createQueue(queue, this.requestOptions(), await isEncrypted?.());
   }
 
@@ -143,6 +144,25 @@ export class Producer {
     if (!message) throw new QueenError(`middleware has not passed ${task ? 'a child' : 'an emitted message'} on`);
     await this.prepareQueue(queue, isEncrypted);
     return message;
+  }
+
+  /** For a message that is sent with an ack. `source` is its job's queue, if that is encrypted. */
+  async prepareEmitted(
+    queue: string,
+    payload: unknown,
+    options: Checked<PushOptions>,
+    source?: string,
+  ): Promise<Message> {
+    const message = await this.prepare(queue, payload, options);
+    if (message.hasChosenJobId) await this.checkJobId(queue);
+    if (source !== undefined && !this.interceptor) await this.#checks.checkTarget(source, queue);
+    return message;
+  }
+
+  /** For a message that does not pass an outbox. Its queue must have been prepared. */
+  async checkJobId(queue: string): Promise<void> {
+    const error = this.interceptor ? undefined : await this.#checks.jobIdError(queue);
+    if (error) throw error;
   }
 
   /** Lists the records of a job, unless it is forgotten. `uid` names it also after its id has been used again. */
@@ -190,25 +210,8 @@ export class Producer {
   }
 
   /** Creates a declared queue before its first message, which would otherwise create an ordered queue. */
-  async createQueue(queue: string, request: RequestOptions, encrypted = false): Promise<void> {
-    const declaration = this.#checked.has(queue) ? undefined : this.#registry.declarationOf(queue);
-    if (!declaration) return;
-    try {
-      // Only a worker changes an existing queue, so that a producer with older code does not undo a deploy.
-      const defaults = {
-        ...declaration.defaults,
-        ...(encrypted && { encryptionEnabled: true }),
-        ...declaration.options,
-      };
-      await this.queues.declare({ queue, defaults }, request);
-      // A job may be cancelled before the first worker has started.
-      if (this.#registry.hasHooks(queue)) await this.queues.subscribe(queue, request);
-    } catch (error) {
-      // A write-only token may push, but may not read or create a queue.
-      if (!lacksRoute(error)) throw error;
-      this.log.info(`cannot check that queue ${queue} exists: ${describe(error)}`);
-    }
-    this.#checked.add(queue);
+  createQueue(queue: string, request: RequestOptions, encrypted = false): Promise<void> {
+    return this.#checks.create(queue, request, encrypted);
   }
 
   /** Ends the requests about jobs, and waits until every push has succeeded or failed. */
@@ -235,7 +238,8 @@ export class Producer {
     let outbox = this.#outboxes.get(queue);
     if (!outbox) {
       const prepare = (deadline: number) => this.createQueue(queue, { deadline });
-      outbox = new Outbox(this.transport, prepare, () => this.#outboxes.delete(queue));
+      const jobIdError = () => this.#checks.jobIdError(queue);
+      outbox = new Outbox(this.transport, prepare, jobIdError, () => this.#outboxes.delete(queue));
       this.#outboxes.set(queue, outbox);
     }
     return outbox;
@@ -246,14 +250,8 @@ export class Producer {
     if (this.interceptor) return this.interceptor.store(message, job);
     const run = toFunction(connection);
     const tenant = await this.#tenant.get();
-    try {
-      await this.createQueue(message.queue, { deadline: now() });
-    } catch (error) {
-      // The caller's transaction needs neither a broker nor a token.
-      if (!(error instanceof QueenError) || hasStatus(error, 400)) throw error;
-      this.#checked.add(message.queue);
-      this.log.warn(`cannot check that queue ${message.queue} exists: ${describe(error)}`);
-    }
+    await this.#checks.tryToCreate(message.queue);
+    if (message.hasChosenJobId) await this.checkJobId(message.queue);
     return { id: message.id, duplicate: false, jobId: message.jobId, stagedAt: await stage(run, message, tenant) };
   }
 }

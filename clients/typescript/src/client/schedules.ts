@@ -56,6 +56,7 @@ export class Schedules<Args> {
     const timer = { ...toOperation(schedule), timerKey, txn: timerKey };
     await schedule.checked;
     await this.#producer.prepareQueue(this.#queue);
+    if (schedule.jobId !== undefined) await this.#producer.checkJobId(this.#queue);
     await this.#apply(timer);
   }
 

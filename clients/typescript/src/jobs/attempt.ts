@@ -79,6 +79,7 @@ export type JobData = Omit<Job, 'signal' | 'enqueuedAt' | 'idempotencyKey' | 'ba
     | 'isWorkflow'
     | 'finishesSteps'
     | 'isOrdered'
+    | 'isEncrypted'
     | 'hasRetryDelay'
   > & { readonly batch?: readonly JobData[] };
 
@@ -109,6 +110,7 @@ export class Attempt implements RunningJob, BatchJob {
   /** Whether running steps have the grace period after a cancellation or a lost lease. */
   readonly finishesSteps: boolean;
   readonly isOrdered: boolean;
+  readonly isEncrypted?: boolean;
   /** Whether the queue sets a retry delay. */
   readonly hasRetryDelay: boolean;
   declare batch?: readonly Attempt[];
@@ -158,6 +160,7 @@ export class Attempt implements RunningJob, BatchJob {
     this.isWorkflow = data.isWorkflow;
     this.finishesSteps = data.finishesSteps;
     this.isOrdered = data.isOrdered;
+    this.isEncrypted = data.isEncrypted;
     this.hasRetryDelay = data.hasRetryDelay;
     this.#link = link;
   }

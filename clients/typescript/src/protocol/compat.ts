@@ -209,7 +209,7 @@ export async function declareVersion(
   known: Features,
   fields: object,
   options: RequestOptions,
-): Promise<{ status: string; applied: string[]; detail?: string } | undefined> {
+): Promise<{ status: string; applied: string[]; detail?: string; warnings?: string[] } | undefined> {
   if (!known.includes('declarations')) return undefined;
   const body = JSON.stringify(knowsLiveWorkers(known) ? fields : { ...fields, worker: undefined });
   try {

@@ -73,6 +73,8 @@ export interface Message {
   readonly jobId?: string;
   /** An item of a push, or of `queen.enqueue_batch`. */
   readonly json: string;
+  /** Whether the caller has given `jobId`, and so may rely on it to drop a repetition. */
+  readonly hasChosenJobId?: boolean;
 }
 
 export function checkPriority(priority = 0): void {
@@ -162,7 +164,7 @@ export function encode({ queue, task, payload, options }: OutgoingJob, track: bo
     taskName: isName(task) ? task : undefined, // an invalid one would abort the caller's transaction
     ...debounce,
   };
-  return { queue, id, jobId, json: toJson(item, queue, warn) };
+  return { queue, id, jobId, json: toJson(item, queue, warn), hasChosenJobId: options.jobId !== undefined };
 }
 
 const DEBOUNCE: Table<Debounce> = { key: 'other', delayMs: 'ms', maxWaitMs: 'ms' };

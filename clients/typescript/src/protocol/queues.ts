@@ -138,6 +138,7 @@ export interface QueueSettings {
   readonly retryLimit: number;
   readonly maxDeliveries: number;
   readonly keyed?: boolean;
+  readonly encryptionEnabled?: boolean;
   readonly maxRunning?: number;
   readonly maxInFlight?: number;
   readonly hasRetryDelay?: boolean;
@@ -269,8 +270,16 @@ export class Queues {
     return readQueue(this.#transport, queuePath(queue), request);
   }
 
-  /** Creates the queue if it is missing. The broker remembers the declaration, and applies what has changed in it. */
-  async declare(declaration: Declaration, request: RequestOptions): Promise<void> {
+  /** For those in the response to a declaration, such as the end of an operator's value. */
+  logWarnings(queue: string, warnings: readonly string[] = []): void {
+    for (const warning of warnings) this.#log.warn(`queue ${queue}: ${warning}`);
+  }
+
+  /**
+   * Creates the queue if it is missing, and returns its options. The broker remembers the declaration, and applies what
+   * has changed in it.
+   */
+  async declare(declaration: Declaration, request: RequestOptions): Promise<QueueSettings> {
     const { queue, required = [] } = declaration;
     let { defaults, options } = declaration;
     const require = (missing: string[], cause: string) => {
@@ -287,21 +296,25 @@ export class Queues {
       defaults = without(unknown, { ...(options && NAMED_DEFAULTS), ...defaults });
       options &&= without(unknown, options);
     }
+    type Response = { options: QueueSettings; applied?: string[]; warnings?: string[] };
     const configure = (body: object) =>
-      this.#transport.request<{ applied?: string[] }>('configure', { ...request, body: JSON.stringify(body), expect });
+      this.#transport.request<Response>('configure', { ...request, body: JSON.stringify(body), expect });
     try {
-      const { applied } = await configure({ queue, mode: 'declare', defaults, options });
+      const { applied, warnings, options: settings } = await configure({ queue, mode: 'declare', defaults, options });
       if (applied?.length) this.#log.info(`applied the options ${applied.join(', ')} to queue ${queue}`);
+      this.logWarnings(queue, warnings);
+      return settings;
     } catch (error) {
       const cause = obstacleToDeclaring(error);
-      const actual: object | undefined = await readQueue(this.#transport, queuePath(queue), request, error);
-      if (!actual) return void (await configure({ queue, mode: 'create', options: { ...defaults, ...options } }));
+      const actual = await readQueue(this.#transport, queuePath(queue), request, error);
+      if (!actual) return (await configure({ queue, mode: 'create', options: { ...defaults, ...options } })).options;
       const stored = (name: string): unknown => Reflect.get(actual, name);
       const different = Object.keys(options ?? {}).filter((name) => !isDeepStrictEqual(stored(name), options![name]));
-      if (different.length === 0) return;
+      if (different.length === 0) return actual;
       // Any other value may be an operator's.
       require(different.filter((name) => !stored(name) || stored(name) === NAMED_DEFAULTS[name]), cause);
       this.#log.warn(`cannot apply the options ${different.join(', ')} to queue ${queue}: ${cause}`);
+      return actual;
     }
   }
 }

@@ -24,6 +24,8 @@ export class Declarations {
   readonly #queues: Declaration[] = [];
   /** The last problem of each queue. */
   readonly #problems = new Map<string, string | undefined>();
+  /** The warnings in each queue's last response. */
+  readonly #warnings = new Map<string, string[] | undefined>();
 
   constructor(app: Internals, features: () => Features, signal: AbortSignal) {
     this.#app = app;
@@ -100,6 +102,10 @@ export class Declarations {
     const response = await declareVersion(producer.transport, this.#features(), fields, request);
     if (!response || (isFirst && response.status === 'forbidden')) return false;
     if (response.applied.length > 0) log.info(`applied the options ${response.applied.join(', ')} to queue ${queue}`);
+    const logged = this.#warnings.get(queue) ?? [];
+    this.#warnings.set(queue, response.warnings);
+    const warnings = response.warnings?.filter((each) => !logged.includes(each));
+    producer.queues.logWarnings(queue, warnings);
     this.#report(queue, response.detail);
     return true;
   }

@@ -10,9 +10,11 @@ export async function encodeEmitted(producer: Producer, call: Attempt): Promise<
   for (const job of call.batch ?? [call]) {
     if (!job.emitted || job.failure) continue;
     job.requireNoSteps();
+    const source = job.isEncrypted ? job.queue : undefined;
     for (const emitted of job.emitted.filter(({ item }) => item === undefined)) {
       const id = randomUUID();
-      const message = await producer.prepare(emitted.queue, JSON.parse(emitted.payload), { id, ...emitted.options });
+      const options = { id, ...emitted.options };
+      const message = await producer.prepareEmitted(emitted.queue, JSON.parse(emitted.payload), options, source);
       // A duplicate would keep the job from completing.
       if (message.id !== id) throw new TypeError('middleware cannot give an id to an emitted message');
       emitted.item = message.json;

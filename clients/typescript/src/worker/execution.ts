@@ -70,6 +70,7 @@ export function admit(
     hasRetries: retries === undefined ? settings.retryLimit > 0 && settings.maxDeliveries !== 1 : retries > 0,
     features,
     isOrdered: settings.ordering !== 'none',
+    isEncrypted: settings.encryptionEnabled,
     hasRetryDelay,
     isWorkflow: handler?.workflow !== undefined,
     finishesSteps: handler?.workflow !== undefined && !handler.policy.interruptible,

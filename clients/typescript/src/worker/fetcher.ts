@@ -73,10 +73,13 @@ export class Fetcher {
       await pause(SETTINGS_INTERVAL_MS, signal);
       signal.throwIfAborted();
       if (!mayPollSettings(pool.settings)) return;
-      const { ordering } = pool.settings;
+      const { ordering, encryptionEnabled } = pool.settings;
       try {
         pool.settings = (await queues.read(queue, { signal })) ?? IMPLICIT_QUEUE;
         if (ordering === 'none' && pool.settings.ordering !== 'none') log.warn(`queue ${queue} has become ordered`);
+        if (encryptionEnabled && !pool.settings.encryptionEnabled) {
+          log.warn(`queue ${queue} is no longer encrypted, so new payloads are readable`);
+        }
         if (noticesOf === undefined) continue;
         // A queue that has been deleted and created again has lost its subscription.
         const source = await queues.read(noticesOf, { signal });

@@ -32,11 +32,16 @@ class Entry:
 
 
 class Outbox:
-    def __init__(self, transport: Transport, prepare: Callable[[float], Awaitable[None]]) -> None:
-        """`prepare` runs before each request, and receives its deadline."""
+    def __init__(
+        self, transport: Transport, prepare: Callable[[float], Awaitable[None]],
+        job_id_error: Callable[[], Awaitable[QueenError | None]],
+    ) -> None:
+        """`prepare` runs before each request, and receives its deadline. An error that
+        `job_id_error` returns fails the messages whose callers have chosen a job id."""
         self.entries: deque[Entry] = deque()
         self._transport = transport
         self._prepare = prepare
+        self._job_id_error = job_id_error
 
     async def run(self) -> None:
         """Returns when no entry is left."""
@@ -48,9 +53,11 @@ class Outbox:
     async def _send(self, batch: list[Entry]) -> None:
         """Resolves the receipt of every entry, and never raises."""
         deadline = batch[-1].deadline
-        body = '{"items":[' + ",".join(entry.message.json for entry in batch) + "]}"
         try:
             await self._prepare(deadline)
+            if not (batch := await self._without_rejected(batch)):
+                return
+            body = '{"items":[' + ",".join(entry.message.json for entry in batch) + "]}"
             results = await self._transport.request("push", body, expect=None, deadline=deadline)
             failed = []
             for entry, result in zip(batch, results, strict=True):
@@ -74,6 +81,14 @@ class Outbox:
             for entry in batch:
                 if not entry.receipt.done():
                     entry.receipt.set_exception(error)
+
+    async def _without_rejected(self, batch: list[Entry]) -> list[Entry]:
+        chosen = [entry for entry in batch if entry.message.has_chosen_job_id]
+        if not chosen or not (error := await self._job_id_error()):
+            return batch
+        for entry in chosen:
+            entry.receipt.set_exception(error)
+        return [entry for entry in batch if not entry.message.has_chosen_job_id]
 
 
 def take(items: deque[T], size_of: Callable[[T], float], max_size: int = _MAX_BYTES) -> list[T]:

@@ -79,6 +79,7 @@ class Producer:
         receipt = None
         staged: deque[_Staged] = deque()
         async with around(self._hooks(), job, is_async):
+            await self._check_held(job, is_async)
             submitted = self._submit(job, staged)
             await self._stage(staged, is_async)
             receipt = await result_of(submitted, is_async)
@@ -95,6 +96,7 @@ class Producer:
         confirmed = 0
         for job in jobs:
             async with around(self._hooks(), job, is_async):
+                await self._check_held(job, is_async)
                 while True:
                     try:
                         receipts.append(self._submit(job, staged))
@@ -111,16 +113,30 @@ class Producer:
         return [await result_of(each, is_async) for each in receipts]
 
     async def prepare(self, job: NewJob, is_async: bool, encrypted: bool = False) -> Message:
-        """For a message that is sent with a step or an ack. The hooks end when it is encoded."""
+        """For a child, which is sent with a step. The hooks end when it is encoded."""
         async with around(self._hooks(), job, is_async):
             await self.prepare_queue(job.queue, is_async, encrypted)
             return encode(job)
         raise QueenError(_SUPPRESSED)
 
+    async def prepare_emitted(self, job: NewJob, is_async: bool, source: str | None) -> Message:
+        """For a message that is sent with an ack. `source` is its job's queue, if encrypted."""
+        message = await self.prepare(job, is_async)
+        if message.has_chosen_job_id and not self.recorder:
+            await self._sender().check_job_id(message.queue, is_async)
+        if source and not self.recorder:
+            await self._sender().check_target(source, message.queue, is_async)
+        return message
+
     async def prepare_queue(self, queue: str, is_async: bool, encrypted: bool = False) -> None:
         """The broker would create a missing queue without its options."""
         if not self.recorder:
             await self._sender().prepare_queue(queue, self.timeout, is_async, encrypted)
+
+    async def prepare_schedule(self, queue: str, job_id: str | None, is_async: bool) -> None:
+        await self.prepare_queue(queue, is_async)
+        if job_id is not None and not self.recorder:
+            await self._sender().check_job_id(queue, is_async)
 
     async def timers(self, is_async: bool, path: str, expect: str, body: str | None = None) -> Any:
         """Sends a request about timers."""
@@ -144,6 +160,12 @@ class Producer:
     def _hooks(self) -> Sequence[Hook]:
         declared = self._registry.around_enqueue
         return [tracing.send_span, *declared] if tracing.available() else declared
+
+    async def _check_held(self, job: NewJob, is_async: bool) -> None:
+        """Rejects a job id while the caller can still roll its transaction back."""
+        is_held = job.connection is not None or job.after_commit
+        if is_held and job._has_chosen_job_id and not self.recorder:
+            await self._sender().check_job_id(job.queue, is_async)
 
     def _submit(self, job: NewJob, staged: deque[_Staged]) -> Future[Receipt]:
         message = encode(job)

@@ -90,7 +90,7 @@ class Schedules:
 
     async def _set(self, is_async: bool, schedule: Schedule) -> None:
         key = self._key(schedule.name)
-        await self._producer.prepare_queue(schedule.queue, is_async)
+        await self._producer.prepare_schedule(schedule.queue, schedule.job_id, is_async)
         # The ids of occurrences begin with `txn`, and must differ from those of other tasks.
         await self._apply(is_async, schedule.to_timer(key) | {"txn": key})
 

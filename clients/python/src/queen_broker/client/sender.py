@@ -1,6 +1,5 @@
 """A thread whose event loop sends the messages of all other threads and loops of a process."""
 import asyncio
-import logging
 import threading
 import time
 import uuid
@@ -12,20 +11,16 @@ from typing import Any, TypeVar
 
 from ..base import greenlets
 from ..base.background import new_loop, result_of, start_loop
-from ..errors import BrokerError, BufferFullError, QueenError, UnavailableError
+from ..errors import BufferFullError, QueenError
 from ..jobs.registry import Registry
 from ..protocol.brokers import Brokers, tenant_claim
 from ..protocol.compat import DEFAULT_TENANT, tenant_of
 from ..protocol.message import Message, Receipt
-from ..protocol.queues import load_settings, subscribe
 from ..protocol.transport import Transport
 from .outbox import Entry, Outbox
-
-log = logging.getLogger(__name__)
+from .queue_checks import QueueChecks
 
 T = TypeVar("T")
-
-_OUTAGE_PAUSE = 30  # seconds for which transactions do not ask a broker that was down; a guess
 
 
 class Sender:
@@ -33,10 +28,8 @@ class Sender:
 
     def __init__(self, brokers: Brokers, registry: Registry, max_bytes: int) -> None:
         self._brokers = brokers
-        self._registry = registry
         self._tenant: str | None = None
-        self._next_attempts: dict[str, float] = {}
-        self._checked: set[str] = set()
+        self._checks = QueueChecks(registry, lambda: self._transport)
         # Each queue has its own, because a full queue makes the broker reject a whole request.
         self._outboxes: dict[str, Outbox] = {}
         self._tasks: set[asyncio.Task[None]] = set()
@@ -69,9 +62,25 @@ class Sender:
         self, queue: str, timeout: float, is_async: bool, encrypted: bool
     ) -> None:
         """Creates a missing queue as it is declared, and encrypted for an encrypted parent."""
-        if queue not in self._checked and queue in self._registry.queues:
+        if not self._checks.is_ready(queue):
             deadline = monotonic() + timeout
-            await result_of(self.call(lambda _: self._create(queue, deadline, encrypted)), is_async)
+            creating = self.call(lambda _: self._checks.create(queue, deadline, encrypted))
+            await result_of(creating, is_async)
+
+    async def check_job_id(self, queue: str, is_async: bool) -> None:
+        """For a message that is not sent at once. It does not wait for a broker that is down."""
+        async def check(_: Transport) -> None:
+            await self._checks.try_to_create(queue)
+            if error := await self._checks.job_id_error(queue):
+                raise error
+
+        await result_of(self.call(check), is_async)
+
+    async def check_target(self, source: str, target: str, is_async: bool) -> None:
+        """Warns if the encrypted queue `source` emits to one that is not encrypted."""
+        if self._checks.must_check_target(source, target):
+            checking = self.call(lambda _: self._checks.check_target(source, target))
+            await result_of(checking, is_async)
 
     def prepare_staging(self, queue: str) -> Future[str | None]:
         """Creates a missing queue, and returns the tenant of the App's requests unless that is the
@@ -110,7 +119,8 @@ class Sender:
     def _add(self, entry: Entry) -> None:
         queue = entry.message.queue
         if queue not in self._outboxes:
-            self._outboxes[queue] = Outbox(self._transport, partial(self._create, queue))
+            self._outboxes[queue] = Outbox(self._transport, partial(self._checks.create, queue),
+                                           partial(self._checks.job_id_error, queue))
             task = self._loop.create_task(self._empty_outbox(queue))
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
@@ -120,40 +130,12 @@ class Sender:
         await self._outboxes[queue].run()
         del self._outboxes[queue]
 
-    async def _create(self, queue: str, deadline: float, encrypted: bool = False) -> None:
-        """Precedes the first message of a task, which would otherwise create an ordered queue."""
-        if queue in self._checked or queue not in self._registry.queues:
-            return
-        try:
-            await load_settings(self._transport, self._registry.queues[queue], declare=True,
-                                encrypt=encrypted, deadline=deadline)
-            if self._registry.notices(queue):  # a job can be cancelled before any worker starts
-                await subscribe(self._transport, queue, deadline)
-        except BrokerError as error:
-            # A write-only token may push, but may not read or create a queue.
-            if error.status != 403:
-                raise
-            log.info("cannot check that queue %s exists: %s", queue, error)
-        self._checked.add(queue)
-
     async def _prepare_staging(self, queue: str) -> str | None:
-        await self._attempt(f"check that queue {queue} exists",
-                            lambda: self._create(queue, monotonic()))
+        await self._checks.try_to_create(queue)
         if not self._tenant:
-            await self._attempt("read the App's tenant", self._read_tenant)
+            await self._checks.attempt("read the App's tenant", self._read_tenant)
         tenant = self._tenant or self._brokers.tenant or tenant_claim(await self._transport.token())
         return None if tenant == DEFAULT_TENANT else tenant
-
-    async def _attempt(self, action: str, request: Callable[[], Awaitable[None]]) -> None:
-        """A transaction needs neither a broker nor a token."""
-        try:
-            if monotonic() >= self._next_attempts.get(action, 0):
-                await request()
-        except (BrokerError, UnavailableError) as error:
-            if isinstance(error, BrokerError) and error.status == 400:
-                raise
-            self._next_attempts[action] = monotonic() + _OUTAGE_PAUSE
-            log.warning("cannot %s: %s", action, error)
 
     async def _read_tenant(self) -> None:
         me = await self._transport.request("/auth/me", expect="clusters", deadline=monotonic())

@@ -21,8 +21,9 @@ from .job import Job
 
 Hook = Callable[[Any], Any]
 """Takes a NewJob or a Job, and returns a context manager, plain or async."""
-Encode = Callable[[NewJob, bool], Awaitable[Message]]
-"""Applies the hooks around enqueueing to an emitted message. Takes whether they may be async."""
+Encode = Callable[[NewJob, bool, str | None], Awaitable[Message]]
+"""Applies the hooks around enqueueing to an emitted message. Takes whether they may be async,
+and the queue of the emitting job if that is encrypted."""
 
 _NOTHING = nullcontext()
 

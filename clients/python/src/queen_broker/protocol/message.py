@@ -21,6 +21,10 @@ R = TypeVar("R", covariant=True)
 Id = str | int | uuid.UUID
 
 
+class RandomJobId(str):
+    """A job id that the library has made up, so nobody relies on it to drop a repetition."""
+
+
 @checked_constructor
 @dataclass(frozen=True)
 class Debounce:
@@ -73,6 +77,10 @@ class NewJob:
         self.headers = dict(self.headers or {})
         check_priority(self.priority)
 
+    @property
+    def _has_chosen_job_id(self) -> bool:
+        return self.job_id is not None and not isinstance(self.job_id, RandomJobId)
+
 
 @dataclass(frozen=True)
 class Receipt:
@@ -94,6 +102,7 @@ class Message:
     json: str
     """An item of a push, or of queen.enqueue_batch."""
     size: int
+    has_chosen_job_id: bool = False
 
     def staged(self, at: float) -> Receipt:
         return Receipt(self.id, False, self.job_id, at)
@@ -162,4 +171,4 @@ def encode(job: NewJob) -> Message:
     if job.headers:
         item["headers"] = job.headers
     data = to_json(item).encode(errors="backslashreplace")  # surrogates become JSON escapes
-    return Message(job.queue, message_id, job_id, data.decode(), len(data))
+    return Message(job.queue, message_id, job_id, data.decode(), len(data), job._has_chosen_job_id)

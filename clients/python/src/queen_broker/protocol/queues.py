@@ -1,7 +1,7 @@
 """Reads the settings of a queue, and applies those that the application declares."""
 import logging
 import math
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import quote
@@ -83,6 +83,8 @@ class QueueSettings:
     has_retry_delay: bool = False
     max_running: int = 0
     max_in_flight: int = 0
+    groups: tuple[str, ...] = ()
+    """The first few named groups."""
 
 
 async def load_settings(
@@ -104,6 +106,7 @@ async def load_settings(
         response = await transport.request("configure", body, expect="options", deadline=deadline)
         if applied := options and response.get("applied"):
             log.info("queue %s has new values for %s", queue, ", ".join(applied))
+        log_warnings(queue, response.get("warnings", ()))
         found["unsetOptions"] = response.get("unsetOptions", ())
         return response["options"]
 
@@ -145,6 +148,12 @@ async def load_settings(
     return _to_settings(options, is_current, found)
 
 
+def log_warnings(queue: str, warnings: Iterable[str]) -> None:
+    """For those in the response to a declaration, such as the end of an operator's value."""
+    for warning in warnings:
+        log.warning("queue %s: %s", queue, warning)
+
+
 def _check_unapplied(declared: Declaration, wanted: Any, options: Any, obstacle: str) -> None:
     """A limit with another value is no reason to stop, because an operator may have set it."""
     differing = [name for name, value in wanted.items() if options.get(name) != value]
@@ -179,4 +188,5 @@ def _to_settings(options: Mapping[str, Any], is_current: bool, found: Any) -> Qu
         cumulative=ordered and options.get("ackMode") != "individual",
         has_retry_delay=("retryDelay" not in found.get("unsetOptions", ())
                          or options.get("retryBackoff", 1) != 1),
-        max_running=options.get("maxRunning", 0), max_in_flight=options.get("maxInFlight", 0))
+        max_running=options.get("maxRunning", 0), max_in_flight=options.get("maxInFlight", 0),
+        groups=tuple(found.get("consumerGroups", ())))

@@ -14,7 +14,7 @@ from ..base.arguments import to_json
 from ..errors import QueenError, describe
 from ..jobs.registry import Registry
 from ..protocol import compat
-from ..protocol.queues import Declaration, load_settings
+from ..protocol.queues import Declaration, load_settings, log_warnings
 from ..protocol.transport import Transport
 from .timers import Timers
 
@@ -41,6 +41,7 @@ class Declarations:
         self._timers = Timers(transport, registry, consumed, self._retention_ms, self._worker)
         self._features: compat.Features = frozenset()
         self._problems: dict[str, str | None] = {}  # the last one of each queue
+        self._warnings: dict[str, list[str]] = {}  # of each queue's last response
 
     async def start_queues(self) -> None:
         self._features = await compat.features(self._transport)
@@ -111,6 +112,8 @@ class Declarations:
             return False
         if response["applied"]:
             log.info("queue %s has new values for %s", queue, ", ".join(response["applied"]))
+        logged, self._warnings[queue] = self._warnings.get(queue, []), response.get("warnings", [])
+        log_warnings(queue, (each for each in self._warnings[queue] if each not in logged))
         self._report(queue, response.get("detail"))
         return True
 

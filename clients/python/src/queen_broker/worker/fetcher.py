@@ -209,13 +209,16 @@ class Fetcher:
         """Notices above all when the queue becomes ordered, which a pop does not report."""
         while compat.may_poll_settings(self._settings.is_current, self._settings.ordered):
             await asyncio.sleep(_SETTINGS_INTERVAL)
-            was_ordered = self._settings.ordered
+            before = self._settings
             try:
                 self._settings = await self._load_settings()
             except QueenError as error:
                 log.warning("cannot read the settings of queue %s: %s", self._queue, error)
-            if self._settings.ordered and not was_ordered:
+            if self._settings.ordered and not before.ordered:
                 log.warning("queue %s has become ordered", self._queue)
+            if before.encrypted and not self._settings.encrypted:
+                log.warning("queue %s is no longer encrypted, so new payloads are readable",
+                            self._queue)
 
 
 def _with_text(text: str) -> Any:

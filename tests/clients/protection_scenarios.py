@@ -1,0 +1,140 @@
+"""A job id, an operator's value or encryption does not stop protecting a queue in silence."""
+import tempfile
+from pathlib import Path
+from typing import Any
+
+from producing_scenarios import SECRET, token
+from support.broker import eventually
+from support.programs import HOUR
+from support.scenario import Driver, Scenario, calls, slow
+
+ENCRYPTED = {"encryptionEnabled": True}
+
+
+class JobIds(Scenario):
+    def setUp(self) -> None:
+        super().setUp()
+        self.settings = {"queues": {self.queue: {"ordering": "partition"}}, "track": True}
+
+    def poll_as_a_group(self) -> None:
+        self.broker.call(f"pop/queue/{self.escaped_queue}?consumerGroup=audit&wait=false")
+
+    def test_each_way_of_enqueueing_rejects_one_that_a_groups_queue_would_ignore(self) -> None:
+        self.poll_as_a_group()
+        worker = self.worker(middleware=True, declare={"other": {"queue": self.queue}},
+                             tasks=[self.queue + "-source", self.queue])
+        self.events.wait_for_log("consuming", 2)
+        job = {"task": "other", "args": {"n": 0}, "jobId": "order-7"}
+        results = worker.send([job, {**job, "delayMs": HOUR}, {**job, "reuse": False},
+                               {**job, "debounce": {"key": "k", "delayMs": HOUR}},
+                               {"queue": self.queue, "payload": 1, "jobId": "order-7"}])
+        results += worker.send([job], database=self.broker.database, commit=True)
+        results.append(worker.call(schedules="other", method="set", args=["daily", {}],
+                                   everyMs=HOUR, jobId="order-7"))
+        self.assertEqual(["ackMode" in each.get("text", "") for each in results], [True] * 7)
+        emitted = {"queue": self.queue, "payload": 1, "headers": {"jobId": "order-7"}}
+        worker.send([{"args": {"n": 0, "emits": [emitted]}}])
+        self.events.wait_for_log("would ignore the job id")
+        self.assertEqual(
+            (self.broker.call(f"resources/queues/{self.escaped_queue}")["partitions"],
+             self.broker.timers(self.queue), self.broker.options(self.queue)["ackMode"]),
+            ([], [], "cumulative"))
+
+    def test_a_running_producer_notices_a_new_group_and_then_the_new_ack_mode(self) -> None:
+        self.create_queue(ordering="partition")
+        producer = self.driver()
+        self.assertNotIn("error", producer.send(calls([0], jobId="a"))[0])
+        self.poll_as_a_group()
+        results = producer.send(calls([1]) + calls([2], jobId="b") + calls([3]))
+        self.assertEqual([each.get("error") for each in results], [None, "QueenError", None])
+        self.worker(queues={self.queue: {"ordering": "partition", "ackMode": "individual"}})
+        self.assertEqual([each["n"] for each in self.events.wait("end", 3)], [0, 1, 3])
+        results = producer.send(calls([4, 5], jobId="b", delayMs=HOUR))
+        self.assertEqual([each["duplicate"] for each in results], [False, True])
+
+
+class Warnings(Scenario):
+    """The programs set up no logging, and the tests read their standard error."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.stderr = self.enterContext(tempfile.NamedTemporaryFile("a"))
+        self.settings = {"defaultLog": True, "name": self.queue}
+
+    def driver(self, **settings: Any) -> Driver:
+        return super().driver(stderr=self.stderr, **settings)
+
+    def lines(self, text: str) -> list[str]:
+        return [each for each in Path(self.stderr.name).read_text().splitlines() if text in each]
+
+    def deploy(self, **options: object) -> None:
+        worker = self.worker(queues={self.queue: options}, work={"drain": True})
+        self.assertEqual(worker.exit_status(), 0)
+
+    def merge(self, **options: object) -> None:
+        self.broker.call("configure", {"queue": self.queue, "mode": "merge", "options": options})
+
+    def test_a_deploy_changes_a_configured_queue_and_ends_its_limit_and_encryption(self) -> None:
+        self.merge(ordering="none", maxRunning=1, **ENCRYPTED)
+        self.deploy(maxRunning=200, encryptionEnabled=False)
+        for change, argument in [("maxRunning was 1 and is now 200", "maxRunning=1"),
+                                 ("switched encryption off", "encryptionEnabled=true"),
+                                 ("leaseTime was 300 and is now 30", "retentionEnabled=false")]:
+            [line] = self.lines(change)
+            self.assertRegex(line, f"`queenctl configure .* {argument} .*--merge`")
+
+    def test_a_producer_ends_the_encryption_of_a_deleted_queue(self) -> None:
+        self.broker.call("configure", {"queue": self.queue, "mode": "declare",
+                                       "defaults": ENCRYPTED})
+        self.broker.call(f"resources/queues/{self.escaped_queue}", method="DELETE")
+        self.driver().send(calls([0]))
+        self.assertEqual(len(self.lines("switched encryption off")), 1)
+
+    @slow  # a worker reads its queue's options every 30 s
+    def test_a_running_worker_notices_that_somebody_else_has_ended_encryption(self) -> None:
+        self.create_queue(**ENCRYPTED)
+        self.worker().send(calls([0]))
+        self.events.wait("end")
+        self.create_queue()
+        eventually(lambda: self.lines("no longer encrypted"))
+
+    def test_a_producer_declares_encryption_before_its_workers(self) -> None:
+        self.create_queue()
+        new = self.queue + "-new"
+        producer = self.driver(queues={self.queue: ENCRYPTED, new: ENCRYPTED})
+        for _ in range(2):
+            producer.send([{"queue": queue, "payload": 1} for queue in (self.queue, new)])
+        [line] = self.lines("readable")
+        self.assertNotIn("-new", line)
+
+    @slow
+    def test_a_producer_that_declares_encryption_may_only_push(self) -> None:
+        secure = self.second_broker(f"auth: {{enabled: true, algorithm: HS256, secret: {SECRET}}}")
+        self.driver(via=secure, env={"QUEEN_TOKEN": token(role="write-only")},
+                    queues={self.queue: ENCRYPTED}).send(calls([0]))
+        self.assertEqual(len(self.lines("may be readable")), 1)
+
+    def test_a_schedule_is_older_than_the_encryption(self) -> None:
+        proxy = self.proxy()
+        self.driver(declare={"digest": {"queue": self.queue}}).call(
+            schedules="digest", method="set", args=["7", {}], everyMs=HOUR)
+        self.worker(via=proxy, queues={self.queue: ENCRYPTED},
+                    env={"QUEEN_SCHEDULE_RETENTION": "0.5"})
+        eventually(lambda: len(proxy.bodies("declarations")) >= 3)
+        [line] = self.lines("readable")
+        self.assertIn("task:digest:7", line)
+
+    def test_an_encrypted_queue_emits_to_one_that_is_not(self) -> None:
+        readable, encrypted, intended = (f"{self.queue}-{each}" for each in ("a", "b", "c"))
+        self.broker.configure(encrypted, **ENCRYPTED)
+        plain = self.queue + "-plain"
+        worker = self.worker(1, tasks=[self.queue, plain], queues={
+            self.queue: ENCRYPTED, intended: {"encryptionEnabled": False}})
+        emits = [{"queue": each, "payload": 1} for each in (readable, encrypted, intended)]
+        for queue in self.queue, self.queue, plain:
+            worker.send([{"queue": queue,
+                          "payload": {"task": "step", "args": {"n": 0, "emits": emits}}}])
+            eventually(lambda: self.broker.depth(queue) == (0, 0))
+        self.assertEqual(self.broker.depth(readable), (3, 0))
+        [line] = self.lines("readable")
+        self.assertIn("-a, which is not", line)
