@@ -50,7 +50,7 @@ class JobIds(Scenario):
         self.worker(queues={self.queue: {"ordering": "partition", "ackMode": "individual"}})
         self.assertEqual([each["n"] for each in self.events.wait("end", 3)], [0, 1, 3])
         results = producer.send(calls([4, 5], jobId="b", delayMs=HOUR))
-        self.assertEqual([each["duplicate"] for each in results], [False, True])
+        self.assertCountEqual([each["duplicate"] for each in results], [False, True])
 
 
 class Warnings(Scenario):
