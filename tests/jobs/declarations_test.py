@@ -181,6 +181,13 @@ class Differences(Declared):
         self.resolve('ackMode is "cumulative" (consumer groups may rely on it)', ordered,
                      defaults=DEFAULTS | {"ackMode": "individual"})
 
+    def test_the_options_name_a_group_that_keeps_the_acks_by_popping_one_partition(self) -> None:
+        self.queue.push(None)
+        broker.get(f"/pop/queue/{self.queue.name}/partition/Default", consumerGroup="audit", subscriptionMode="all")
+        self.declare({"ordering": "partition"}, defaults=DEFAULTS | {"ackMode": "individual"})
+        self.assert_options(ackMode="cumulative")
+        self.assertEqual(broker.get(self.queue.path + "/options")["consumerGroups"], ["audit"])
+
     def test_the_command_quotes_names_and_values(self) -> None:
         self.queue = Queue(broker, f"it's$(x);{self.queue.name}")
         self.declare({})

@@ -128,6 +128,22 @@ BEGIN
     RETURN v_result || queen._option_sources(v_queue);
 END $$;
 
+-- The first few named groups. One that pops only named partitions is not registered. Finding it scans the partitions,
+-- so that is done only if it may keep the queue from getting the acks that its tasks need.
+CREATE OR REPLACE FUNCTION queen._first_groups(q queen.queues) RETURNS text[]
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_groups text[] := ARRAY(SELECT m.consumer_group FROM queen.consumer_groups_metadata m
+                             WHERE m.queue_id = q.id AND m.consumer_group <> queen._queue_mode() ORDER BY 1 LIMIT 10);
+BEGIN
+    IF v_groups = '{}' AND q.ack_mode = 'cumulative'
+       AND (queen._declaration(q.tenant_id, q.name)).defaults ->> 'ackMode' = 'individual' THEN
+        RETURN ARRAY(SELECT g.name FROM queen._consuming_groups(q.id) AS g (name)
+                     WHERE g.name <> queen._queue_mode() LIMIT 1);
+    END IF;
+    RETURN v_groups;
+END $$;
+
 -- {queue, options, unsetOptions, paused, failureHooks, consumerGroups, optionSources}, without any statistics.
 -- Null for an unknown queue.
 CREATE OR REPLACE FUNCTION queen.queue_options_v1(p_tenant uuid, p_name text) RETURNS jsonb
@@ -136,10 +152,7 @@ BEGIN
     RETURN (SELECT jsonb_build_object('queue', q.name, 'options', queen._options_of(q) - 'namespace' - 'task',
                                       'unsetOptions', queen._unset_options(q), 'paused', q.paused,
                                       'failureHooks', queen._has_notices(q, queen._clock()),
-                                      'consumerGroups', ARRAY(
-                                          SELECT m.consumer_group FROM queen.consumer_groups_metadata m
-                                          WHERE m.queue_id = q.id AND m.consumer_group <> queen._queue_mode()
-                                          ORDER BY 1 LIMIT 10))
+                                      'consumerGroups', queen._first_groups(q))
                    || queen._option_sources(q)
             FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_name);
 END $$;
