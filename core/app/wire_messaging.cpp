@@ -145,7 +145,8 @@ void BrokerApp::Parts::make_transactions_and_timers() {
         .workers = *executor,
         .clock = clock,
         .zstd_level = static_cast<int>(settings.zstd_level),
-        .enabled = [this] { return switches->timers_fire() && !disk->status().full; }});
+        .enabled = [this] { return switches->timers_fire() && !disk->status().full; },
+        .cipher = cipher.get()});
     const auto wake_driver = [this](SteadyTime earliest) {
         if (const auto driver = timer_driver->get()) {
             driver->scheduled(earliest);

@@ -2,8 +2,10 @@
 import shlex
 import uuid
 
+import native
 from declared import DEFAULTS, MINUTE, RETENTION, Declared, Json
 from harness import DAY, Queue
+from support import eventually
 
 STRUCTURE = {"ordering": "partition", "ackMode": "individual", "keyed": True, "encryptionEnabled": True}
 
@@ -398,6 +400,18 @@ class Schedules(Declared):
         message_id = self.set_timer("@yearly")
         self.set_timer("@monthly")
         self.assertEqual(self.declare_timer("@yearly", messageId=message_id)["missing"], [self.timer])
+
+    def test_the_runs_of_a_schedule_that_is_older_than_the_encryption_are_encrypted(self) -> None:
+        self.declare({})
+        self.set_timer("@yearly")
+        self.declare({"encryptionEnabled": True})
+        broker.native("POST", f"/schedules/{self.queue.name}/run/schedule:bill")
+        broker.sql(f"update queen.log_timers set deliver_at = queen._clock() where queue = '{self.queue.name}'")
+        eventually(lambda: broker.pending(self.queue.name) == 2)
+        self.assertEqual([self.queue.take(consumerGroup="g", subscriptionMode="all")["data"] for _ in range(2)], [1, 1])
+        keyless = native.Broker(beside=broker)
+        self.addCleanup(keyless.stop)
+        self.assertEqual([keyless.take(self.queue.name).get("undecryptable") for _ in range(2)], [True, True])
 
     def test_cancelling_a_declared_schedule_points_to_pausing_it(self) -> None:
         self.schedule("@yearly")

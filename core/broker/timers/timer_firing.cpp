@@ -61,9 +61,13 @@ const Query<DueRow(std::int64_t shards, std::int32_t cap)> kTimersDue{
     "select * from queen.log_timers_due_v1($1, $2)",
     {.lane = Lane::push, .repeat = Repeat::once}};
 const Query<std::vector<ClaimedTimer>(std::int64_t shards, milliseconds lease, std::int32_t rows,
-                                      std::int32_t rows_per_tenant, std::int64_t bytes)>
-    kTimersClaim{"timers_claim", "select * from queen.log_timers_claim_v1($1, $2, $3, $4, $5)",
-                 kWrite};
+                                      std::int32_t rows_per_tenant, std::int64_t bytes,
+                                      bool has_key)>
+    kTimersClaim{
+        "timers_claim",
+        "select c.*, $6 and not c.encrypted and queen.is_encrypted_v1(c.tenant_id, c.queue) "
+        "from queen.log_timers_claim_v1($1, $2, $3, $4, $5) c",
+        kWrite};
 const Query<std::vector<FiredRow>(std::vector<FiredSegment>, std::vector<MemberArguments>)> kFire{
     "timers_fire",
     "select status = 'fired', pid, coalesce(queen.log_top_priority_v1(pid, first_offset), 0) "
@@ -150,14 +154,15 @@ TimerFiring::Operation TimerFiring::run_claim(TimerCall call, TimerShards shards
     const std::uint32_t limit = std::min(max_rows, row_limit_.load());
     const SteadyTime lease_end = services_.clock.now() + lease;
     QUEEN_TRY(auto rows,
-              services_.database.run(kTimersClaim(
-                  static_cast<std::int64_t>(shards), std::chrono::ceil<milliseconds>(lease),
-                  to_integer(limit), to_integer(rows_per_tenant), kBatchBytes)));
+              services_.database.run(kTimersClaim(static_cast<std::int64_t>(shards),
+                                                  std::chrono::ceil<milliseconds>(lease),
+                                                  to_integer(limit), to_integer(rows_per_tenant),
+                                                  kBatchBytes, services_.cipher != nullptr)));
     const SteadyTime claimed_at = services_.clock.now();
 
     PackedClaim packed;
     try {
-        packed = pack_claim(rows, kBatchBytes, services_.zstd_level);
+        packed = pack_claim(rows, kBatchBytes, services_.zstd_level, services_.cipher);
     } catch (const std::exception&) {
         std::vector<TimerClaim> claims;
         for (ClaimedTimer& row : rows) {

@@ -40,7 +40,8 @@ public:
         Workers& workers;
         const Clock& clock;
         int zstd_level;
-        std::function<bool()> enabled; ///< whether timers may be fired now
+        std::function<bool()> enabled;  ///< whether timers may be fired now
+        const Cipher* cipher = nullptr; ///< null: no key
     };
 
     TimerFiring(Services services, std::shared_ptr<plugin::TimerDriver> driver)

@@ -16,7 +16,7 @@ namespace {
 /// The limit of a decompressed payload.
 constexpr std::size_t kMaxPayloadBytes = std::size_t{64} << 20;
 
-Result<std::string> frame_of(ClaimedTimer& row) {
+Result<std::string> frame_of(ClaimedTimer& row, const Cipher* cipher) {
     std::string payload = std::move(row.payload);
     if (row.payload_zstd) {
         auto json = decompress_segment(payload, kMaxPayloadBytes);
@@ -25,6 +25,10 @@ Result<std::string> frame_of(ClaimedTimer& row) {
                         "its compressed payload cannot be read: " + json.error().message);
         }
         payload = std::move(*json);
+    }
+    if (row.must_encrypt && cipher != nullptr) {
+        payload = cipher->seal(payload);
+        row.encrypted = true;
     }
     const std::string producer = row.producer_sub.value_or("");
     std::string frame;
@@ -43,7 +47,8 @@ Result<std::string> unpack_timer_payload(std::string_view payload, std::size_t l
     return decompress_segment(payload, limit);
 }
 
-PackedClaim pack_claim(std::span<ClaimedTimer> timers, std::size_t max_bytes, int zstd_level) {
+PackedClaim pack_claim(std::span<ClaimedTimer> timers, std::size_t max_bytes, int zstd_level,
+                       const Cipher* cipher) {
     PackedClaim packed;
     std::map<std::tuple<Uuid, std::string_view, std::string_view>, std::size_t> destinations;
     std::size_t bytes = 0;
@@ -53,7 +58,7 @@ PackedClaim pack_claim(std::span<ClaimedTimer> timers, std::size_t max_bytes, in
             packed.surplus.push_back({row.timer, row.token});
             continue;
         }
-        const auto frame = frame_of(row);
+        const auto frame = frame_of(row, cipher);
         std::size_t index = packed.segments.size();
         if (frame) {
             index = destinations.try_emplace({tenant, queue, row.partition}, index).first->second;

@@ -1,6 +1,7 @@
 // Packs claimed timers into one segment for each destination, in the order of the claim.
 #pragma once
 #include "base/clock.hpp"
+#include "model/encryption.hpp"
 #include "model/uuid7.hpp"
 
 #include <optional>
@@ -21,7 +22,7 @@ struct TimerClaim {
     Uuid token;
 };
 
-/// A row of log_timers_claim_v1.
+/// A row of log_timers_claim_v1, and what its queue requires.
 struct ClaimedTimer {
     TimerKey timer;
     std::string partition;
@@ -33,6 +34,7 @@ struct ClaimedTimer {
     std::optional<std::string> producer_sub;
     std::int32_t attempts = 0;
     std::chrono::microseconds late{0};
+    bool must_encrypt = false; ///< the timer is older than its queue's encryption
 };
 
 struct PackedTimers {
@@ -52,6 +54,8 @@ struct PackedClaim {
 
 /// Packs timers until their frames reach `max_bytes`; the last one may exceed it. Frees each
 /// payload once it is packed.
-PackedClaim pack_claim(std::span<ClaimedTimer> timers, std::size_t max_bytes, int zstd_level);
+/// @param cipher null: the broker has no key, so every payload stays as it is stored
+PackedClaim pack_claim(std::span<ClaimedTimer> timers, std::size_t max_bytes, int zstd_level,
+                       const Cipher* cipher);
 
 } // namespace queen::broker

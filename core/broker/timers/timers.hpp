@@ -51,6 +51,7 @@ struct TimerCursor {
 ///
 /// A payload is stored in the encryption mode that its queue has now, and keeps it. The mode is
 /// read for every call, because a stale cache could put clear text into an encrypted queue.
+/// TimerFiring encrypts the message of a timer whose queue has become encrypted since.
 /// @thread any
 class Timers {
 public:

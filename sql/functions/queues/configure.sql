@@ -387,6 +387,14 @@ LANGUAGE sql STABLE ROWS 10 AS $$
     ORDER BY n.at
 $$;
 
+-- The same for the queue of a timer that is being fired.
+CREATE OR REPLACE FUNCTION queen.is_encrypted_v1(p_tenant uuid, p_queue text) RETURNS boolean
+LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM queen.queues q
+                   WHERE q.tenant_id = p_tenant AND q.name = p_queue AND q.encryption_enabled);
+END $$;
+
 -- The queue to which a queue's exhausted messages move, or null if they become dead letters. A missing one is
 -- created in the mode of its source. The target of a queue that another protocol manages was deleted on purpose.
 CREATE OR REPLACE FUNCTION queen.open_redrive_queue_v1(p_tenant uuid, p_queue text) RETURNS text

@@ -77,8 +77,8 @@ END $$;
 -- broker after the lease expired, or is locked right now, the segment is stale. None of it is stored,
 -- and its remaining timers are released at once.
 --
--- Queues and partitions are created as by a push. Messages keep the encryption mode in which they
--- were scheduled, and they are not checked against the dedup window.
+-- Queues and partitions are created as by a push. Messages are checked against neither the queue's
+-- encryption mode, which the broker has read with the claim, nor the dedup window.
 --
 -- Returns one row per segment: fired, with its pid and first_offset, or stale.
 CREATE OR REPLACE FUNCTION queen.log_timers_fire_v1(

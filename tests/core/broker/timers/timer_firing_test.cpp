@@ -79,7 +79,7 @@ TEST(TimerPacking, EachDestinationGetsOneSegmentInTheOrderOfTheClaim) {
     rows[2].message_id = test::uuid_of(9);
     rows[2].payload = compress_segment("2");
     rows[2].payload_zstd = true;
-    const auto segments = pack_claim(rows, 1000, 3).segments;
+    const auto segments = pack_claim(rows, 1000, 3, nullptr).segments;
     ASSERT_EQ(segments.size(), 2U);
     EXPECT_EQ(segments[0].hashes, std::string(hash_transaction_id("first").view()) +
                                       std::string(hash_transaction_id("second").view()));
@@ -92,6 +92,23 @@ TEST(TimerPacking, EachDestinationGetsOneSegmentInTheOrderOfTheClaim) {
     frames = parse_frames(bytes).value();
     EXPECT_TRUE(frames.at(0).encrypted);
     EXPECT_EQ(frames.at(0).producer_sub, "alice");
+}
+
+TEST(TimerPacking, ATimerThatIsOlderThanItsQueuesEncryptionIsEncrypted) {
+    const auto cipher = Cipher::from_hex(std::string(64, 'a'));
+    ASSERT_TRUE(cipher);
+    std::vector<ClaimedTimer> rows(2);
+    rows[0].payload = compress_segment("1");
+    rows[0].payload_zstd = true;
+    rows[0].must_encrypt = true;
+    rows[1].payload = "2";
+    const auto segments = pack_claim(rows, 1000, 3, &cipher.value()).segments;
+    const auto bytes = decompress_segment(segments.at(0).blob).value();
+    const auto frames = parse_frames(bytes).value();
+    EXPECT_TRUE(frames.at(0).encrypted);
+    EXPECT_EQ(cipher.value().open(frames.at(0).payload).value_or("not an envelope"), "1");
+    EXPECT_FALSE(frames.at(1).encrypted);
+    EXPECT_EQ(frames.at(1).payload, "2");
 }
 
 TEST_F(TimerFiringTest, FiredSegmentsAreAnnouncedBeforeTheAnswerAndStaleOnesAreNot) {
