@@ -2,11 +2,14 @@
 import asyncio
 import logging
 import uuid
+from collections.abc import Iterator
 from importlib import import_module
 from importlib.util import find_spec
 from unittest import mock, skipUnless
 
 import psycopg
+from queen_broker import QueenError
+from queen_broker.protocol.message import NewJob, RandomJobId
 
 from producing_scenarios import SECRET, token
 from support.broker import eventually, reserve_port
@@ -142,3 +145,20 @@ class Batches(Transactions):
         self.assertEqual(len(statements), 1)
         eventually(lambda: self.broker.depth(self.queue) == (500, 0))
         self.assertEqual(self.stored(), list(range(500)))
+
+
+class AfterCommit(WorkerCase):
+    def test_an_ignored_job_id_is_rejected_before_the_commit_unless_it_is_made_up(self) -> None:
+        self.broker.call(f"pop/queue/{self.escaped_queue}?consumerGroup=audit&wait=false")
+        app, callbacks = self.app(), []
+        task = app.task(queue=self.queue, name="step")(lambda n: None)
+
+        @app.around_enqueue
+        def hold(job: NewJob) -> Iterator[None]:
+            job.after_commit = callbacks.append
+            yield
+
+        self.assertRaisesRegex(QueenError, "ackMode", task.options(job_id="order-7").enqueue, 0)
+        task.options(job_id=RandomJobId("as from Django's backend")).enqueue(1)
+        [send] = callbacks
+        self.assertFalse(send().result().duplicate)
