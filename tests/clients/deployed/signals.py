@@ -14,6 +14,7 @@ from .case import Deployment, Process, family, send
 class Signals:
     command: tuple[str, ...]
     program: tuple[str, ...]
+    raising: tuple[str, ...]
 
     def start_jobs(self, *command: str) -> Process:
         self.hold("job")
@@ -109,10 +110,14 @@ class Signals:
         self.repeat_until_exit(program, SIGTERM)
         self.assert_exits(program, -SIGTERM)
 
+    def test_a_program_that_raises_sigterm_again_after_its_worker_exits(self) -> None:
+        self.assert_exits(self.stop_service("tini", "-s", "--", *self.raising), 128 + SIGTERM)
+
 
 class Python(Signals, Deployment):
     command = (sys.executable, "-m", "queen_broker", "worker", "held:app", "--grace", "600")
     program = (sys.executable, "held.py")
+    raising = (sys.executable, "raising.py")
 
     @slow
     def test_work_async(self) -> None:
@@ -122,3 +127,26 @@ class Python(Signals, Deployment):
 class TypeScript(Signals, Deployment):
     command = ("node_modules/.bin/queen-broker", "worker", "held.mjs", "--grace", "600")
     program = ("node", "held.mjs")
+    raising = ("node", "raising.mjs", "awaits")
+
+    def stop_without_awaiting(self, number: int) -> None:
+        program = self.start_jobs("node", "raising.mjs", "hurries")
+        program.send_signal(number)
+        self.wait_for("stopping;", 2)
+        self.assert_jobs_finish()
+        self.assert_exits(program, -number)
+
+    def test_a_signal_that_is_raised_again_waits_for_the_jobs_of_every_worker(self) -> None:
+        self.stop_without_awaiting(SIGTERM)
+
+    @slow
+    def test_sigint_that_is_raised_again_waits_too(self) -> None:
+        self.stop_without_awaiting(SIGINT)
+
+    @slow
+    def test_a_listener_that_defers_to_others_gets_the_raised_signal(self) -> None:
+        self.assert_exits(self.stop_service("node", "raising.mjs", "defers"), -SIGTERM)
+        self.assertIn("last listener", self.output)
+
+    def test_the_copy_of_a_launcher_does_not_end_the_clean_up_of_a_program(self) -> None:
+        self.assert_exits(self.stop_service("tini", "-s", "--", "node", "raising.mjs", "lingers"))

@@ -1,5 +1,7 @@
 // Receives the requests to stop a worker. A service manager or a terminal signals every process, and a launcher such as
 // npm or tini forwards its own copy, so one request often arrives twice.
+import { syncBuiltinESMExports } from 'node:module';
+import { constants } from 'node:os';
 
 export const STOP_SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT'];
 /** How much later than the original a forwarded copy may arrive. A guess. */
@@ -15,19 +17,48 @@ export function onStopRequest(signal: AbortSignal | undefined, stop: () => void)
 
 function onProcessSignal(stop: () => void): () => void {
   const received = new Set<NodeJS.Signals>();
-  const removeLater = (name: NodeJS.Signals) => setTimeout(() => process.off(name, listener), COPY_MS).unref();
+  let raised: NodeJS.Signals | undefined;
+  let unwatch: (() => void) | undefined;
   const listener = (name: NodeJS.Signals) => {
     // Without a listener, the next SIGINT ends the process even if a handler then blocks the event loop.
-    if (name === 'SIGINT') removeLater(name);
+    if (name === 'SIGINT') setTimeout(() => process.off(name, listener), COPY_MS).unref();
     received.add(name);
+    unwatch ??= onRaise((own) => (raised ??= own));
     stop();
   };
-  for (const name of STOP_SIGNALS) process.on(name, listener);
+  // The listener comes first, because one of the program may raise the signal again at once.
+  for (const name of STOP_SIGNALS) process.prependListener(name, listener);
+  const release = () => {
+    for (const name of received) process.off(name, listener);
+    unwatch?.();
+    // The program meant to end itself, and the listener has kept it alive for the sake of the jobs.
+    if (raised) process.kill(process.pid, raised);
+  };
   return () => {
+    for (const name of STOP_SIGNALS) if (!received.has(name)) process.off(name, listener);
     // An idle worker can end before the copy arrives, and its program still has to clean up.
-    for (const name of STOP_SIGNALS) {
-      if (received.has(name)) removeLater(name);
-      else process.off(name, listener);
-    }
+    if (received.size > 0) setTimeout(release, COPY_MS).unref();
+  };
+}
+
+/**
+ * Reports the stop signals that this process sends to itself, until the returned function is called.
+ * Node does not name the sender of a signal, so a listener cannot distinguish these from a launcher's copy.
+ */
+function onRaise(report: (name: NodeJS.Signals) => void): () => void {
+  // eslint-disable-next-line @typescript-eslint/unbound-method -- it is restored, and called on `process`
+  const original = process.kill;
+  const watching: typeof original = (pid, signal = 'SIGTERM') => {
+    const name = STOP_SIGNALS.find((each) => each === signal || constants.signals[each] === signal);
+    if (name && [process.pid, -process.pid, 0].includes(Number(pid))) report(name);
+    return original.call(process, pid, signal);
+  };
+  const install = (kill: typeof original) => {
+    process.kill = kill;
+    syncBuiltinESMExports(); // for `import { kill } from 'node:process'`
+  };
+  install(watching);
+  return () => {
+    if (process.kill === watching) install(original); // otherwise another worker has wrapped it in turn
   };
 }

@@ -3,6 +3,7 @@
 A service manager or a terminal signals every process, and a launcher such as uv or tini forwards
 its own copy, so one request to stop often arrives twice.
 """
+import _thread
 import atexit
 import math
 import os
@@ -10,12 +11,13 @@ import signal
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from time import monotonic
+from time import monotonic, sleep
 from types import FrameType
 from typing import Any
 
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT)
 _COPY_TIME = 1  # seconds by which a forwarded copy may follow the original; a guess
+_SENDERS = frozenset(["kill", "killpg", "pthread_kill", "raise_signal"])
 _workers: list[None] = []
 _forking = threading.local()
 
@@ -24,7 +26,8 @@ class _Listener:
     """The signal handler of one worker.
 
     An idle worker can end before a copy arrives, and its program still has to clean up. The handler
-    of a signal that was received therefore stays, and removes itself at a later signal.
+    of a signal that was received therefore stays, and removes itself at a later signal. A signal
+    that the program raises in order to end itself is not a copy, and is only delayed.
     """
 
     def __init__(self, stop: Callable[[], None], share: bool) -> None:
@@ -41,6 +44,9 @@ class _Listener:
             if not self.ignores(number) and self._handles(number):
                 signal.signal(number, self.previous(number))
                 signal.raise_signal(number)
+            elif self.ignores(number) and _sends_signals(frame):
+                # The interrupted code may hold the locks that `threading` needs.
+                _thread.start_new_thread(self._raise_later, (number,))
             return
         self._stop()
         self.ignores_until.setdefault(number, monotonic() + _COPY_TIME)
@@ -65,6 +71,11 @@ class _Listener:
             if self._handles(number) and (self._has_host or not self.ignores(number)):
                 signal.signal(number, self.previous(number))
 
+    def _raise_later(self, number: int) -> None:
+        while self.ignores(number):
+            sleep(_COPY_TIME / 10)
+        os.kill(self._pid, number)
+
     def _handles(self, number: int) -> bool:
         handler: object = signal.getsignal(number)
         return handler is self
@@ -72,6 +83,11 @@ class _Listener:
     @property
     def _has_host(self) -> bool:
         return callable(self.previous(signal.SIGTERM))
+
+
+def _sends_signals(frame: FrameType | None) -> bool:
+    """Python does not name a signal's sender, but interrupts the frame that has sent it."""
+    return frame is not None and not _SENDERS.isdisjoint(frame.f_code.co_names)
 
 
 def _current(handler: Any, number: int) -> Any:
