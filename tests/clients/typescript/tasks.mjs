@@ -8,6 +8,12 @@ import { broker, createApp, createProxy, eventually } from './support.mjs';
 const fail = () => Promise.reject(new Error('no luck'));
 
 export default function () {
+  it('lets a program assign the schedules of a task', (t) => {
+    const task = createApp(t).task('report', {});
+    task.schedules = ['daily'];
+    assert.deepEqual(task.schedules, ['daily']);
+  });
+
   it("lets a task's retries override its queue's, also upwards", async (t) => {
     const queue = await broker.queue({ retryLimit: 1, maxDeliveries: 2, retryDelay: 3_600_000 });
     const proxy = await createProxy(t);

@@ -1,4 +1,5 @@
-"""Keeps the paths that modules had in 0.3.0, for imports and for pickled objects."""
+"""Keeps the paths that modules had in 0.3.0, for imports, pickled objects and loggers."""
+import logging
 import sys
 from importlib import import_module
 from importlib.machinery import ModuleSpec
@@ -33,8 +34,52 @@ class _Importer:
         sys.modules[module.__name__] = import_module(PATHS[module.__name__])
 
 
+class _RenamedLogger:
+    """Applies the settings of a logger's old name too, once the program has used that name.
+
+    One object under both names would not do: `dictConfig` would configure it under one name, and
+    then disable or reset it under the other.
+    """
+
+    def __init__(self, logger: logging.Logger, old_name: str) -> None:
+        self._logger = logger
+        self._old_name = old_name
+        vars(logger).update(isEnabledFor=self._is_enabled_for, handle=self._handle)
+
+    def _is_enabled_for(self, level: int) -> bool:
+        logger = self._merged()
+        return type(logger).isEnabledFor(logger, level)
+
+    def _handle(self, record: logging.LogRecord) -> None:
+        logger = self._merged()
+        if logger.name == self._old_name:
+            record.name = logger.name
+        type(logger).handle(logger, record)
+
+    def _merged(self) -> logging.Logger:
+        new, old = self._logger, self._logger.manager.loggerDict.get(self._old_name)
+        if not isinstance(old, logging.Logger):
+            return new
+        # `dictConfig` disables the name that it does not list, so one with settings overrules that.
+        in_use = [each for each in (new, old) if _has_settings(each) and not each.disabled]
+        merged = logging.Logger((in_use or [new])[0].name)
+        merged.parent, merged.disabled = new.parent, not in_use and (new.disabled or old.disabled)
+        for each in in_use:
+            merged.level = merged.level or each.level
+            merged.propagate = merged.propagate and each.propagate
+            merged.filters += [one for one in each.filters if one not in merged.filters]
+            merged.handlers += [one for one in each.handlers if one not in merged.handlers]
+        return merged
+
+
+def _has_settings(logger: logging.Logger) -> bool:
+    return bool(logger.level or logger.filters or logger.handlers or not logger.propagate)
+
+
 def keep_old_paths() -> None:
     sys.meta_path.append(_Importer())
     for old, new in PATHS.items():
         if new in sys.modules:
             setattr(sys.modules[__package__], old.rpartition(".")[2], sys.modules[new])
+        if isinstance(logger := logging.root.manager.loggerDict.get(new), logging.Logger):
+            _RenamedLogger(logger, old)

@@ -191,6 +191,11 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     );
   }
 
+  // A program may keep data of its own under this name.
+  set schedules(value: Schedules<Args>) {
+    Object.defineProperty(this, 'schedules', { value, writable: true, enumerable: true, configurable: true });
+  }
+
   /** Resolves when the broker has stored the job. */
   async enqueue(args: Args, given: EnqueueOptions = {}): Promise<Enqueued> {
     const own = checkOptions(`enqueue of task ${this.name}`, given, ENQUEUE, this.#producer.warn);
