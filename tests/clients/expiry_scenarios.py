@@ -1,8 +1,11 @@
 """Jobs that must start by a deadline."""
+import itertools
+import tempfile
 import time
 
-from support.programs import HOUR
-from support.scenario import Scenario, calls
+from support.broker import eventually
+from support.programs import HOUR, nap
+from support.scenario import Scenario, calls, slow
 
 
 class Expiry(Scenario):
@@ -63,3 +66,101 @@ class ExpiryAfterALostDelivery(Scenario):
     def test_the_same_holds_in_an_ordered_queue(self):
         self.lose_first_deliveries(minutes_ago=30, ordering="partition", ackMode="individual")
         self.assert_all_expired()
+
+
+class ExpiryAfterAStart(Scenario):
+    def declare(self, **options: object) -> dict[str, object]:
+        return {"hourly": {"queue": self.queue, "handler": "step", "expiresMs": HOUR, **options}}
+
+    def push(self, *jobs: dict[str, object]) -> None:
+        self.broker.push(self.queue, [{"task": "hourly", "args": args} for args in jobs])
+
+    def pass_two_hours(self) -> None:
+        """The jobs were first delivered at once."""
+        ids = ", ".join({f"'{each['partitionId']}'" for each in self.broker.call(
+            f"messages?queue={self.escaped_queue}")["messages"]})
+        where = f"where partition_id in ({ids})"
+        self.broker.sql(
+            f"update queen.log_segments set created_at = now() - interval '2 h' {where};"
+            f"update queen.log_runs set first_at = now() - interval '2 h' {where}")
+
+    def expired(self) -> list[object]:
+        self.wait_until_finished()
+        dead = self.broker.dead_letters(self.queue)
+        self.assertEqual({each["errorType"] for each in dead} - {"Expired"}, set())
+        return [each["data"]["args"]["n"] for each in dead]
+
+    def cut_off(self, work: dict[str, object], event: str = "start", **options: object) -> None:
+        declare = self.declare(**options)
+        worker = self.worker(1, {"graceMs": 0, **work}, declare=declare, **{"async": True})
+        self.events.wait(event, **({"n": 0} if event == "start" else {}))
+        worker.stop()
+        self.pass_two_hours()
+        self.worker(declare=declare).open("deploy")
+
+    def test_a_job_that_a_deploy_cuts_off_runs_again_and_a_prefetched_one_expires(self) -> None:
+        self.create_queue(ordering="partition", ackMode="individual", retryLimit=0)
+        self.push({"n": 0, "gate": "deploy"}, {"n": 1})
+        self.cut_off({"concurrency": 5})
+        self.assertEqual(self.expired(), [1])
+        self.events.wait("end", n=0)
+
+    @slow
+    def test_a_job_that_is_cut_off_in_a_child_process_runs_again(self) -> None:
+        self.create_queue()
+        self.push({"n": 0, "gate": "deploy"})
+        self.cut_off({"processes": 1})
+        self.assertEqual(self.expired(), [])
+
+    def test_a_batch_that_a_deploy_cuts_off_runs_again(self) -> None:
+        self.create_queue()
+        self.push({"n": 0, "gate": "deploy"}, {"n": 1})
+        self.cut_off({}, "batch", handler="batch", batch={"size": 2, "waitMs": HOUR})
+        self.assertEqual(self.expired(), [])
+
+    def test_the_parts_of_a_failed_batch_do_not_expire(self) -> None:
+        self.create_queue()
+        worker = self.worker(declare=self.declare(handler="batch", batch={"size": 2}))
+        self.events.wait_for_log("consuming queue")
+        for tries in itertools.count(1):  # a slow machine needs a later deadline
+            deadline = time.time() + 2**tries / 4
+            self.broker.push(self.queue, [
+                {"task": "hourly", "args": {"n": (tries, n), **args}, "expiresAt": deadline * 1000}
+                for n, args in enumerate([{"gate": "late", "permanent": True}, {}])])
+            eventually(lambda: time.time() > deadline)
+            if self.events.find("batch", ns=[[tries, 0], [tries, 1]]):
+                break
+        worker.open("late")
+        self.events.wait("end", n=[tries, 1])
+
+    def test_a_job_whose_emitted_messages_are_rejected_keeps_its_start(self) -> None:
+        self.create_queue()
+        self.push({"n": 0, "emits": [{"queue": self.queue + " out", "payload": 0}]})
+        rejection = {"success": False, "reason": "conflict", "error": "try again"}
+        (proxy := self.proxy()).inject("transaction", [(200, {}, rejection)])
+        self.worker(via=proxy, declare=self.declare())
+        acks = eventually(lambda: proxy.bodies("ack"))[0]["acknowledgments"]
+        self.assertEqual([(each["status"], each["delayMs"]) for each in acks], [("retry", 5000)])
+
+    @slow
+    def test_a_workflow_that_begins_with_a_sleep_does_not_expire(self) -> None:
+        self.create_queue()
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        declare = self.declare(kind="workflow", handler="program")
+        worker = self.worker(declare=declare, folder=folder)
+        worker.send([{"task": "hourly", "jobId": "j", "args": {"program": [nap()]}}])
+        eventually(lambda: self.broker.job(self.queue, "j").get("suspended"))
+        worker.stop()
+        self.driver().job("signal", "j", queue=self.queue, args=["nap", None])
+        eventually(lambda: self.broker.depth(self.queue) == (1, 0))
+        self.pass_two_hours()
+        self.worker(declare=declare, folder=folder)
+        self.assertEqual(self.expired(), [])
+
+    def test_a_job_that_postpones_itself_still_expires(self) -> None:
+        self.create_queue()
+        self.push({"n": 0, "postponeUntil": "never"})
+        self.worker(declare=self.declare())
+        self.events.wait("start")
+        self.pass_two_hours()
+        self.assertEqual(self.expired(), [0])

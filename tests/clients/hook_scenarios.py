@@ -5,8 +5,8 @@ import tempfile
 from urllib.parse import quote
 
 from support.broker import eventually
-from support.programs import bug, nap, step
-from support.scenario import Scenario, only, slow
+from support.programs import HOUR, bug, nap, step
+from support.scenario import Driver, Scenario, only, slow
 
 
 class HookScenario(Scenario):
@@ -151,6 +151,68 @@ class Hooks(HookScenario):
         self.start(work={"processes": 1}, retries=0)
         self.send(self.driver(tasks=[], declare=self.declare()), 1, "j", crash=True)
         self.assert_hook(1, errorType="Crash")
+
+
+class HooksOfRemoteTasks(HookScenario):
+    """The App has a hook and the task `step`. Another program runs the task `job`."""
+
+    def start_other(self, **options: object) -> Driver:
+        def is_listed() -> bool:
+            workers = self.broker.call("workers?limit=1000")["workers"]
+            return any(each["pid"] == other.pid and each["state"] == "live" for each in workers)
+
+        other = self.start(**options)
+        eventually(is_listed)
+        return other
+
+    def start_app(self, **settings: object) -> Driver:
+        app = self.worker(onFailure=True, declare=self.declare(handler=None, onFailure=False),
+                          **settings)
+        self.events.wait_for_log(f"consuming queue {self.queue}$failures")
+        return app
+
+    def cancel_a_job(self, app: Driver) -> None:
+        self.send(app, 1, "j", {"delayMs": HOUR})
+        self.call(app, "cancel", "j")
+
+    def report(self, worker: str, tasks: list[str], hooked: list[str] | None = None) -> None:
+        """Describes a worker that pops nothing. With `hooked`, it claims to read notices."""
+        queues = [{"name": self.queue, "tasks": tasks}]
+        queues += [] if hooked is None else [{"name": self.queue + "$failures", "tasks": hooked}]
+        self.broker.call("workers", {"id": f"{worker} {self.queue}", "queues": queues})
+        eventually(lambda: any(each["id"] == f"{worker} {self.queue}" for each in
+                               self.broker.call("workers?limit=1000")["workers"]))
+
+    def assert_notice_waits(self, **settings: object) -> None:
+        self.cancel_a_job(self.start_app(**settings))
+        self.events.wait_for_log("unknown task job")
+        self.assertEqual(self.events.find("hook"), [])
+
+    def test_the_hook_of_the_app_runs_if_the_workers_of_the_task_read_no_notices(self) -> None:
+        self.start_other(onFailure=False)
+        self.cancel_a_job(self.start_app())
+        self.assert_hook(1, owner="app", task="job")
+        self.assertNotIn("unknown task", str(self.events.find("log")))
+
+    def test_the_notice_waits_if_no_live_worker_has_the_task(self) -> None:
+        self.report("other", ["another"])
+        self.assert_notice_waits()
+
+    def test_the_notice_waits_if_one_worker_of_the_task_reads_notices(self) -> None:
+        self.report("old", ["job"])
+        self.report("new", ["job"], [])
+        self.assert_notice_waits()
+
+    def test_the_notice_waits_for_a_program_that_has_only_a_hook_for_the_task(self) -> None:
+        self.report("runner", ["job"])
+        (proxy := self.proxy()).inject("pop", itertools.repeat((503, {}, {})))
+        self.start_other(handler=None, settings={"via": proxy})
+        self.assert_notice_waits()
+
+    def test_the_notice_waits_if_the_token_may_not_list_workers(self) -> None:
+        self.report("runner", ["job"])
+        (proxy := self.proxy()).inject("workers", itertools.repeat((403, {}, {"error": "no"})))
+        self.assert_notice_waits(via=proxy)
 
 
 class CapturedHooks(HookScenario):

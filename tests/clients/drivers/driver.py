@@ -373,6 +373,7 @@ elif "processes" in settings.get("work", {}):
     order = ",".join(settings["work"].get("queueOrder", ()))
     os.execv(sys.executable, [sys.executable, "-m", "queen_broker", "worker", "driver.py",
                               *(["--queue-order", order] if order else []),
+                              "--grace", str(settings["work"].get("graceMs", 20_000) / 1000),
                               "--processes", str(settings["work"]["processes"])])
 elif "work" in settings:
     create_worker = app._worker  # `work` does not return its worker

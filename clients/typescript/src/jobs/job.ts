@@ -172,12 +172,14 @@ export interface Subscription {
   readonly hasBatches?: boolean;
   readonly hasWorkflows?: boolean;
   readonly hasAtMostOnce?: boolean;
-  /** The names of the tasks that it runs, with their aliases. */
+  /** The names of the tasks that it runs or, with `noticesOf`, has only hooks for, with their aliases. */
   readonly tasks?: readonly string[];
   /** The current name for each alias. */
   readonly aliases?: ReadonlyMap<string, string>;
   /** Set if the messages are the notices of that queue's failed jobs. */
   readonly noticesOf?: string;
+  /** Whether the App has hooks for the notices of every task. */
+  readonly hasAppHooks?: boolean;
   /** Whether one of their hooks undoes steps. */
   readonly compensates?: boolean;
   /** Whether a notice concerns a task that this program does not know, and whose hooks it may therefore lack. */

@@ -142,6 +142,14 @@ export class Notices implements Subscription {
     return [...this.#tasks.hooks, ...this.#appHooks].some((hook) => hook.compensates);
   }
 
+  get hasAppHooks(): boolean {
+    return this.#appHooks.length > 0;
+  }
+
+  get tasks(): string[] {
+    return this.#tasks.hookedRemoteTasks;
+  }
+
   lacksTaskOf(notice: unknown): boolean {
     const name = failedTaskOf(notice);
     return name !== undefined && !this.#tasks.find(name);

@@ -17,7 +17,7 @@ import { toSaved } from './steps/saved-error.js';
 
 /** The fields of an ack that say what happened to the job. */
 export interface Outcome {
-  readonly status: 'completed' | 'failed' | 'dlq' | 'postponed';
+  readonly status: 'completed' | 'failed' | 'dlq' | 'postponed' | 'retry';
   readonly error?: string;
   readonly errorType?: string;
   readonly delayMs?: number;

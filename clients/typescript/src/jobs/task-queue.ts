@@ -68,6 +68,11 @@ export class TaskQueue implements Subscription {
     return this.#all.flatMap(({ name, aliases, handler }) => (handler ? [name, ...aliases] : []));
   }
 
+  /** The names and aliases of the tasks that another program runs, and for which this one has hooks. */
+  get hookedRemoteTasks(): string[] {
+    return [...this.#byName].flatMap(([name, { handler }]) => (!handler && this.find(name) ? [name!] : []));
+  }
+
   add(task: DeclaredTask): void {
     const names = new Set([task.name, ...task.aliases]);
     const taken = task.handler && [...names].find((name) => this.#byName.get(name)?.handler);

@@ -4,17 +4,17 @@ import { within } from '../base/time.js';
 import type { Internals } from '../client/internals.js';
 import { Attempt, INTERRUPT_MS, type PoppedMessage } from '../jobs/attempt.js';
 import type { Handler, Interruption, Subscription } from '../jobs/job.js';
-import type { Notice } from '../jobs/notices.js';
+import { failedTaskOf, type Notice } from '../jobs/notices.js';
 import { COMPLETED, RELEASED, UNDECRYPTABLE, type Outcome } from '../jobs/outcome.js';
 import type { Envelope } from '../jobs/task-queue.js';
-import { ALL_FEATURES, countsFailures } from '../protocol/compat.js';
+import { ALL_FEATURES, countsFailures, type Features } from '../protocol/compat.js';
 import { originOf } from '../protocol/identity.js';
 import type { QueueSettings } from '../protocol/queues.js';
 import type { StepLink } from '../protocol/steps.js';
 import { runAtMostOnce } from './at-most-once.js';
 import { outcomesOf } from './batch-call.js';
 import { completion, encodeEmitted, failureOf } from './endings.js';
-import { expiryOf } from './expiry.js';
+import { expiryOf, hasDeadline } from './expiry.js';
 
 /** The `errorType` of a job that is postponed because a newer worker may know its task. */
 export const UNKNOWN_TASK = 'UnknownTask';
@@ -25,16 +25,25 @@ const UNKNOWN_NOTICE_MS = 24 * 3600 * 1000;
 const NO_HEADERS = Object.freeze({});
 
 /** A job with its handler, or with the outcome that it gets without running. */
-export type Admission = { job: Attempt } & (
+export type Admission = { job: Attempt; mayExpire?: boolean } & (
   { handler: Handler; outcome?: undefined } | { handler?: undefined; outcome: Outcome }
 );
+
+/** What a worker knows beyond the message. */
+interface Circumstances {
+  readonly features?: Features;
+  /** Whether the job has run in this delivery, in a batch that has failed. */
+  readonly hasStarted?: boolean;
+  /** The unknown tasks whose notices need not wait for another worker. */
+  readonly hookless?: ReadonlySet<string | undefined>;
+}
 
 export function admit(
   subscription: Subscription,
   message: PoppedMessage,
   settings: QueueSettings,
   link: StepLink,
-  features = ALL_FEATURES,
+  { features = ALL_FEATURES, hasStarted, hookless }: Circumstances = {},
 ): Admission {
   let task: string | undefined;
   let outcome: Outcome | undefined;
@@ -44,7 +53,10 @@ export function admit(
     outcome = { status: 'dlq', error: describe(error), errorType: 'InvalidPayload' };
   }
   const { hasRetryDelay = false } = settings;
-  const waitsForTask = subscription.lacksTaskOf?.(message.data) && ageOf(message) <= UNKNOWN_NOTICE_MS;
+  const waitsForTask =
+    subscription.lacksTaskOf?.(message.data) &&
+    ageOf(message) <= UNKNOWN_NOTICE_MS &&
+    !hookless?.has(failedTaskOf(message.data));
   const handler = waitsForTask ? undefined : subscription.handlerOf(task, message.data, hasRetryDelay);
   const { retries, expiresMs } = handler?.policy ?? {};
   const envelope = (handler && task !== undefined ? message.data : {}) as Partial<Envelope>;
@@ -78,8 +90,9 @@ export function admit(
   const job = new Attempt(data, link);
   if (message.undecryptable) return { job, outcome: UNDECRYPTABLE };
   if (!handler) return { job, outcome: outcome ?? unknownTask(subscription, message) };
-  const expiry = failures > 0 || message.hasSteps ? undefined : expiryOf(message, envelope, expiresMs);
-  return expiry ? { job, outcome: expiry } : { job, handler };
+  const mayExpire = hasDeadline(envelope, expiresMs) && failures === 0 && !message.hasSteps && !hasStarted;
+  const expiry = mayExpire ? expiryOf(message, envelope, expiresMs) : undefined;
+  return expiry ? { job, outcome: expiry } : { job, handler, mayExpire };
 }
 
 function ageOf({ createdAt }: PoppedMessage): number {

@@ -168,6 +168,7 @@ export class Fetcher {
 
   async #dispatch(sequences: Sequence[]): Promise<void> {
     const { state, keeper } = this.#shared;
+    if (this.#pool.subscription.noticesOf) await this.#pool.hookless.updateFor(sequences);
     if (state.stopped || this.#drain?.finished) return keeper.release(sequences.flat());
     if (this.#pool.subscription.hasBatches) this.#pool.batches.notePop(sequences);
     const suspect = this.#isolation && sequences.find(([first]) => first!.message.lastDelivery)?.[0];

@@ -15,7 +15,9 @@ import { IMPLICIT_QUEUE } from '../protocol/queues.js';
 import { Plan, type Call } from './batch-plan.js';
 import { Batches } from './batches.js';
 import { admit, type Admission, type Runner } from './execution.js';
+import { countsRelease } from './expiry.js';
 import { FailureLog } from './failure-log.js';
+import type { HooklessTasks } from './hookless-tasks.js';
 import type { JobLog } from './job-log.js';
 import type { Delivery, KeeperClient, Refill, Sequence } from './keeper/client.js';
 import { MAX_POP, Prefetch } from './prefetch.js';
@@ -87,6 +89,7 @@ export class Pool {
     shared: Shared,
     readonly subscription: Subscription,
     public concurrency: number,
+    readonly hookless: HooklessTasks,
   ) {
     this.#shared = shared;
     this.hasBacklog = shared.turns.isShared;
@@ -307,13 +310,12 @@ export class Pool {
   }
 
   #admit(delivery: Delivery): Admission {
-    return admit(
-      this.subscription,
-      delivery.message,
-      this.settings,
-      this.#shared.keeper.linkOf(delivery),
-      this.features,
-    );
+    const { message, times, counted, index } = delivery;
+    const link = this.#shared.keeper.linkOf(delivery);
+    const known = { features: this.features, hasStarted: times[2 * index]! > 0, hookless: this.hookless.names };
+    const admission = admit(this.subscription, message, this.settings, link, known);
+    if (admission.mayExpire && countsRelease(message, this.settings)) counted[index] = 1;
+    return admission;
   }
 
   #start(sequence: Sequence, startedAt: number): void {

@@ -13,6 +13,7 @@ import { Declarations } from './declarations.js';
 import { Drain } from './drain.js';
 import { localRunner } from './execution.js';
 import { Fetcher } from './fetcher.js';
+import { HooklessTasks } from './hookless-tasks.js';
 import { Isolation } from './isolation.js';
 import { JobLog } from './job-log.js';
 import { KeeperClient } from './keeper/client.js';
@@ -114,7 +115,7 @@ export class Worker {
     this.#shared = { state, keeper, runner, turns, graceMs, jobLog };
     this.#pools = subscriptions.map((each) => {
       const slots = Math.min(registry.concurrencyOf(sourceOf(each)) ?? concurrency, turns.slots);
-      return new Pool(this.#shared, each, slots);
+      return new Pool(this.#shared, each, slots, new HooklessTasks(producer.transport, state, each));
     });
   }
 

@@ -85,6 +85,10 @@ class FailedJob:
 FailureHook = Callable[[FailedJob], object]
 
 
+def failed_task(notice: Any) -> str | None:
+    return task_name(notice.get("data")) if isinstance(notice, dict) else None
+
+
 def route(
     notice: Any, tasks: Mapping[str, Handler], of_app: Sequence[DeclaredHook], may_wait: bool
 ) -> Handler:
@@ -92,7 +96,7 @@ def route(
 
     may_wait: The App's hooks wait for a worker that knows the task, which may have hooks too.
     """
-    name = task_name(notice.get("data")) if isinstance(notice, dict) else None
+    name = failed_task(notice)
     task = None if name is None else tasks.get(name)
     hooks = [*(task.on_failure if task else ()), *of_app]
     if (may_wait or not hooks) and not task and name is not None:

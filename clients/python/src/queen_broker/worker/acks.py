@@ -150,7 +150,7 @@ class Acks:
                              permanent=True)
         else:
             log.warning("the ack of %s was rejected: %s", job, reason)
-            outcome = {"status": "postponed", "delayMs": _REJECTION_DELAY_MS}
+            outcome = {"status": job.release_status, "delayMs": _REJECTION_DELAY_MS}
         if job._settings.ordered:
             job.lease.stopped_partitions.add(job.partition_id)
         return [(job, outcome), *await self._commit(rest)]
@@ -231,4 +231,6 @@ def _encode(job: Delivery, outcome: Outcome) -> str:
         del outcome["result"]
     if outcome["status"] == "completed":
         return ack + "}"
+    if outcome == RELEASED:
+        outcome = {"status": job.release_status}
     return f"{ack},{to_json(outcome)[1:]}"

@@ -7,6 +7,7 @@ from ..jobs.job import Handler
 from ..jobs.notices import NO_HOOK
 from ..jobs.registry import Subscription
 from .delivery import Delivery
+from .hookless_tasks import HooklessTasks
 from .outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, failed
 from .prefetch import MAX_PREFETCH
 
@@ -21,8 +22,9 @@ _MAX_NOTICE_AGE = 86_400  # after which the notice of an unknown task gets only 
 class Admission:
     """Any thread may use it."""
 
-    def __init__(self, subscription: Subscription) -> None:
+    def __init__(self, subscription: Subscription, hookless: HooklessTasks) -> None:
         self._subscription = subscription
+        self._hookless = hookless
         self._unknown_tasks: dict[str, float] = {}
 
     def admit(self, job: Delivery) -> Handler | Outcome:
@@ -30,7 +32,8 @@ class Admission:
             return RELEASED
         if job.undecryptable:
             return UNDECRYPTABLE
-        may_wait = self._subscription.source is not None and job.time_in_queue <= _MAX_NOTICE_AGE
+        may_wait = (self._subscription.source is not None and job.time_in_queue <= _MAX_NOTICE_AGE
+                    and not self._hookless.covers(job.payload))
         try:
             handler = self._subscription.route(job.payload, may_wait)
         except PermanentError as error:

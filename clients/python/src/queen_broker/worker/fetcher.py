@@ -116,7 +116,10 @@ class Fetcher:
         if not response and self._state.options.drain:
             self._pool.batches.flush()
             self._pool.fill()
-        self._receive(response or {}, pop["leaseSeconds"], self._responded_at)
+        try:
+            await self._pool.hookless.update_for((response or {}).get("messages", ()))
+        finally:  # a stopping worker must release the jobs
+            self._receive(response or {}, pop["leaseSeconds"], self._responded_at)
         self._pool.note_backlog(len((response or {}).get("messages", ())) >= pop["batch"])
 
     async def _acknowledge_and_pop(self, send: Send) -> None:

@@ -22,7 +22,7 @@ _LIBRARY_FILE = re.compile(r"[/\\](site-packages|dist-packages|queen_broker)[/\\
 
 
 class Outcome(TypedDict, total=False):
-    status: Literal["completed", "failed", "dlq", "postponed", "suspended"]
+    status: Literal["completed", "failed", "dlq", "postponed", "retry", "suspended"]
     error: str
     errorType: str
     delayMs: int

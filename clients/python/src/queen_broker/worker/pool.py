@@ -26,6 +26,7 @@ from .batch_plan import Plan
 from .batches import Batches
 from .delivery import Delivery, Sequence
 from .execution import Execution
+from .hookless_tasks import HooklessTasks
 from .lease import Lease
 from .outcome import (
     COMPLETED,
@@ -126,7 +127,8 @@ class Pool:
         self._isolating = False
         self._timer: asyncio.TimerHandle | None = None  # one is cheaper than one for each job
         self._due_at = math.inf
-        self._admission = Admission(subscription)
+        self.hookless = HooklessTasks(state.transport, subscription)
+        self._admission = Admission(subscription, self.hookless)
         self.batches = Batches(subscription, self.acks, self._on_batch_due)
         # With `processes` alone, every queue starts with a long poll and keeps no process idle.
         self.has_backlog = turns.is_shared and bool(

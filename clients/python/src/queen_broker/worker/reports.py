@@ -84,7 +84,10 @@ class Reports:
     def _queues(self) -> list[object]:
         names: dict[str, list[str]] = {}
         for each in (pool.subscription for pool in self._pools[:_MAX_QUEUES]):
-            names.setdefault(each.queue, []).extend(() if each.source else each.handlers)
+            # A notice queue lists the tasks for which this worker has only hooks.
+            run = set(names.get(each.source, ())) if each.source else ()
+            names.setdefault(each.queue, []).extend(
+                name for name in each.handlers if name not in run)
         queues: list[object] = []
         room = _MAX_TASK_BYTES
         for name, tasks in names.items():

@@ -137,7 +137,7 @@ export class Acks {
     ack.lease.stopAfter(ack.index);
     if (!hasStatus(cause, 400, 413)) {
       log.warn(`the ack of ${this.#describe(ack)} was rejected: ${describe(cause)}`);
-      return { ...ack, outcome: { status: 'postponed', delayMs: REJECTION_DELAY_MS } };
+      return { ...ack, outcome: { status: ack.lease.releaseStatus(ack.index), delayMs: REJECTION_DELAY_MS } };
     }
     const error = `an emitted message cannot be stored: ${describe(cause)}`;
     log.error(`${this.#describe(ack)} becomes a dead letter: ${error}`);
@@ -174,8 +174,8 @@ export class Acks {
       results?.forEach(({ success, error }, index) => {
         const ack = batch[index]!;
         // A job whose lease has ended is released already.
-        const isRelease = ack.outcome.status === 'postponed' && ack.outcome.delayMs === undefined;
-        if (!success && !isRelease) state.log.warn(`the ack of ${this.#describe(ack)} was rejected: ${error}`);
+        if (!success && !isRelease(ack.outcome))
+          state.log.warn(`the ack of ${this.#describe(ack)} was rejected: ${error}`);
       });
     } catch (error) {
       const first = batch[0]!;
@@ -207,6 +207,10 @@ export class Acks {
   }
 }
 
+function isRelease({ status, delayMs }: Outcome): boolean {
+  return status === 'postponed' && delayMs === undefined;
+}
+
 function lengthOf({ outcome }: Ack): number {
   return ((outcome.result ?? outcome.error)?.length ?? 0) + (outcome.emits?.length ?? 0);
 }
@@ -219,6 +223,7 @@ function allSucceeded(text: string): boolean {
 /** Returns the members of an ack's object. The default status is `completed`. */
 function encode({ lease, index, outcome }: Ack): string {
   const job = lease.ackMembers(index);
-  const ack = outcome.status === 'completed' ? job : `${job},${members({ ...outcome, result: undefined })}`;
+  const status = isRelease(outcome) ? lease.releaseStatus(index) : outcome.status;
+  const ack = status === 'completed' ? job : `${job},${members({ ...outcome, status, result: undefined })}`;
   return outcome.result ? `${ack},"result":${outcome.result}` : ack;
 }

@@ -79,6 +79,7 @@ export class Lease {
   readonly #acks: Acks;
   readonly #request: PopRequest;
   readonly #summary: Summary;
+  readonly #counted: Uint8Array;
   /** The text of the pop until `messages` is used. */
   #body: string | readonly PoppedMessage[];
   /** The indexes of the jobs that have no outcome yet, in ascending order. */
@@ -91,7 +92,8 @@ export class Lease {
   #staleAt = now() + MAX_WAIT_MS;
   #lostAt = Infinity;
 
-  constructor(context: Context, acks: Acks, { request, text, cells, times, grantedAt }: Pop, summary: Summary) {
+  constructor(context: Context, acks: Acks, pop: Pop, summary: Summary) {
+    const { request, text, cells, times, counted, grantedAt } = pop;
     this.id = summary.leaseId;
     this.queue = request.queue;
     this.lengthMs = request.leaseSeconds * 1000;
@@ -102,6 +104,7 @@ export class Lease {
     this.#acks = acks;
     this.#request = request;
     this.#summary = summary;
+    this.#counted = counted;
     this.#body = text;
     this.#open = new Set(summary.offsets.keys());
     this.#expiresAt = grantedAt + this.lengthMs;
@@ -192,6 +195,11 @@ export class Lease {
     if (!reportsDurations) return job;
     const wait = reportsTasks && queuedAt[index] ? `,"waitMs":${Math.max(startedAt - queuedAt[index], 0)}` : '';
     return `${job},"durationMs":${Math.round(this.times[2 * index + 1]!)}${wait}`;
+  }
+
+  /** The status of the ack with which the worker itself gives a job up. */
+  releaseStatus(index: number): 'postponed' | 'retry' {
+    return this.#counted[index] && this.times[2 * index] ? 'retry' : 'postponed';
   }
 
   cancel({ partitionId, offset }: Position): void {

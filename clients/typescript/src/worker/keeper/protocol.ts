@@ -75,6 +75,8 @@ export interface PopResult {
   readonly cells: Int32Array;
   /** Two numbers in shared memory for each job that has started: `Date.now()` at its start, and its duration. */
   readonly times: Float64Array;
+  /** In shared memory, 1 for each job whose release counts as a delivery once it has started. */
+  readonly counted: Uint8Array;
   /** How long the body took to arrive. */
   readonly transferMs: number;
 }

@@ -1,0 +1,74 @@
+"""Finds the tasks of other programs whose failure notices only this App's hooks will handle."""
+import logging
+import math
+from collections.abc import Iterable
+from time import monotonic
+from typing import Any
+from urllib.parse import urlencode
+
+from ..errors import QueenError
+from ..jobs.notices import failed_task
+from ..jobs.registry import Subscription
+from ..protocol.transport import Transport
+
+log = logging.getLogger(__name__)
+
+_MAX_PAGE = 1000  # the broker's limit
+_MAX_AGE = 4  # seconds; less than a notice is postponed for
+
+
+class HooklessTasks:
+    """The tasks that a live worker runs, and that no live reader of the notices knows.
+
+    The notice of any other unknown task waits, because a newer worker may have a hook for it.
+    """
+
+    def __init__(self, transport: Transport, subscription: Subscription) -> None:
+        self._transport = transport
+        self._subscription = subscription
+        self._names: set[str] = set()
+        self._read_at = -math.inf
+
+    def covers(self, notice: object) -> bool:
+        """Any thread may call this."""
+        return failed_task(notice) in self._names
+
+    async def update_for(self, messages: Iterable[Any]) -> None:
+        """Lists the workers if the App's hooks would otherwise wait with one of these notices."""
+        subscription = self._subscription
+        if not (subscription.source and subscription.on_failure):
+            return
+        unknown = {failed_task(each["data"]) for each in messages} - {None, *subscription.handlers}
+        if not unknown or monotonic() < self._read_at + _MAX_AGE:
+            return
+        self._names = set()
+        try:
+            # In this order, a worker that has just started cannot be only in the first list.
+            runners = await self._list(subscription.source)
+            self._names = _hookless(runners, await self._list(subscription.queue))
+        except QueenError as error:
+            log.warning("cannot list the workers of queue %s, so the failure notices of their "
+                        "tasks wait: %s", subscription.source, error)
+        self._read_at = monotonic()
+
+    async def _list(self, queue: str) -> list[Any]:
+        workers: list[Any] = []
+        while True:
+            query = urlencode({"queue": queue, "limit": _MAX_PAGE, "offset": len(workers)})
+            page = (await self._transport.request(
+                f"workers?{query}", expect="workers", deadline=monotonic()))["workers"]
+            workers += page
+            if len(page) < _MAX_PAGE:
+                return workers
+
+
+def _hookless(runners: list[Any], readers: list[Any]) -> set[str]:
+    reader_ids = {each["id"] for each in readers}
+    run: set[str] = set()
+    known: set[str] = set()
+    for worker in (*runners, *readers):
+        for queue in worker["queues"] if worker["state"] == "live" else ():
+            if worker["id"] in reader_ids and queue["moreTasks"]:
+                return set()  # it may know any task
+            (known if worker["id"] in reader_ids else run).update(queue["tasks"])
+    return run - known

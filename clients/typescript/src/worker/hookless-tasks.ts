@@ -1,0 +1,78 @@
+// Finds the tasks of other programs whose failure notices only this App's hooks will handle.
+import { describe } from '../base/errors.js';
+import { now } from '../base/time.js';
+import type { Subscription } from '../jobs/job.js';
+import { objectWith } from '../protocol/http/shapes.js';
+import type { Transport } from '../protocol/http/transport.js';
+import type { Sequence } from './keeper/client.js';
+import type { WorkerState } from './state.js';
+
+const MAX_PAGE = 1000; // the broker's limit
+/** Less than a notice is postponed for. */
+const MAX_AGE_MS = 4000;
+
+interface Report {
+  readonly id: string;
+  readonly state: string;
+  readonly queues: readonly { readonly tasks: readonly string[]; readonly moreTasks: boolean }[];
+}
+
+/**
+ * The tasks that a live worker runs, and that no live reader of the notices knows.
+ * The notice of any other unknown task waits, because a newer worker may have a hook for it.
+ */
+export class HooklessTasks {
+  readonly #transport: Transport;
+  readonly #state: WorkerState;
+  readonly #subscription: Subscription;
+  #names: ReadonlySet<string> = new Set();
+  #readAt = -Infinity;
+
+  constructor(transport: Transport, state: WorkerState, subscription: Subscription) {
+    this.#transport = transport;
+    this.#state = state;
+    this.#subscription = subscription;
+  }
+
+  get names(): ReadonlySet<string> {
+    return this.#names;
+  }
+
+  /** Lists the workers if the App's hooks would otherwise wait with one of these notices. */
+  async updateFor(sequences: readonly Sequence[]): Promise<void> {
+    const subscription = this.#subscription;
+    const { queue, noticesOf, hasAppHooks } = subscription;
+    if (noticesOf === undefined || !hasAppHooks || now() < this.#readAt + MAX_AGE_MS) return;
+    if (!sequences.flat().some(({ message }) => subscription.lacksTaskOf?.(message.data))) return;
+    this.#names = new Set();
+    try {
+      // In this order, a worker that has just started cannot be only in the first list.
+      this.#names = hookless(await this.#list(noticesOf), await this.#list(queue));
+    } catch (error) {
+      const failure = `cannot list the workers of queue ${noticesOf}, so the failure notices of their tasks wait`;
+      if (!this.#state.stopped) this.#state.log.warn(`${failure}: ${describe(error)}`);
+    }
+    this.#readAt = now();
+  }
+
+  async #list(queue: string): Promise<Report[]> {
+    const all: Report[] = [];
+    for (;;) {
+      const path = `workers?queue=${encodeURIComponent(queue)}&limit=${MAX_PAGE}&offset=${all.length}`;
+      const request = { expect: objectWith('workers'), deadline: now(), signal: this.#state.stopping.signal };
+      const { workers } = await this.#transport.request<{ workers: Report[] }>(path, request);
+      all.push(...workers);
+      if (workers.length < MAX_PAGE) return all;
+    }
+  }
+}
+
+function hookless(runners: readonly Report[], readers: readonly Report[]): Set<string> {
+  const readerIds = new Set(readers.map(({ id }) => id));
+  const live = [...runners, ...readers].filter(({ state }) => state === 'live');
+  const ofReaders = live.filter(({ id }) => readerIds.has(id)).flatMap(({ queues }) => queues);
+  if (ofReaders.some(({ moreTasks }) => moreTasks)) return new Set(); // that worker may know any task
+  const known = new Set(ofReaders.flatMap(({ tasks }) => tasks));
+  const all = live.flatMap(({ queues }) => queues).flatMap(({ tasks }) => tasks);
+  return new Set(all.filter((task) => !known.has(task)));
+}
