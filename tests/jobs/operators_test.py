@@ -55,6 +55,14 @@ class Workers(Case):
         report(queue, stopped=True)
         self.assertEqual(column(workers(queue), "state"), ["stopped"])
 
+    def test_a_worker_may_list_the_workers_of_its_own_queues(self):
+        queue = Queue(broker)
+        worker = broker.using("produce-consume", [queue.name])
+        report(queue)
+        self.assertEqual(column(worker.get("/workers", queue=queue.name)["workers"], "state"), ["live"])
+        self.assertEqual(worker.get("/workers", queue=queue.name + "$failures")["workers"], [])
+        self.assertEqual(worker.status("GET", "/workers?queue=other"), 403)
+
     def test_reports_are_bounded_and_stay_with_their_tenant(self):
         queue = Queue(broker)
         for fields in ({"id": ""}, {"pid": "x"}, {"jobs": [{}] * 11}, {"queues": [{"name": "\0"}]},

@@ -105,7 +105,7 @@ Response post_notices(Call& call) {
 
 constexpr Route kWorkerRoutes[] = {
     {"POST", "/api/v1/workers", Level::consume, post_worker},
-    {"GET", "/api/v1/workers", Level::read_only, get_workers},
+    {"GET", "/api/v1/workers", Level::follow, get_workers},
     {"POST", "/api/v1/resources/queues/:queue/notices", Level::consume, post_notices},
 };
 
