@@ -812,6 +812,7 @@ CREATE TABLE declared_versions (
     reason text,
     detail text,
     may_change boolean NOT NULL DEFAULT true,
+    options jsonb,
     PRIMARY KEY (tenant_id, queue, kind, subject, digest)
 ) WITH (fillfactor=70);
 CREATE INDEX declared_versions_owner ON queen.declared_versions USING btree (tenant_id, subject) WHERE (kind = 'options'::text);
@@ -1444,6 +1445,7 @@ CREATE TABLE log_timers (
 CREATE INDEX idx_log_timers_visible ON queen.log_timers USING btree (shard, visible_at);
 CREATE INDEX log_timers_line ON queen.log_timers USING btree (tenant_id, _timer_place(attempts, deliver_at, visible_at)) WHERE (attempts >= 0);
 CREATE INDEX log_timers_owner ON queen.log_timers USING btree (tenant_id, owner) WHERE (owner IS NOT NULL);
+CREATE INDEX log_timers_readable ON queen.log_timers USING btree (tenant_id, queue, timer_key) WHERE ((recurrence IS NOT NULL) AND (NOT encrypted) AND (owner IS NULL));
 CREATE INDEX log_timers_recurring ON queen.log_timers USING btree (tenant_id) WHERE (recurrence IS NOT NULL);
 CREATE INDEX log_timers_resumes ON queen.log_timers USING btree (tenant_id) WHERE resumes;
 CREATE INDEX log_timers_skipping ON queen.log_timers USING btree (queue) WHERE (skipped_at IS NOT NULL);
