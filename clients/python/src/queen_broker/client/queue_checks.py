@@ -8,7 +8,7 @@ from ..jobs.registry import Registry
 from ..protocol.queues import Declaration, QueueSettings, load_settings, subscribe
 from ..protocol.transport import Transport
 
-log = logging.getLogger(__name__)
+log = logging.getLogger("queen_broker.client.sender")  # programs may filter by this name
 
 _OUTAGE_PAUSE = 30  # seconds for which `attempt` does not ask a broker that was down; a guess
 
