@@ -175,11 +175,12 @@ class HooksOfRemoteTasks(HookScenario):
         self.send(app, 1, "j", {"delayMs": HOUR})
         self.call(app, "cancel", "j")
 
-    def report(self, worker: str, tasks: list[str], hooked: list[str] | None = None) -> None:
+    def report(self, worker: str, tasks: list[str], hooked: list[str] | None = None,
+               **fields: object) -> None:
         """Describes a worker that pops nothing. With `hooked`, it claims to read notices."""
         queues = [{"name": self.queue, "tasks": tasks}]
         queues += [] if hooked is None else [{"name": self.queue + "$failures", "tasks": hooked}]
-        self.broker.call("workers", {"id": f"{worker} {self.queue}", "queues": queues})
+        self.broker.call("workers", {"id": f"{worker} {self.queue}", "queues": queues, **fields})
         eventually(lambda: any(each["id"] == f"{worker} {self.queue}" for each in
                                self.broker.call("workers?limit=1000")["workers"]))
 
@@ -207,6 +208,16 @@ class HooksOfRemoteTasks(HookScenario):
         self.report("runner", ["job"])
         (proxy := self.proxy()).inject("pop", itertools.repeat((503, {}, {})))
         self.start_other(handler=None, settings={"via": proxy})
+        self.assert_notice_waits()
+
+    def test_the_notice_waits_while_the_program_with_the_hook_restarts(self) -> None:
+        self.report("runner", ["job"])
+        self.report("hook", [], ["job"], stopped=True)
+        self.assert_notice_waits()
+
+    def test_the_notice_waits_for_a_reader_that_does_not_report_its_hooks(self) -> None:
+        self.report("runner", ["job"])
+        self.report("hook", [], [], library="python/0.4.0")
         self.assert_notice_waits()
 
     def test_the_notice_waits_if_the_token_may_not_list_workers(self) -> None:

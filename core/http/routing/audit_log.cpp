@@ -36,12 +36,12 @@ std::string quote(std::string_view text) {
 std::string without_argument_values(std::string_view body) {
     const auto root = BodyValue::parse_object(body);
     if (!root) {
-        return std::string(body.substr(0, body.find("args")));
+        return std::string(body.substr(0, body.find("\"arg")));
     }
     std::string out;
     const char* copied_to = body.data();
     for (const auto& member : *root) {
-        if (member.name != "args") {
+        if (!member.name.starts_with("arg")) { // a misspelt name is rejected, but still logged
             continue;
         }
         const std::string_view values = member.value.bytes();

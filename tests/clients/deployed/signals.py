@@ -2,7 +2,7 @@
 import json
 import shlex
 import sys
-from signal import SIGINT, SIGTERM
+from signal import SIGINT, SIGTERM, SIGUSR2
 from time import monotonic
 
 from support.broker import eventually
@@ -119,6 +119,19 @@ class Python(Signals, Deployment):
     program = (sys.executable, "held.py")
     raising = (sys.executable, "raising.py")
 
+    def test_sigterm_can_be_raised_in_other_ways(self) -> None:
+        for count, mode in enumerate(("thread", "raise_signal"), 1):
+            program = self.start(*self.raising, mode)
+            self.wait_for("consuming queue", count)
+            program.terminate()
+            self.assert_exits(program, -SIGTERM)
+
+    def test_a_copy_does_not_end_a_function_that_could_raise_a_signal(self) -> None:
+        program = self.stop_service(*self.raising, "lingers")
+        self.wait_for("at end")
+        program.terminate()
+        self.assert_exits(program)
+
     @slow
     def test_work_async(self) -> None:
         self.assert_exits(self.stop_service(*self.program, "work_async"))
@@ -150,3 +163,10 @@ class TypeScript(Signals, Deployment):
 
     def test_the_copy_of_a_launcher_does_not_end_the_clean_up_of_a_program(self) -> None:
         self.assert_exits(self.stop_service("tini", "-s", "--", "node", "raising.mjs", "lingers"))
+
+    def test_a_program_without_a_listener_may_ask_for_its_stop_twice(self) -> None:
+        program = self.start_jobs("node", "raising.mjs", "recycles")
+        program.send_signal(SIGUSR2)
+        self.wait_for("asked twice")
+        self.assert_jobs_finish()
+        self.assert_exits(program)

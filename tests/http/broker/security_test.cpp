@@ -134,7 +134,8 @@ TEST(AuditLog, ArgumentsOfJobsAppearOnlyByName) {
               R"({"args": ["to","id"], "dryRun": false})");
     EXPECT_EQ(without_argument_values(R"({"\u0061rgs":"a@b.c","args":{"to":{"at":"a@b.c"}}})"),
               R"({"\u0061rgs":[],"args":["to"]})");
-    EXPECT_EQ(without_argument_values(R"({"limit":1,"args":{"to":"a@b.c")"), R"({"limit":1,")");
+    EXPECT_EQ(without_argument_values(R"({"limit":1,"args":{"to":"a@b.c")"), R"({"limit":1,)");
+    EXPECT_EQ(without_argument_values(R"({"arg":{"id":7}})"), R"({"arg":["id"]})");
     EXPECT_EQ(without_argument_values(R"({"queue":"args"})"), R"({"queue":"args"})");
 }
 

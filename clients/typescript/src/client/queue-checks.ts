@@ -84,7 +84,8 @@ export class QueueChecks {
     if (group === undefined) return undefined;
     return new QueenError(
       `queue ${queue} would ignore the job id and run each repetition, because it keeps its cumulative acks for the ` +
-        `group ${group}; declare the option ackMode as individual, with app.queue(..., { ackMode: 'individual' })`,
+        `group ${group}; declare the option ackMode as individual, with app.queue(..., { ackMode: 'individual' }), ` +
+        'and start a worker to apply it',
     );
   }
 

@@ -349,6 +349,11 @@ export class StepDialect {
   }
 }
 
+/** Whether a worker lists the tasks for which it has only hooks, as it does from 0.5.0 on. */
+export function reportsHooks(library?: string | null): boolean {
+  return !/\/0\.[0-4]\./.test(library ?? '');
+}
+
 /** The part of a worker's report that only the host knows. */
 export interface Description {
   readonly app?: string;

@@ -2,6 +2,7 @@
 import { describe } from '../base/errors.js';
 import { now } from '../base/time.js';
 import type { Subscription } from '../jobs/job.js';
+import { reportsHooks } from '../protocol/compat.js';
 import { objectWith } from '../protocol/http/shapes.js';
 import type { Transport } from '../protocol/http/transport.js';
 import type { Sequence } from './keeper/client.js';
@@ -14,11 +15,13 @@ const MAX_AGE_MS = 4000;
 interface Report {
   readonly id: string;
   readonly state: string;
+  readonly library?: string | null;
   readonly queues: readonly { readonly tasks: readonly string[]; readonly moreTasks: boolean }[];
 }
 
 /**
- * The tasks that a live worker runs, and that no live reader of the notices knows.
+ * The tasks that a live worker runs, and that no reader of the notices knows.
+ * A reader counts while the broker lists it, because one that has stopped may be restarting.
  * The notice of any other unknown task waits, because a newer worker may have a hook for it.
  */
 export class HooklessTasks {
@@ -69,9 +72,11 @@ export class HooklessTasks {
 
 function hookless(runners: readonly Report[], readers: readonly Report[]): Set<string> {
   const readerIds = new Set(readers.map(({ id }) => id));
-  const live = [...runners, ...readers].filter(({ state }) => state === 'live');
-  const ofReaders = live.filter(({ id }) => readerIds.has(id)).flatMap(({ queues }) => queues);
-  if (ofReaders.some(({ moreTasks }) => moreTasks)) return new Set(); // that worker may know any task
+  const live = runners.filter(({ state }) => state === 'live');
+  const ofReaders = [...runners, ...readers].filter(({ id }) => readerIds.has(id)).flatMap(({ queues }) => queues);
+  const mayKnowAny =
+    ofReaders.some(({ moreTasks }) => moreTasks) || readers.some((each) => !reportsHooks(each.library));
+  if (mayKnowAny) return new Set();
   const known = new Set(ofReaders.flatMap(({ tasks }) => tasks));
   const all = live.flatMap(({ queues }) => queues).flatMap(({ tasks }) => tasks);
   return new Set(all.filter((task) => !known.has(task)));

@@ -15,30 +15,56 @@ export function onStopRequest(signal: AbortSignal | undefined, stop: () => void)
   return () => signal.removeEventListener('abort', stop);
 }
 
+/** The workers of the process share one listener, because a signal must wait for the last of them. */
+const stops = new Set<() => void>();
+/** Lasts from the first signal until shortly after the last worker has ended. */
+let request: StopRequest | undefined;
+
+interface StopRequest {
+  readonly received: Set<NodeJS.Signals>;
+  readonly unwatch: () => void;
+  /** Whether the program has had a listener of its own. Without one, its signal only asks a running worker to stop. */
+  isHandled?: boolean;
+  /** The signal with which the program means to end itself. */
+  raised?: NodeJS.Signals;
+  timer?: NodeJS.Timeout;
+}
+
+function listener(name: NodeJS.Signals): void {
+  // Without a listener, the next SIGINT ends the process even if a handler then blocks the event loop.
+  if (name === 'SIGINT') setTimeout(() => process.off(name, listener), COPY_MS).unref();
+  const current: StopRequest = (request ??= {
+    received: new Set(),
+    unwatch: onRaise((own) => {
+      if (current.isHandled || stops.size === 0) current.raised ??= own;
+    }),
+  });
+  current.received.add(name);
+  current.isHandled ||= process.listenerCount(name) > 1;
+  for (const stop of [...stops]) stop();
+}
+
 function onProcessSignal(stop: () => void): () => void {
-  const received = new Set<NodeJS.Signals>();
-  let raised: NodeJS.Signals | undefined;
-  let unwatch: (() => void) | undefined;
-  const listener = (name: NodeJS.Signals) => {
-    // Without a listener, the next SIGINT ends the process even if a handler then blocks the event loop.
-    if (name === 'SIGINT') setTimeout(() => process.off(name, listener), COPY_MS).unref();
-    received.add(name);
-    unwatch ??= onRaise((own) => (raised ??= own));
-    stop();
-  };
+  clearTimeout(request?.timer);
+  stops.add(stop);
   // The listener comes first, because one of the program may raise the signal again at once.
-  for (const name of STOP_SIGNALS) process.prependListener(name, listener);
-  const release = () => {
-    for (const name of received) process.off(name, listener);
-    unwatch?.();
-    // The program meant to end itself, and the listener has kept it alive for the sake of the jobs.
-    if (raised) process.kill(process.pid, raised);
-  };
+  for (const name of STOP_SIGNALS) {
+    if (!process.listeners(name).includes(listener)) process.prependListener(name, listener);
+  }
   return () => {
-    for (const name of STOP_SIGNALS) if (!received.has(name)) process.off(name, listener);
+    if (!stops.delete(stop) || stops.size > 0) return;
+    for (const name of STOP_SIGNALS) if (!request?.received.has(name)) process.off(name, listener);
     // An idle worker can end before the copy arrives, and its program still has to clean up.
-    if (received.size > 0) setTimeout(release, COPY_MS).unref();
+    if (request) request.timer = setTimeout(release, COPY_MS, request).unref();
   };
+}
+
+function release({ received, unwatch, raised }: StopRequest): void {
+  request = undefined;
+  for (const name of received) process.off(name, listener);
+  unwatch();
+  // The listener has kept the program alive for the sake of the jobs.
+  if (raised) process.kill(process.pid, raised);
 }
 
 /**
@@ -59,6 +85,6 @@ function onRaise(report: (name: NodeJS.Signals) => void): () => void {
   };
   install(watching);
   return () => {
-    if (process.kill === watching) install(original); // otherwise another worker has wrapped it in turn
+    if (process.kill === watching) install(original); // otherwise the program has wrapped it in turn
   };
 }

@@ -30,9 +30,16 @@ if (mode === 'awaits') {
   process.on('SIGTERM', last);
   await work();
   process.kill(process.pid);
-} else if (mode === 'lingers') {
+} else if (mode === 'lingers' || mode === 'recycles') {
   const original = process.kill;
-  process.once('SIGTERM', () => undefined);
+  if (mode === 'lingers') process.once('SIGTERM', () => undefined);
+  // As jobs do that stop their worker after a number of runs.
+  process.once('SIGUSR2', async () => {
+    process.kill(process.pid, 'SIGTERM');
+    while (process.kill === original) await sleep(20);
+    process.kill(process.pid, 'SIGTERM');
+    console.log('asked twice');
+  });
   await work();
   while (process.listenerCount('SIGTERM') > 0) await sleep(20);
   if (process.kill === original) clearInterval(socket);

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import logging
 import math
+import re
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from datetime import datetime
 from time import time
@@ -103,6 +104,11 @@ def is_not_found(error: BrokerError) -> bool:
 def error_code(status: int, body: Mapping[str, object]) -> object:
     """Before 0.3.0, the rejection of a queue's options has no code."""
     return body.get("code", "bad_request" if status == 400 and "invalid" in body else None)
+
+
+def reports_hooks(library: str | None) -> bool:
+    """Whether a worker lists the tasks for which it has only hooks, as it does from 0.5.0 on."""
+    return not re.search(r"/0\.[0-4]\.", library or "")
 
 
 def is_suspended(job: Any) -> bool:

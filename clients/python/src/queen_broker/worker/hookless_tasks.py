@@ -9,6 +9,7 @@ from urllib.parse import urlencode
 from ..errors import QueenError
 from ..jobs.notices import failed_task
 from ..jobs.registry import Subscription
+from ..protocol.compat import reports_hooks
 from ..protocol.transport import Transport
 
 log = logging.getLogger(__name__)
@@ -18,8 +19,9 @@ _MAX_AGE = 4  # seconds; less than a notice is postponed for
 
 
 class HooklessTasks:
-    """The tasks that a live worker runs, and that no live reader of the notices knows.
+    """The tasks that a live worker runs, and that no reader of the notices knows.
 
+    A reader counts while the broker lists it, because one that has stopped may be restarting.
     The notice of any other unknown task waits, because a newer worker may have a hook for it.
     """
 
@@ -67,8 +69,11 @@ def _hookless(runners: list[Any], readers: list[Any]) -> set[str]:
     run: set[str] = set()
     known: set[str] = set()
     for worker in (*runners, *readers):
-        for queue in worker["queues"] if worker["state"] == "live" else ():
-            if worker["id"] in reader_ids and queue["moreTasks"]:
+        for queue in worker["queues"]:
+            if worker["id"] not in reader_ids:
+                run.update(queue["tasks"] if worker["state"] == "live" else ())
+            elif queue["moreTasks"] or not reports_hooks(worker.get("library")):
                 return set()  # it may know any task
-            (known if worker["id"] in reader_ids else run).update(queue["tasks"])
+            else:
+                known.update(queue["tasks"])
     return run - known

@@ -8,16 +8,17 @@ import atexit
 import math
 import os
 import signal
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import cache
 from time import monotonic, sleep
 from types import FrameType
 from typing import Any
 
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT)
 _COPY_TIME = 1  # seconds by which a forwarded copy may follow the original; a guess
-_SENDERS = frozenset(["kill", "killpg", "pthread_kill", "raise_signal"])
 _workers: list[None] = []
 _forking = threading.local()
 
@@ -44,9 +45,8 @@ class _Listener:
             if not self.ignores(number) and self._handles(number):
                 signal.signal(number, self.previous(number))
                 signal.raise_signal(number)
-            elif self.ignores(number) and _sends_signals(frame):
-                # The interrupted code may hold the locks that `threading` needs.
-                _thread.start_new_thread(self._raise_later, (number,))
+            elif frame and "raise_signal" in frame.f_code.co_names:  # that has no audit event
+                self.raise_later(number)
             return
         self._stop()
         self.ignores_until.setdefault(number, monotonic() + _COPY_TIME)
@@ -70,11 +70,18 @@ class _Listener:
         for number in STOP_SIGNALS:
             if self._handles(number) and (self._has_host or not self.ignores(number)):
                 signal.signal(number, self.previous(number))
+            elif self._handles(number):
+                _watch_own_signals()
 
-    def _raise_later(self, number: int) -> None:
-        while self.ignores(number):
-            sleep(_COPY_TIME / 10)
-        os.kill(self._pid, number)
+    def raise_later(self, number: int) -> None:
+        """Sends a signal again once it is no longer ignored."""
+        def send() -> None:
+            while self.ignores(number):
+                sleep(_COPY_TIME / 10)
+            os.kill(self._pid, number)
+
+        if self.ended and self.ignores(number):
+            _thread.start_new_thread(send, ())  # interrupted code may hold the locks of `threading`
 
     def _handles(self, number: int) -> bool:
         handler: object = signal.getsignal(number)
@@ -85,9 +92,20 @@ class _Listener:
         return callable(self.previous(signal.SIGTERM))
 
 
-def _sends_signals(frame: FrameType | None) -> bool:
-    """Python does not name a signal's sender, but interrupts the frame that has sent it."""
-    return frame is not None and not _SENDERS.isdisjoint(frame.f_code.co_names)
+@cache
+def _watch_own_signals() -> None:
+    """Python does not name a signal's sender, but reports each signal that this process sends."""
+    def audit(event: str, arguments: tuple[Any, ...]) -> None:
+        if event not in ("os.kill", "os.killpg", "signal.pthread_kill"):
+            return
+        target, number = arguments
+        group = os.getpgrp() if hasattr(os, "getpgrp") else 0
+        own = (0, group) if event == "os.killpg" else (0, os.getpid(), -group)
+        is_own = number in STOP_SIGNALS and (event == "signal.pthread_kill" or target in own)
+        if is_own and isinstance(listener := signal.getsignal(number), _Listener):
+            listener.raise_later(number)
+
+    sys.addaudithook(audit)
 
 
 def _current(handler: Any, number: int) -> Any:
