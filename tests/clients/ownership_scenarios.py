@@ -4,7 +4,8 @@ import uuid
 
 from support.flows import Flow, FlowScenario, also
 from support.programs import (
-    DAY, attempt, bug, children, first, hold, invoke, nap, race, sleep, step, together, wait,
+    DAY, attempt, bug, children, first, hold, invoke, nap, race, receive, sleep, step, together,
+    wait,
 )
 from support.scenario import LANGUAGE
 
@@ -61,6 +62,13 @@ class Errors(Parent):
             flow.call("retry", children=True)
             flow.result()
             self.assertEqual(flow.effects(), ["charge", "wallet", "wallet"])
+
+    def test_a_parent_that_raises_the_error_again_after_a_failed_fallback_has_gone_on(self) -> None:
+        fallback = attempt([step("wallet", "permanent")])
+        flow = self.submit(attempt([self.pay("card", DECLINED)], [fallback], rethrow=True))
+        self.assertIn("charge#1", flow.error())
+        self.assertEqual(flow.status()["failedStep"], "wallet")
+        self.assert_given_up("card", flow)
 
     def test_a_parent_that_dies_of_the_error_is_retried_with_its_children(self) -> None:
         flow = self.submit(self.pay("card", DECLINED), step("ship"))
@@ -151,18 +159,47 @@ class Completing(Parent):
             self.assertEqual(flow.wake().result()[0][0], "card")
             self.assertEqual(flow.effects(), ["receipt"])
 
+    def test_the_branch_that_loses_after_all_releases_its_message(self) -> None:
+        card = {**self.pay("card", hold("paid", deaf=True)), "task": "task"}
+        flow = self.submit(first("race", card=[card], stop=[receive("early", "stop")]),
+                           receive("late", "stop", 0))
+        flow.wait("held", name="paid")
+        flow.call("send", "stop", 1)
+        flow.call("send", "stop", 2)
+        self.child("card").reaches(state="cancelled", held=True)
+        flow.open("paid")
+        self.assertEqual(flow.result(), [["card", [[None]]], ["stop", 1]])
+
 
 class Finishing(Parent):
     def test_a_branch_whose_child_has_completed_wins_while_it_runs_a_step(self) -> None:
         card = [self.pay("card", step("charge")), step("receipt", "pause")]
-        flow = self.submit(first("race", card=card, go=[wait("go")]), step("ship"))
+        flow = self.submit(first("race", card=card, go=[wait("early", signals=["go"])]),
+                           wait("late", 0, ["go"]), step("ship"))
         flow.wait("ran", name="receipt")
         flow.signal("go")
         self.app.until(lambda: "race" in [
             each["name"] for each in self.app.broker.steps(flow.queue, flow.id)["steps"]])
         flow.open("receipt#1")
-        self.assertEqual(flow.result()[0][0], "card")
+        self.assertEqual([each[0] for each in flow.result()[:2]], ["card", "go"])
         self.assertEqual(flow.effects(), ["charge", "receipt", "ship"])
+
+
+class InTheTestMode(Parent):
+    captured = True
+
+    def test_a_branch_that_loses_after_all_releases_its_message(self) -> None:
+        """The message is older than the child's end, and the parent sees both at once."""
+        card = self.pay("card", wait("paid"))
+        card["childOptions"]["1"]["priority"] = 1
+        flow = self.submit(
+            first("race", card=[card], stop=[receive("early", "stop")]),
+            receive("late", "stop", 0))
+        flow.wait("reached", name="paid")
+        flow.call("send", "stop", 1)
+        self.child("card").signal("paid")
+        self.child("card").call("result")
+        self.assertEqual(flow.result(), [["card", [[None]]], ["stop", 1]])
 
 
 @also(captured=True)

@@ -68,6 +68,14 @@ class GivenUp(Case):
         self.assert_has(family.payments.job("c"), compensation=None,
                         givenUpBy={"queue": family.orders.name, "jobId": "j"})
 
+    def test_force_runs_it_once(self) -> None:
+        for status in ("completed", "dlq"):
+            family = Family()
+            broker.ack(family.decline())
+            broker.post(family.payments.job_path("c") + "/retry", force=True)
+            broker.ack(family.payments.take(), status)
+            self.assertFalse(family.is_revived())
+
     def test_a_child_that_is_not_owned_can_be_revived(self) -> None:
         family = Family(owned=False)
         broker.ack(family.decline())

@@ -85,5 +85,6 @@ class NamedGroups(Case):
         path = f"/dlq/{die(queue, consumerGroup='mail')['id']}/replay"
         subscribe(other, "audit")
         self.assertEqual(broker.status("POST", path, queue=other.name, toGroup=True), 409)
+        self.assertEqual(broker.status("POST", path, queue=unread.name, toGroup="typo"), 409)
         self.assertEqual(broker.status("POST", path, queue=unread.name, toGroup=True), 200)
         self.assertEqual(len(unread.pop(consumerGroup="mail")), 1)

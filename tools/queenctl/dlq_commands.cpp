@@ -17,7 +17,8 @@ constexpr Flag kFailedFrom{"from", "TIME", "Earliest failure time, such as 2026-
 constexpr Flag kFailedTo{"to", "TIME", "Latest failure time, rounded up to the end of the minute."};
 constexpr Flag kToGroup{"to-group", "",
                         "Deliver only to the group that failed (default in its queue)."};
-constexpr Flag kDeliverTo{"deliver-to", "GROUP", "Deliver only to this consumer group."};
+constexpr Flag kDeliverTo{"deliver-to", "GROUP",
+                          "Deliver only to this group; the default one is __QUEUE_MODE__."};
 constexpr Flag kAllGroups{"all-groups", "", "Deliver to every consumer group."};
 
 constexpr std::array kDlqListOptions{

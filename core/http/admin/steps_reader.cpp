@@ -141,8 +141,8 @@ Result<StepRequest> read_step_request(BodyValue item) {
         request.kind = fields.boolean("forget", false) ? "forget" : op;
     } else if (op == "hook") {
         request.kind = fields.boolean("compensates", false) ? "compensate" : op;
-    } else if (op != "wait") {
-        fields.reject("op must be save, progress, await, wait, fail or hook");
+    } else if (op != "wait" && op != "release") {
+        fields.reject("op must be save, progress, await, wait, release, fail or hook");
     }
     if (op != "progress" && op != "await") {
         request.name = read_step_name(fields);

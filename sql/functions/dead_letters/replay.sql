@@ -37,15 +37,16 @@ LANGUAGE sql IMMUTABLE AS $$
 $$;
 
 -- Whether a message that is stored for one group can reach it. Other groups skip it, and retention then removes it.
--- Another queue that nobody has read yet, or that is missing, may get its consumer afterwards.
-CREATE OR REPLACE FUNCTION queen._can_receive(q queen.queues, p_group text, p_is_other boolean) RETURNS boolean
+-- Another queue that nobody has read yet, or that is missing, may get its consumer afterwards; with
+-- p_may_follow, that counts.
+CREATE OR REPLACE FUNCTION queen._can_receive(q queen.queues, p_group text, p_may_follow boolean) RETURNS boolean
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN queen._group_uses(q.id, p_group)
            OR EXISTS (SELECT FROM queen.consumer_groups_metadata m
                       WHERE m.tenant_id = q.tenant_id AND m.consumer_group = p_group AND m.queue_id IS NULL
                         AND m.namespace IN ('', q.namespace) AND m.task IN ('', q.task))
-           OR p_is_other AND NOT EXISTS (SELECT FROM queen._consuming_groups(q.id));
+           OR p_may_follow AND NOT EXISTS (SELECT FROM queen._consuming_groups(q.id));
 END $$;
 
 -- The job that a dead letter would run again. A job that dies again after a seek has several dead letters, and the
@@ -76,7 +77,7 @@ BEGIN
             SELECT d.* FROM (SELECT DISTINCT l.queue, l.queue_id, l.recipient FROM letters l
                              WHERE l.recipient IS NOT NULL OFFSET 0) d,
                             LATERAL (SELECT queen._queue((p_segments[1]).tenant, d.queue) AS q OFFSET 0) k
-            WHERE NOT queen._can_receive(k.q, d.recipient, (k.q).id IS DISTINCT FROM d.queue_id))
+            WHERE NOT queen._can_receive(k.q, d.recipient, p_group IS NULL AND (k.q).id IS DISTINCT FROM d.queue_id))
         SELECT coalesce(jsonb_object_agg(l.id, jsonb_build_object('result', o.result, 'parent', CASE
                             WHEN o.result = 'given_up' THEN queen._given_up_by(l.job) END)), '{}')
         FROM letters l, LATERAL (SELECT coalesce(

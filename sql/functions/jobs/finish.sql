@@ -1,7 +1,7 @@
 -- What claims, acks and timers record in tracked jobs, in the transaction that changes their messages.
 
 -- Ends the jobs among p_offsets, which belong to p_run. A cancelled job can only become `completed`. One that
--- its parent had stopped is marked again when it dies, so that `force` allows only one retry.
+-- its parent had stopped is marked again when it ends, so that `force` allows only one run.
 CREATE OR REPLACE FUNCTION queen._finish_jobs(
     p_run queen.log_runs, p_offsets int8multirange, p_outcome text, p_result bytea, p_encrypted boolean)
 RETURNS void
@@ -13,7 +13,7 @@ BEGIN
         outcome = CASE WHEN j.outcome = 'cancelled' AND p_outcome <> 'completed' THEN j.outcome ELSE p_outcome END,
         finished_at = v_now, started_at = least(j.started_at, p_run.first_at, v_now), attempts = p_run.attempts,
         result = p_result, result_encrypted = p_encrypted,
-        undone = CASE WHEN p_outcome = 'dead' AND j.stopped_by IS NOT NULL THEN true ELSE j.undone END
+        undone = CASE WHEN j.stopped_by IS NOT NULL THEN true ELSE j.undone END
     WHERE j.partition_id = p_run.partition_id AND j."offset" >= lower(p_offsets) AND j."offset" < upper(p_offsets)
       AND p_offsets @> j."offset";
 END $$;

@@ -22,14 +22,30 @@ BEGIN
 END $$;
 
 -- Marks a message as read, unless one of the waits p_names has finished. The handler must see that result first,
--- because it may then stop waiting for the message. The row stays, so that a resend is recognized.
-CREATE OR REPLACE FUNCTION queen._take_message(p_uid uuid, p_key text, p_names text[]) RETURNS boolean
+-- because it may then stop waiting for the message. The row stays, so that a resend is recognized, and its
+-- `parent` is the wait p_wait.
+CREATE OR REPLACE FUNCTION queen._take_message(p_uid uuid, p_key text, p_wait text, p_names text[]) RETURNS boolean
 LANGUAGE plpgsql AS $$
 BEGIN
-    UPDATE queen.job_steps m SET kind = 'read', value = 'null', encrypted = false
+    UPDATE queen.job_steps m SET kind = 'read', value = 'null', encrypted = false, parent = p_wait
     WHERE m.run_id = p_uid AND m.name = p_key COLLATE "C" AND NOT EXISTS (
         SELECT FROM queen.job_steps s WHERE s.run_id = p_uid AND s.name = ANY (p_names) AND queen._is_entry(s.kind));
     RETURN FOUND;
+END $$;
+
+-- Deletes the entry of a wait that has taken a signal or a message, so that another wait can take that.
+CREATE OR REPLACE FUNCTION queen._release_wait(p_uid uuid, p_name text) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_wait queen.job_steps := (SELECT s FROM queen._step(p_uid, p_name) s);
+BEGIN
+    UPDATE queen.job_steps m SET kind = 'unread', value = v_wait.value, encrypted = v_wait.encrypted, parent = NULL
+    WHERE m.run_id = p_uid AND v_wait.kind = 'message' AND m.name = (  -- a forgotten wait has had the older ones
+        SELECT r.name FROM queen.job_steps r WHERE r.run_id = p_uid AND r.kind = 'read' AND r.parent = p_name
+        ORDER BY r.place DESC LIMIT 1);
+    IF FOUND OR v_wait.kind = 'signal' THEN
+        DELETE FROM queen.job_steps s WHERE s.run_id = p_uid AND s.name = v_wait.name;
+    END IF;
 END $$;
 
 -- Appends a message, unless the job has one with this id. The result is like that of signal_job_v1.

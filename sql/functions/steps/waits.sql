@@ -84,7 +84,7 @@ BEGIN
         ORDER BY coalesce(g.at, m.at, least(s.deadline, v_now)), m.place, u.n
     LOOP
         IF v_wait.message IS NOT NULL THEN
-            EXIT WHEN NOT queen._take_message(p_uid, v_wait.message, p_names);
+            EXIT WHEN NOT queen._take_message(p_uid, v_wait.message, v_wait.name, p_names);
         ELSIF NOT v_wait.expired AND v_wait.counts IS NULL THEN
             PERFORM queen._expire_join(p_uid, v_wait.name);
             CONTINUE;

@@ -9,6 +9,7 @@
 --   suspend                   the same, and suspends the job if none has finished
 --   wait                      suspends the job until one wait has finished, or else releases it to run again
 --   fail, forget              name the step at which the attempt fails; `forget` also deletes its saved failure
+--   release                   gives back the signal or the message that a wait has taken
 --   hook, compensate          start the hooks of a notice; see functions/steps/compensation.sql
 
 -- The job of a message, if the lease may write its steps. Otherwise o_status is lost, cancelled or rejected.
@@ -146,6 +147,8 @@ BEGIN
         DELETE FROM queen.job_steps s
         WHERE s.run_id = v_job.run_id AND s.name = w.name COLLATE "C" AND s.list IS NULL
           AND (s.kind = 'attempt' OR w.kind = 'forget' AND s.kind IN ('failure', 'abandoned'));
+    ELSIF w.kind = 'release' THEN
+        PERFORM queen._release_wait(v_job.run_id, w.name);
     ELSIF w.kind = 'interrupted' THEN
         SELECT * INTO o_status, o_error FROM queen._mark_interrupted(queen._with_run(v_job), w.name);
     ELSIF queen._plaintext_error(q, w.encrypted) IS NOT NULL AND w.kind <> 'unstorable' THEN

@@ -84,6 +84,8 @@ export class CapturedSteps {
   readonly #signals = new Map<string, { value: unknown } & Moment>();
   /** By their ids, in the order of their arrival. */
   readonly #unread = new Map<string, UnreadMessage & Moment>();
+  /** By the name of the wait. */
+  readonly #read = new Map<string, UnreadMessage & Moment>();
   readonly #messageIds = new Set<string>();
   /** The joins that cancel their children when they time out. */
   readonly #cancelling = new Set<string>();
@@ -209,6 +211,7 @@ export class CapturedSteps {
     if (op === 'await') return this.#await(write);
     if (op === 'save') return this.#save(write);
     if (op === 'hook') return { status: this.#around.startHooks(write.compensates!) };
+    if (op === 'release') this.#release(name);
     if (op === 'progress') this.#job.progress = value;
     if (op === 'fail') {
       this.failedStep = name;
@@ -231,6 +234,16 @@ export class CapturedSteps {
       lastJoin = Math.max(lastJoin, this.#joinedAfter.get(name) ?? -1);
     }
     return entries;
+  }
+
+  #release(name: string): void {
+    const kind = this.#entries.get(name)?.kind;
+    if (kind === 'message') {
+      const messages = [this.#read.get(name)!, ...this.#unread.values()].sort((a, b) => a.order - b.order);
+      this.#unread.clear();
+      for (const each of messages) this.#unread.set(each.id, each);
+    }
+    if (kind === 'message' || kind === 'signal') this.#entries.delete(name);
   }
 
   /** Counts a new signal or message. */
@@ -318,7 +331,10 @@ export class CapturedSteps {
       // A receive that is not the first to finish may have lost a race.
       if (!first || (first.kind === 'message' && hasFinished)) return hasFinished;
       const { wait, id, kind, value, signal, topic } = first;
-      if (id !== undefined) this.#unread.delete(id);
+      if (id !== undefined) {
+        this.#read.set(wait.name, this.#unread.get(id)!);
+        this.#unread.delete(id);
+      }
       if (kind === 'timeout' && this.#cancelling.delete(wait.name)) {
         for (const child of this.children.get(wait.name)!) if (!isFinished(child)) this.#around.stop(child, wait.name);
       }

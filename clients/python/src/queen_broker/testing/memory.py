@@ -2,6 +2,7 @@
 import itertools
 from collections import Counter
 from collections.abc import Callable
+from operator import itemgetter
 from time import time
 from typing import Any
 
@@ -35,6 +36,7 @@ class StoredSteps:
         self._interrupted: set[str] = set()
         self._message_ids: set[str] = set()
         self._unread: dict[str, Any] = {}
+        self._read: dict[str, Any] = {}  # by the name of the wait
         self._join = join
         self._stop = stop
         self._seq = itertools.count(1)
@@ -66,6 +68,8 @@ class StoredSteps:
             if item["forget"] and self.entries.get(name, {}).get("kind") in FAILURES:
                 del self.entries[name]
             return {"status": "saved"}
+        if item["op"] == "release":
+            return self._release(name)
         if item["kind"] == "interrupted":
             self._interrupted.add(name)
             return {"status": "saved"}
@@ -99,7 +103,7 @@ class StoredSteps:
             if fields["kind"] == "message":
                 if any(name in self.entries for name in names):  # the receive may have lost a race
                     break
-                del self._unread[fields.pop("id")]
+                self._read[wait["name"]] = self._unread.pop(fields.pop("id"))
             if wait["name"] in self.owned or (
                     fields["kind"] == "timeout" and wait.get("cancelOnTimeout")):
                 self._stop(wait["name"])
@@ -153,6 +157,15 @@ class StoredSteps:
                 names.append(name)
             created = max(created, entry["event"] if entry.get("join") else -1)
         return names
+
+    def _release(self, name: str) -> Any:
+        kind = self.entries.get(name, {}).get("kind")
+        if kind == "message":
+            messages = sorted([self._read.pop(name), *self._unread.values()], key=itemgetter("at"))
+            self._unread = {each["id"]: each for each in messages}
+        if kind in ("message", "signal"):
+            del self.entries[name]
+        return {"status": "saved"}
 
     def _require_room(self) -> None:
         if len(self.signals) + len(self._message_ids) >= _MAX_SIGNALS:

@@ -21,6 +21,8 @@ export function isSaved({ state }: Failure): boolean {
 export class Branches {
   /** What `invoke` has thrown, and its name. Every retry would get the same. */
   readonly childErrors = new Map<unknown, string>();
+  /** For those of them whose child is owned: the last failure at that time. */
+  readonly #givenUp = new Map<string | undefined, Failure | undefined>();
   readonly #all: Failure[] = [];
   readonly #write: (failure: Failure) => Promise<unknown>;
   #unsaved: Failure[] = [];
@@ -82,6 +84,17 @@ export class Branches {
     const byError = new Map(this.#all.map((failure) => [failure.error, failure]));
     const direct = lookUp(byError, error, causesOf);
     return [...new Set(direct.flatMap((failure) => [...failure.origins, failure]))];
+  }
+
+  giveUp(child: string): void {
+    this.#givenUp.set(child, this.last);
+  }
+
+  /** Returns a step that has failed since. It may have had its effect, so the job has gone on from the child. */
+  fallbackOf(child?: string): string | undefined {
+    const { last } = this;
+    const follows = this.#givenUp.has(child) && this.#givenUp.get(child) !== last;
+    return follows && !isSaved(last!) ? last!.operation.name : undefined;
   }
 
   /** Returns the name of the `invoke` that has thrown `error` or one of its causes. */

@@ -12,8 +12,8 @@ import { Branch } from './states.js';
 interface Decision {
   /** Of the first branch to end. */
   readonly ending: Promise<Winner>;
-  /** Another branch that must win, because its child has completed. */
-  readonly late?: string;
+  /** Another branch that must win, because its child has completed, and the waits with which the first has ended. */
+  readonly late?: { readonly name: string; readonly unusedWaits: readonly string[] };
 }
 
 /**
@@ -56,5 +56,7 @@ export async function runRace(
   const losers = branches.filter(({ isWithdrawn }) => isWithdrawn);
   await owned.stopLosers(losers, scope);
   const completed = branches.filter(({ hasCompletedChild }) => hasCompletedChild);
-  return { ending, late: completed.every((each) => losers.includes(each)) ? completed[0]?.name : undefined };
+  const first = branches.find((each) => !losers.includes(each))!;
+  if (completed.length === 0 || completed.includes(first)) return { ending };
+  return { ending, late: { name: completed[0]!.name, unusedWaits: first.lastWaits } };
 }

@@ -60,6 +60,8 @@ export class Branch {
   isWithdrawn = false;
   /** A child that it owns has completed, and it has reached no wait since. */
   hasCompletedChild = false;
+  /** The waits that it has reached since its last step or child. */
+  lastWaits: string[] = [];
 
   constructor(
     readonly name: string,
@@ -67,6 +69,11 @@ export class Branch {
     readonly isKnownLoser: boolean,
     readonly outer?: Branch,
   ) {}
+
+  reach({ name, sort }: Operation): void {
+    this.hasCompletedChild &&= sort === 'step';
+    this.lastWaits = sort === 'wait' || sort === 'receive' ? [...this.lastWaits, name] : [];
+  }
 
   get withOuter(): Branch[] {
     return [this, ...(this.outer?.withOuter ?? [])];

@@ -19,6 +19,7 @@ import type { ChildCounts } from '../../protocol/status.js';
 import {
   MAX_NAMES,
   MAX_WAIT_MS,
+  members,
   START_RECORD,
   type Entry,
   type Pending,
@@ -235,7 +236,8 @@ export class Steps {
 
   async race(name: string, branches: RaceBranches): Promise<Winner> {
     const { ending, late } = await runRace(this, this.#owned, name, branches, this.#journal.entries.get(name)?.value);
-    const winner = late ?? (await ending).name;
+    for (const wait of late?.unusedWaits ?? []) await this.replay.send('write', members({ op: 'release', name: wait }));
+    const winner = late?.name ?? (await ending).name;
     await this.step(name, () => winner);
     return late === undefined ? ending : this.replay.runAgain(name, this.functions.scope);
   }
@@ -262,6 +264,7 @@ export class Steps {
       if (outcome.state === 'completed') return outcome.result ?? undefined; // as from a handle
       const error = toError(name, outcome, (saved) => this.#rebuild(saved));
       this.#branches.childErrors.set(error, name);
+      if (owns) this.#branches.giveUp(name);
       throw this.#endAt(name, error);
     }
     throw new StepError(`${name} invokes one child now, but is saved as a list of children`);
@@ -420,9 +423,8 @@ export class Steps {
     // A wait may have finished after the last attempt, but a saved step has not.
     if (sort !== 'step' || this.#journal.pending.has(name)) this.#journal.ahead.delete(name);
     if (sort === 'step' || sort === 'list of children') this.#endedAt = undefined;
-    if (sort === 'step') return operation;
-    this.#failureBeforeWait = this.#branches.last;
-    for (const branch of operation.branches) branch.hasCompletedChild = false;
+    if (sort !== 'step') this.#failureBeforeWait = this.#branches.last;
+    for (const branch of operation.branches) branch.reach(operation);
     return operation;
   }
 
@@ -522,7 +524,7 @@ export class Steps {
       await this.#journal.reportFailure(failure.operation.name, !keepsFailures && isSaved(failure));
     if (ending.status === 'postponed') return ending;
     const child = this.#branches.childOf(error);
-    const endedAt = this.#journal.unstorable ?? child ?? this.#endedAt;
+    const endedAt = this.#journal.unstorable ?? this.#branches.fallbackOf(child) ?? child ?? this.#endedAt;
     if (endedAt !== undefined) await this.#journal.reportFailure(endedAt, false);
     if (kept && !keepsFailures && !child && ending.status === 'failed') {
       const advice = 'with saveFailures: false, a retry runs every failed step again';

@@ -21,6 +21,8 @@ class Branches:
         """Those whose error the handler has received."""
         self.child_errors: dict[str, BaseException] = {}
         """Those that `invoke` has raised, by its name. Every retry would get the same."""
+        self.given_up: dict[str, list[Operation]] = {}
+        """For those of them whose child is owned: the last of `failed` at that time, if any."""
         self.ended_at: str | None = None
         """The wait that has failed, unless a step has followed; or the interrupted step."""
         self.is_final = False
@@ -73,6 +75,10 @@ class Branches:
                            "a retry runs every failed step again)")
         # The broker shows the last name.
         last: list[str | None] = [*(each.name for each in failed), *invoked] or [self.ended_at]
+        # A fallback that has failed may have had its effect, so the job has gone on from the child.
+        latest = self.failed[-1:]
+        if invoked and self.given_up.get(invoked[-1], latest) != latest:
+            last += [each.name for each in latest if not each.is_saved]
         for name in () if isinstance(decisive(error), Postpone) else filter(None, last):
             forgets[name] = forgets.pop(name, False)
         for name, forget in forgets.items():

@@ -54,6 +54,10 @@ class Race:
         has_won = any(not self._branches[name].is_withdrawn for name in names)
         return names[0] if names and not has_won else None
 
+    def unused_waits(self) -> list[str]:
+        """Returns the waits with which the first branch has ended, for it to lose after all."""
+        return next(each.last_waits for each in self._branches.values() if not each.is_withdrawn)
+
     def result(self) -> Winner:
         """Returns the first branch to end, or raises its error."""
         if isinstance(self._outcome, Winner):

@@ -7,7 +7,7 @@ import threading
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from concurrent.futures import Future
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple, get_args
 
 Link = Callable[[Any, str, str], Future[Any]]
@@ -139,6 +139,13 @@ class Branch:
     is_withdrawn: bool = False
     has_completed_child: bool = False
     """A child that it owns has completed, and it has reached no wait since."""
+    last_waits: list[str] = field(default_factory=list)
+    """The waits that it has reached since its last step or child."""
+
+    def reach(self, operation: "Operation") -> None:
+        self.has_completed_child &= operation.sort == "step"
+        is_wait = operation.sort in ("wait", "receive")
+        self.last_waits = [*self.last_waits, operation.name] if is_wait else []
 
     def with_outer(self) -> Iterator["Branch"]:
         yield self

@@ -150,6 +150,8 @@ class Steps:
             raise StepError(f"the race {name} no longer has its saved winner {saved}")
         race = Race(self.replay, self._attempt, branches, saved)
         if late := await race.run(self._owned):
+            for wait in race.unused_waits():
+                await self.journal.request("write", to_json({"op": "release", "name": wait}))
             await self.step(name, lambda: late, StepOptions(), None)
             await self.replay.run_again(name)
         winner = race.result()
@@ -167,6 +169,8 @@ class Steps:
         if error := children.to_error(name, outcomes[0]):
             self.branches.child_errors[name] = error
             self.branches.ended_at = name
+            if timeout.owns:
+                self.branches.given_up[name] = self.branches.failed[-1:]
             raise error
         return call.decode(outcomes[0].result)
 
@@ -284,8 +288,8 @@ class Steps:
             parent.inner.append(operation)
         if entry and entry["kind"] == "abandoned":
             operation.due = monotonic() + entry["value"]["elapsedMs"] / 1000 + _MARGIN
-        for branch in operation.branches if sort != "step" else ():
-            branch.has_completed_child = False
+        for branch in operation.branches:
+            branch.reach(operation)
         if sort in ("step", "fan-out") and not self._attempt.ended:
             branches.ended_at = None
         return operation
