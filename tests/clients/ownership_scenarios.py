@@ -138,6 +138,15 @@ class Races(Parent):
         flow.signal("go", 1)
         self.assertEqual(flow.result(), [["go", [1]]])
 
+    def test_a_child_does_not_start_if_a_message_or_a_signal_is_waiting(self) -> None:
+        for other in (receive("other", "stop"), wait("stop")):
+            self.setUp()
+            flow = self.submit(nap(), first("race", card=[self.pay("card")], other=[other]))
+            flow.call("send", "stop", 1)
+            flow.signal("stop", 1)
+            self.assertEqual(flow.wake().result()[1][0], "other")
+            self.assertIsNone(flow.status().get("children"))
+
     def test_a_loser_that_has_not_started_never_does(self) -> None:
         flow = self.submit(first("race", card=[self.pay("card", step("charge"))], now=[]))
         self.assertEqual((flow.result(), flow.effects()), ([["now", []]], []))

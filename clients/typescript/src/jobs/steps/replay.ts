@@ -295,7 +295,8 @@ export class Replay {
     const { dialect } = this.#job;
     const inState = (wanted: State) => paused.filter(({ state }) => state === wanted);
     const rests = inState('resting');
-    const starting = [...inState('queued'), ...rests.filter(({ dueAt, overrun }) => dueAt <= time || overrun)];
+    const queued = inState('queued').filter(({ startsLast }) => !startsLast || !paused.some(isUncheckedRival));
+    const starting = [...queued, ...rests.filter(({ dueAt, overrun }) => dueAt <= time || overrun)];
     const staysForRest = rests.some(({ dueAt }) => !dialect.stores('attempt') || dueAt <= time + MAX_REST_MS);
     const idle = !busy && starting.length === 0 && !staysForRest && paused.length > 0;
     if ((idle || starting.length > 0) && this.#branches.hasUnsaved) return this.#saveFailures();
@@ -328,7 +329,7 @@ export class Replay {
       byName.get(response.name)?.move('active');
       return byName.get(response.name)?.reject(error);
     }
-    for (const each of operations) each.dueAt = now() + POLL_MS;
+    for (const each of operations) Object.assign(each, { dueAt: now() + POLL_MS, isPolled: true });
     for (const { name, remainingMs } of response.pending ?? []) {
       // A deadline that stays at zero must not make this a tight loop.
       if (byName.has(name) && remainingMs! < POLL_MS) byName.get(name)!.dueAt = now() + Math.max(remainingMs!, 10);
@@ -363,4 +364,10 @@ export class Replay {
     operation.move('stopped');
     operation.reject(this.halted!.error);
   }
+}
+
+/** Whether it is a wait in a race, and may have finished. */
+function isUncheckedRival({ branch, sort, state, isPolled }: Operation): boolean {
+  const isOpen = state === 'queued' || (state === 'waiting' && !isPolled);
+  return branch !== undefined && (sort === 'wait' || sort === 'receive') && isOpen;
 }

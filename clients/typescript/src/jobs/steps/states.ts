@@ -112,6 +112,10 @@ export class Operation {
   timeoutError?: Error;
   /** The stored failures whose branch the handler had yet to follow when it reached this operation. */
   follows: readonly Failure[] = [];
+  /** It would start an owned child in a race, which a waiting signal or message must win first. */
+  startsLast = false;
+  /** Whether the broker has checked its wait in this attempt. */
+  isPolled = false;
   /** Are called when it has ended or is withdrawn. */
   readonly onGone: (() => void)[] = [];
   resolve!: (entry?: Entry) => void;

@@ -295,6 +295,7 @@ export class Steps {
     const { name, parent } = operation;
     const { dialect } = this.#job;
     const timeout = checked(() => dialect.joinTimeout(options?.timeoutMs, options?.cancelOnTimeout));
+    operation.startsLast = owns && operation.branch !== undefined;
     await this.#admitWait(operation);
     if (owns) this.#owned.joins.add(operation);
     const list = [...(typeof calls === 'function' ? await this.functions.call(operation, calls) : calls)];

@@ -389,6 +389,8 @@ class Replay:
         starting = [each for each in live if not self.is_held_back(each) and (
             each.state == "queued" or each.state == "resting" and (
                 each.due <= now or each.overrun))]
+        if any(each.starts_last for each in starting) and any(map(_is_unchecked_rival, live)):
+            starting = [each for each in starting if not each.starts_last]
         if starting and self._journal.unsaved:
             await self._journal.save_failures(starting[0].names)
         else:
@@ -471,6 +473,12 @@ class Replay:
 
 def _is_abandoned(operation: Operation) -> bool:
     return operation.entry is not None and operation.entry["kind"] == "abandoned"
+
+
+def _is_unchecked_rival(operation: Operation) -> bool:
+    """Whether it is a wait in a race, and may have finished."""
+    return operation.branch is not None and operation.sort in ("wait", "receive") and (
+        operation.state == "queued" or operation.state == "waiting" and not operation.due)
 
 
 def _is_paused(operation: Operation) -> bool:

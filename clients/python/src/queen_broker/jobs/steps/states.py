@@ -184,6 +184,8 @@ class Operation:
     """Stands in for the job's event, in the function of a step with a timeout."""
     timeout_error: Exception | None = None
     """Set when that timeout has passed."""
+    starts_last: bool = False
+    """It would start an owned child in a race, which a waiting signal or message must win first."""
 
     @property
     def names(self) -> dict[str, str]:

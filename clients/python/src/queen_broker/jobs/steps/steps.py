@@ -483,6 +483,7 @@ class Steps:
             return await children.create(journal, head, given, self._job._settings.encrypted,
                                          self._attempt.handler.resume_priority)
 
+        operation.starts_last = timeout.owns and operation.branch is not None
         await self._start_wait(operation)
         if timeout.owns:
             self._owned.joins[operation.name] = operation
