@@ -85,9 +85,7 @@ function Retry({ job }: { job: JobDetail }) {
         The job <b>{jobId}</b> {state === 'dead' ? 'leaves the dead letters' : 'stops waiting'} and goes to the next
         free worker, under the same id.
       </p>
-      {givenUpBy && (
-        <p class="warning">Its parent has given this job up, and would not use or undo its effects.</p>
-      )}
+      {givenUpBy && <p class="warning">Its parent has given this job up, and would not use or undo its effects.</p>}
       {compensation && !givenUpBy && (
         <p class="warning">A failure hook has undone steps of this job. Choose how it goes on.</p>
       )}

@@ -40,7 +40,7 @@ BEGIN
     ELSIF OLD.run_id IS NOT NULL AND v_outcome IS NOT NULL THEN
         PERFORM queen._ask_for_check(OLD.queue_id, OLD.run_id, true) FROM queen.job_children c
         WHERE c.run_id = OLD.run_id AND c.outcome IS NULL LIMIT 1;
-        PERFORM queen._give_up(OLD.run_id, NULL) FROM queen.job_children c  -- only a dead job can come back for them
+        PERFORM queen._give_up_child(OLD.run_id, NULL) FROM queen.job_children c  -- only a dead job can come back for them
         WHERE c.run_id = OLD.run_id AND v_outcome <> 'dead' LIMIT 1;
     END IF;
     RETURN NULL;
@@ -94,7 +94,7 @@ BEGIN
         v_join := queen._check_join(j.run_id, v_step.name);
         o_again := least(o_again, v_join.o_again);
         CONTINUE WHEN NOT (v_join.o_finished AND queen._is_awaited(j, v_step.name));
-        CONTINUE WHEN queen._give_up(j.run_id, v_step.name) OR queen._is_stopping(j.run_id, v_step.name);
+        CONTINUE WHEN queen._give_up_child(j.run_id, v_step.name) OR queen._is_stopping(j.run_id, v_step.name);
         PERFORM queen._make_due(j.queue_id, j.timer_key);
         o_woken := true;
     END LOOP;

@@ -43,7 +43,7 @@ END $$;
 
 -- Begins to stop the child that a pending join owns, unless that has completed. With a null name, it does so for every
 -- such join. Returns whether it has begun any stop.
-CREATE OR REPLACE FUNCTION queen._give_up(p_uid uuid, p_name text) RETURNS boolean
+CREATE OR REPLACE FUNCTION queen._give_up_child(p_uid uuid, p_name text) RETURNS boolean
 LANGUAGE plpgsql AS $$
 DECLARE
     v_names text[];

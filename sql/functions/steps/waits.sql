@@ -90,7 +90,7 @@ BEGIN
             CONTINUE;
         ELSIF v_wait.ownership = 'owned' THEN
             -- The job must not see the error of its child before that has stopped. A check may have begun the stop.
-            CONTINUE WHEN queen._give_up(p_uid, v_wait.name) OR queen._is_stopping(p_uid, v_wait.name);
+            CONTINUE WHEN queen._give_up_child(p_uid, v_wait.name) OR queen._is_stopping(p_uid, v_wait.name);
         ELSIF v_wait.expired AND convert_from(v_wait.counts, 'UTF8')::jsonb -> 'cancelled' <> '0' THEN
             v_wait.counts := NULL;  -- it has timed out, unless all children ended by themselves after all
         END IF;

@@ -50,7 +50,7 @@ BEGIN
         o_error := CASE WHEN o_status = 'rejected' THEN o_error END;
         RETURN;
     ELSIF o_step.name IS NOT NULL THEN
-        PERFORM queen._give_up(j.run_id, o_step.name) WHERE o_step.ownership = 'owned';
+        PERFORM queen._give_up_child(j.run_id, o_step.name) WHERE o_step.ownership = 'owned';
         DELETE FROM queen.job_steps s WHERE s.run_id = j.run_id AND s.name = o_step.name;
         IF o_step.kind = 'list' THEN
             o_step.list := queen._discarded_list();

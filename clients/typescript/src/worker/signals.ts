@@ -72,8 +72,7 @@ function release({ received, unwatch, raised }: StopRequest): void {
  * Node does not name the sender of a signal, so a listener cannot distinguish these from a launcher's copy.
  */
 function onRaise(report: (name: NodeJS.Signals) => void): () => void {
-  // eslint-disable-next-line @typescript-eslint/unbound-method -- it is restored, and called on `process`
-  const original = process.kill;
+  const original = Reflect.get(process, 'kill');
   const watching: typeof original = (pid, signal = 'SIGTERM') => {
     const name = STOP_SIGNALS.find((each) => each === signal || constants.signals[each] === signal);
     if (name && [process.pid, -process.pid, 0].includes(Number(pid))) report(name);

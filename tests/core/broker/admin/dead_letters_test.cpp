@@ -78,8 +78,10 @@ TEST_F(DeadLetters, OfTwoConcurrentReplaysOneStoresAndAnnouncesTheMessage) {
 TEST_F(DeadLetters, ADuplicateIsNotAnnounced) {
     const Uuid id = add();
     const auto replay = start(id);
-    database_.substitute("dlq_move", "select '" + to_string(id) +
-                                         "'::uuid, 'duplicate', gen_random_uuid(), 3, false, 0");
+    database_.substitute(
+        "dlq_move",
+        "select '" + to_string(id) +
+            "'::uuid, 'duplicate', gen_random_uuid(), 3, false, 0, null::text, null::text");
     EXPECT_EQ(replay.result().status, Status::duplicate);
     EXPECT_FALSE(replay.result().message_id.known());
     EXPECT_THAT(source_->marks, IsEmpty());
@@ -127,9 +129,9 @@ TEST_F(DeadLetters, AQueueThatKeepsChangingItsEncryptionFailsTheReplay) {
     const Uuid id = add();
     const auto replay = start(id);
     for (int i = 0; i < 10 && !replay.done(); ++i) {
-        database_.substitute("dlq_move", "select '" + to_string(id) +
-                                             "'::uuid, 'refused', null::uuid, -1, " +
-                                             (i % 2 == 0 ? "true, 0" : "false, 0"));
+        database_.substitute("dlq_move",
+                             "select '" + to_string(id) + "'::uuid, 'refused', null::uuid, -1, " +
+                                 (i % 2 == 0 ? "true" : "false") + ", 0, null::text, null::text");
     }
     EXPECT_EQ(finish(replay).status, Status::failed);
 }

@@ -75,7 +75,8 @@ class QueueChecks:
         return QueenError(
             f"queue {queue} would ignore the job id and run each repetition, because it keeps its "
             f"cumulative acks for the group {settings.groups[0]}; declare the option ackMode as "
-            'individual, with app.queue(..., ack_mode="individual"), and start a worker to apply it')
+            'individual, with app.queue(..., ack_mode="individual"), '
+            "and start a worker to apply it")
 
     def must_check_target(self, source: str, target: str) -> bool:
         """Whether `check_target` has anything to do. The App's own option settles the matter."""
