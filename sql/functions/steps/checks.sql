@@ -40,7 +40,8 @@ BEGIN
     ELSIF OLD.run_id IS NOT NULL AND v_outcome IS NOT NULL THEN
         PERFORM queen._ask_for_check(OLD.queue_id, OLD.run_id, true) FROM queen.job_children c
         WHERE c.run_id = OLD.run_id AND c.outcome IS NULL LIMIT 1;
-        PERFORM queen._give_up_child(OLD.run_id, NULL) FROM queen.job_children c  -- only a dead job can come back for them
+        -- Only a dead job can come back for the children that it owns.
+        PERFORM queen._give_up_child(OLD.run_id, NULL) FROM queen.job_children c
         WHERE c.run_id = OLD.run_id AND v_outcome <> 'dead' LIMIT 1;
     END IF;
     RETURN NULL;
