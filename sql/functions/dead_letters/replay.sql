@@ -82,7 +82,7 @@ BEGIN
                             WHEN o.result = 'given_up' THEN queen._given_up_by(l.job) END)), '{}')
         FROM letters l, LATERAL (SELECT coalesce(
             -- A named group runs its own copy of the message, and not the job.
-            CASE WHEN (l.job).job_id IS NOT NULL
+            CASE WHEN ((l.job).undone OR (l.job).parent_run IS NOT NULL)
                       AND queen._queue_mode() IN (l.consumer_group, coalesce(l.recipient, queen._queue_mode()))
                  THEN queen._replay_obstacle(l.job) END,
             CASE WHEN l.compensated THEN queen._compensation(l.id) END,

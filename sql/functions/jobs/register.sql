@@ -134,7 +134,8 @@ DECLARE
     v_row tid;
 BEGIN
     UPDATE queen.jobs k SET job_id = j.job_id, former_id = NULL, stopped_by = k.stopped_by || '{"compensated": false}',
-                            follows = CASE WHEN queen._is_stopping(j.run_id, NULL) THEN '{}'::text[] END
+                            follows = CASE WHEN j.run_id IS NULL THEN NULL
+                                           WHEN queen._is_stopping(j.run_id, NULL) THEN '{}'::text[] END
     WHERE k.partition_id = j.partition_id AND k."offset" = j."offset" RETURNING k.ctid INTO v_row;
     PERFORM queen._record_withdrawn(j.partition_id, ARRAY[j."offset"], true);
     PERFORM queen._reopen_waits(j) WHERE j.run_id IS NOT NULL;
