@@ -6,6 +6,7 @@ import { featuresOf, isNotFound, readCounts, requireFeature, type Feature } from
 import { objectWith } from '../protocol/http/shapes.js';
 import { queuePath } from '../protocol/queues.js';
 import { toStatus, type JobReport, type QueueCounts } from '../protocol/status.js';
+import { listWorkers } from '../protocol/workers.js';
 import type { DeadLetter, GroupBackend, GroupCounts } from './group.js';
 import type { Internals } from './internals.js';
 import type { Producer } from './producer.js';
@@ -167,13 +168,8 @@ export class QueueRequests implements QueueBackend {
   }
 
   async workers(): Promise<WorkerInfo[]> {
-    const reports: WorkerReport[] = [];
-    for (;;) {
-      const path = `workers?queue=${encodeURIComponent(this.#name)}&limit=${MAX_PAGE}&offset=${reports.length}`;
-      const { workers } = await this.#send<{ workers: WorkerReport[] }>(path, 'workers');
-      reports.push(...workers);
-      if (workers.length < MAX_PAGE) return reports.filter(({ state }) => state === 'live').map(toWorker);
-    }
+    const reports = await listWorkers<WorkerReport>(this.#name, (path) => this.#send(path, 'workers'));
+    return reports.filter(({ state }) => state === 'live').map(toWorker);
   }
 
   retryFailed(taskName?: string): Promise<number> {

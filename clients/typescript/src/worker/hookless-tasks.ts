@@ -5,10 +5,10 @@ import type { Subscription } from '../jobs/job.js';
 import { reportsHooks } from '../protocol/compat.js';
 import { objectWith } from '../protocol/http/shapes.js';
 import type { Transport } from '../protocol/http/transport.js';
+import { listWorkers } from '../protocol/workers.js';
 import type { Sequence } from './keeper/client.js';
 import type { WorkerState } from './state.js';
 
-const MAX_PAGE = 1000; // the broker's limit
 /** Less than a notice is postponed for. */
 const MAX_AGE_MS = 4000;
 
@@ -58,15 +58,9 @@ export class HooklessTasks {
     this.#readAt = now();
   }
 
-  async #list(queue: string): Promise<Report[]> {
-    const all: Report[] = [];
-    for (;;) {
-      const path = `workers?queue=${encodeURIComponent(queue)}&limit=${MAX_PAGE}&offset=${all.length}`;
-      const request = { expect: objectWith('workers'), deadline: now(), signal: this.#state.stopping.signal };
-      const { workers } = await this.#transport.request<{ workers: Report[] }>(path, request);
-      all.push(...workers);
-      if (workers.length < MAX_PAGE) return all;
-    }
+  #list(queue: string): Promise<Report[]> {
+    const request = { expect: objectWith('workers'), signal: this.#state.stopping.signal };
+    return listWorkers(queue, (path) => this.#transport.request(path, { ...request, deadline: now() }));
   }
 }
 

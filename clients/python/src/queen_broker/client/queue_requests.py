@@ -13,6 +13,7 @@ from ..errors import BrokerError
 from ..protocol import compat
 from ..protocol.queues import Declaration, load_settings, queue_path
 from ..protocol.transport import Transport
+from ..protocol.workers import list_workers
 from .groups import DeadLetter, GroupCounts
 from .handle import to_status
 from .queue_state import (
@@ -103,13 +104,8 @@ class QueueRequests:
         return [_to_listed(job) for job in jobs]
 
     async def workers(self) -> list[WorkerInfo]:
-        reports: list[Any] = []
-        while True:
-            query = urlencode({"queue": self._name, "limit": _MAX_PAGE, "offset": len(reports)})
-            page = (await self._request(f"workers?{query}", "workers"))["workers"]
-            reports += page
-            if len(page) < _MAX_PAGE:
-                return [_to_worker(each) for each in reports if each["state"] == "live"]
+        reports = await list_workers(self._name, lambda path: self._request(path, "workers"))
+        return [_to_worker(each) for each in reports if each["state"] == "live"]
 
     async def retry_failed(self, task: str | None) -> int:
         return await self._change_all("dlq/replay", "replayed", queue=self._name, taskName=task,

@@ -4,17 +4,16 @@ import math
 from collections.abc import Iterable
 from time import monotonic
 from typing import Any
-from urllib.parse import urlencode
 
 from ..errors import QueenError
 from ..jobs.notices import failed_task
 from ..jobs.registry import Subscription
 from ..protocol.compat import reports_hooks
 from ..protocol.transport import Transport
+from ..protocol.workers import list_workers
 
 log = logging.getLogger(__name__)
 
-_MAX_PAGE = 1000  # the broker's limit
 _MAX_AGE = 4  # seconds; less than a notice is postponed for
 
 
@@ -54,14 +53,8 @@ class HooklessTasks:
         self._read_at = monotonic()
 
     async def _list(self, queue: str) -> list[Any]:
-        workers: list[Any] = []
-        while True:
-            query = urlencode({"queue": queue, "limit": _MAX_PAGE, "offset": len(workers)})
-            page = (await self._transport.request(
-                f"workers?{query}", expect="workers", deadline=monotonic()))["workers"]
-            workers += page
-            if len(page) < _MAX_PAGE:
-                return workers
+        return await list_workers(queue, lambda path: self._transport.request(
+            path, expect="workers", deadline=monotonic()))
 
 
 def _hookless(runners: list[Any], readers: list[Any]) -> set[str]:
