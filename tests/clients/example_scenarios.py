@@ -44,8 +44,7 @@ class Examples(unittest.TestCase):
 
     def let_time_out(self, wait: str) -> None:
         self.await_status(waitsFor=wait)
-        self.broker.sql(f"update queen.job_steps set deadline = now() where name = '{wait}'; "
-                        f"update queen.log_timers set deliver_at = now() where queue = '{QUEUE}'")
+        self.broker.time_out(QUEUE, self.id(), f"name = '{wait}'")
 
     def assert_effects(self, *expected: str) -> None:
         def effects() -> list[str]:

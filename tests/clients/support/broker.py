@@ -115,6 +115,19 @@ class Broker:
     def sql(self, statement: str) -> None:
         subprocess.run(["psql", "-qX", self.conninfo, "-c", statement], check=True)
 
+    def time_out(self, queue: str, job_id: str, steps: str) -> None:
+        """Makes a job's waits that match the SQL condition `steps` due now.
+
+        It locks the job as the broker does, or the two could deadlock.
+        """
+        self.sql(f"""do $$ declare j queen.jobs; begin
+            j := (select (queen._lock_jobs(q, array['{job_id}']))[1]
+                  from queen.queues q where q.name = '{queue}');
+            update queen.job_steps set deadline = now() where run_id = j.run_id and {steps};
+            update queen.log_timers set deliver_at = now()
+            where queue = '{queue}' and job_id = '{job_id}';
+        end $$""")
+
     def configure(self, queue, **options):
         self.call("configure", {"queue": queue, "options": options})
 

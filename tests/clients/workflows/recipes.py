@@ -99,10 +99,7 @@ class Recipes(unittest.TestCase):
         elif order.event == "use wallet":
             self.post(order, "signals/use%20wallet", {"value": None})
         elif order.event == "timeout":
-            self.broker.sql(
-                "update queen.job_steps set deadline = now() where kind = 'join' and run_id = "
-                f"(select run_id from queen.jobs where job_id = '{order.id}'); "
-                f"update queen.log_timers set deliver_at = now() where job_id = '{order.id}'")
+            self.broker.time_out(QUEUE, order.id, "kind = 'join'")
 
     def settle(self, orders: list[Order]) -> None:
         for order in orders:
