@@ -4,7 +4,7 @@ import tempfile
 import time
 
 from support.broker import eventually
-from support.programs import HOUR, nap
+from support.programs import HOUR, nap, step, wait
 from support.scenario import Scenario, calls, slow
 
 
@@ -142,19 +142,51 @@ class ExpiryAfterAStart(Scenario):
         acks = eventually(lambda: proxy.bodies("ack"))[0]["acknowledgments"]
         self.assertEqual([(each["status"], each["delayMs"]) for each in acks], [("retry", 5000)])
 
+    def workflow(self) -> dict[str, object]:
+        """Returns the settings of a worker."""
+        return {"declare": self.declare(kind="workflow", handler="program"),
+                "folder": self.enterContext(tempfile.TemporaryDirectory())}
+
+    def assert_completed_in_one_attempt(self) -> None:
+        eventually(lambda: self.broker.job(self.queue, "j")["finishedAt"])
+        job = self.broker.job(self.queue, "j")
+        self.assertEqual((job["state"], job["attempts"]), ("completed", 1))
+
+    def test_a_signal_that_overtakes_a_suspension_costs_no_delivery(self) -> None:
+        def signal_first(body: bytes) -> None:
+            if b'"suspend":true' in body:
+                self.broker.call(f"jobs/{self.escaped_queue}/j/signals/go", {"value": None})
+
+        self.create_queue()
+        (proxy := self.proxy()).inject("steps", itertools.repeat(signal_first))
+        worker = self.worker(via=proxy, **self.workflow())
+        worker.send([{"task": "hourly", "jobId": "j", "args": {"program": [wait("go")]}}])
+        self.assert_completed_in_one_attempt()
+
+    def test_a_deploy_costs_a_job_with_a_saved_step_no_delivery(self) -> None:
+        self.create_queue()
+        settings = self.workflow()
+        worker = self.worker(1, {"graceMs": 0}, **settings)
+        program = [step("saved"), step("cut off", "halt")]
+        worker.send([{"task": "hourly", "jobId": "j", "args": {"program": program}}])
+        self.events.wait("ran", name="cut off")
+        worker.stop()
+        self.pass_two_hours()
+        self.worker(**settings)
+        self.assert_completed_in_one_attempt()
+
     @slow
     def test_a_workflow_that_begins_with_a_sleep_does_not_expire(self) -> None:
         self.create_queue()
-        folder = self.enterContext(tempfile.TemporaryDirectory())
-        declare = self.declare(kind="workflow", handler="program")
-        worker = self.worker(declare=declare, folder=folder)
+        settings = self.workflow()
+        worker = self.worker(**settings)
         worker.send([{"task": "hourly", "jobId": "j", "args": {"program": [nap()]}}])
         eventually(lambda: self.broker.job(self.queue, "j").get("suspended"))
         worker.stop()
         self.driver().job("signal", "j", queue=self.queue, args=["nap", None])
         eventually(lambda: self.broker.depth(self.queue) == (1, 0))
         self.pass_two_hours()
-        self.worker(declare=declare, folder=folder)
+        self.worker(**settings)
         self.assertEqual(self.expired(), [])
 
     def test_a_job_that_postpones_itself_still_expires(self) -> None:

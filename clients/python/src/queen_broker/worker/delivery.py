@@ -35,7 +35,7 @@ class Delivery(Job):
         self.run_fields = unstarted_fields(settings.features)
         """The fields of the ack that say whether and how long the job ran, each after a comma."""
         self._has_started = False
-        self._has_deadline = False
+        self._may_expire = False
 
     @property
     def fence(self) -> str:
@@ -56,7 +56,7 @@ class Delivery(Job):
         message = self.lease.original(self.partition_id, self.offset)
         job = Delivery(self.queue, message, self.lease, self._settings)
         job.failures, job.run_fields = self.failures, self.run_fields
-        job._has_started, job._has_deadline = self._has_started, self._has_deadline
+        job._has_started, job._may_expire = self._has_started, self._may_expire
         return job
 
     @property
@@ -68,9 +68,13 @@ class Delivery(Job):
         count it for the jobs behind this one too, which would then never expire.
         """
         settings = self._settings
-        counts = (self._has_started and self._has_deadline and self.attempt == 1
+        counts = (self._has_started and self._may_expire and self.attempt == 1
                   and not settings.cumulative and settings.max_deliveries != 1)
         return "retry" if counts else "postponed"
+
+    def note_stored_step(self) -> None:
+        """Its next delivery has `hasSteps`, so it no longer expires."""
+        self._may_expire = False
 
     def assign(self, handler: Handler) -> None:
         """Fills in the fields that depend on the task."""
@@ -94,7 +98,7 @@ class Delivery(Job):
         has_own = self.task and ("expiresAt" in self.payload or "expiresInMs" in self.payload)
         if (handler.expires is None and not has_own) or self.failures or self.has_steps:
             return None
-        self._has_deadline = True
+        self._may_expire = True
         if self._has_started:  # in a batch that has failed
             return None
         start = self._earliest_start()

@@ -202,6 +202,11 @@ export class Lease {
     return this.#counted[index] && this.times[2 * index] ? 'retry' : 'postponed';
   }
 
+  /** The job's next delivery has `hasSteps`, so it no longer expires. */
+  noteStoredStep(index: number): void {
+    this.#counted[index] = 0;
+  }
+
   cancel({ partitionId, offset }: Position): void {
     const index = this.messages.findIndex((each) => each.offset === offset && each.partitionId === partitionId);
     if (index < 0) return;
