@@ -81,11 +81,16 @@ TEST_F(JobsContract, AnUrgentMessageOvertakesTheBacklogsOfOtherPartitions) {
         backlog.push_back(R"("partition":"p)" + std::to_string(i % 50) + '"');
     }
     call_at(0, "POST", "/api/v1/push", push_body(backlog));
-    for (const std::string partition :
-         {"p7", "p31", "p7", "new"}) { // the first finds a cold source
-        call_at(0, "POST", "/api/v1/push",
-                push_body({R"("priority":1,"partition":")" + partition + '"'}));
-        EXPECT_EQ(call_at(0, "GET", pop_path(queue(), "batch=1")).at("messages.0.priority"), "1")
+    // The first pop finds a cold source. The priorities rise, because a reseed or a peer poll can
+    // report one that has just been taken, and that report would be ahead of an equal priority.
+    int level = 0;
+    for (const std::string partition : {"p7", "p7", "p31", "new"}) {
+        const std::string priority = std::to_string(++level);
+        std::string urgent = R"("priority":)" + priority;
+        urgent.append(R"(,"partition":")").append(partition).append("\"");
+        call_at(0, "POST", "/api/v1/push", push_body({urgent}));
+        EXPECT_EQ(call_at(0, "GET", pop_path(queue(), "batch=1")).at("messages.0.priority"),
+                  priority)
             << partition;
         EXPECT_EQ(call_at(0, "GET", pop_path(queue(), "batch=1")).at("messages.0.priority"),
                   "missing");
