@@ -137,13 +137,26 @@ export default function () {
     // The broker responds beforehand, because a busy one may itself take longer than an attempt.
     const items = [{ queue: randomUUID(), payload: 1 }];
     const content = Buffer.from(JSON.stringify(await broker.call('push', { items })));
+    let times;
     const proxy = await createProxy(t, async (_, response) => {
       response.writeHead(201);
       // This takes longer than the shortest timeout of an attempt.
-      for (const byte of content.subarray(0, 15)) await sleep(100, response.write(Buffer.of(byte)));
+      for (const byte of content.subarray(0, 15)) {
+        times.push(performance.now());
+        await sleep(100, response.write(Buffer.of(byte)));
+      }
       return response.end(content.subarray(15));
     });
-    assert.equal((await createApp(t, { pushTimeoutMs: 0 }, proxy.url).push(randomUUID(), 1)).duplicate, false);
+    const app = createApp(t, { pushTimeoutMs: 0 }, proxy.url);
+    const pushed = await eventually(() => {
+      times = [performance.now()];
+      return app.push(randomUUID(), 1).catch((error) => {
+        // If this process has stalled, the response has really made no progress, so the test tries again.
+        times.push(performance.now());
+        if (!times.some((time, index) => time > times[index - 1] + 700)) throw error;
+      });
+    });
+    assert.equal(pushed.duplicate, false);
   });
 
   it('renews a lease while handlers fill the thread pool that resolves names', async (t) => {
