@@ -1333,6 +1333,7 @@ CREATE TABLE log_runs (
     task text,
     error_type text,
     charged_at timestamp with time zone,
+    interrupted boolean,
     CHECK (
 CASE
     WHEN (lease IS NULL) THEN (state = ANY (ARRAY['waiting'::text, 'released'::text]))

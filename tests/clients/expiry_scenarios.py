@@ -105,6 +105,24 @@ class ExpiryAfterAStart(Scenario):
         self.assertEqual(self.expired(), [1])
         self.events.wait("end", n=0)
 
+    def test_a_deploy_uses_none_of_the_queues_deliveries(self) -> None:
+        self.create_queue(maxDeliveries=1)
+        self.push({"n": 0, "gate": "deploy"})
+        self.cut_off({})
+        self.assertEqual(self.expired(), [])
+        self.assertEqual([each["attempt"] for each in self.events.wait("start", 2)], [1, 1])
+
+    def test_an_older_broker_is_not_told_of_an_interruption(self) -> None:
+        self.create_queue()
+        self.push({"n": 0, "gate": "never"})
+        (proxy := self.proxy()).announce("workflows", "limits", "refunds")
+        worker = self.worker(1, {"graceMs": 0}, via=proxy, declare=self.declare(),
+                             **{"async": True})
+        self.events.wait("start")
+        worker.stop()
+        [ack] = proxy.bodies("ack")[0]["acknowledgments"]
+        self.assertEqual((ack["status"], "interrupted" in ack), ("postponed", False))
+
     @slow
     def test_a_job_that_is_cut_off_in_a_child_process_runs_again(self) -> None:
         self.create_queue()
@@ -140,7 +158,8 @@ class ExpiryAfterAStart(Scenario):
         (proxy := self.proxy()).inject("transaction", [(200, {}, rejection)])
         self.worker(via=proxy, declare=self.declare())
         acks = eventually(lambda: proxy.bodies("ack"))[0]["acknowledgments"]
-        self.assertEqual([(each["status"], each["delayMs"]) for each in acks], [("retry", 5000)])
+        self.assertEqual([(each["status"], each["interrupted"], each["delayMs"]) for each in acks],
+                         [("postponed", True, 5000)])
 
     def workflow(self) -> dict[str, object]:
         """Returns the settings of a worker."""

@@ -225,6 +225,29 @@ class Combinations(Case):
         broker.ack(messages[0], "failed")
         self.assertEqual(column(queue.pop(), "firstDeliveredAt"), [None])
 
+    def test_an_interruption_uses_no_delivery_and_later_pops_report_it(self) -> None:
+        for ordering in ("none", "partition"):
+            with self.subTest(ordering):
+                queue = Queue(broker, ordering=ordering, ackMode="individual", maxDeliveries=1)
+                queue.push("started")
+                queue.push("prefetched")
+                for fields in ({"interrupted": True}, {}):  # the second worker starts neither
+                    started, prefetched = sorted(queue.pop(batch=2), key=lambda each: each["offset"])
+                    broker.post("/ack/batch", acknowledgments=[
+                        {**fence(started), "status": "postponed", **fields},
+                        {**fence(prefetched), "status": "postponed"}])
+                self.assertEqual({each["jobId"]: (each.get("interrupted"), each["deliveryAttempt"])
+                                  for each in queue.pop(batch=2)},
+                                 {"started": (True, 1), "prefetched": (None, 1)})
+
+    def test_a_cumulative_queue_takes_an_interruption_as_a_postponement(self) -> None:
+        queue = Queue(broker, ordering="partition", ackMode="cumulative")
+        message = queue.start(None)
+        self.assertFalse(broker.ack({**message, "leaseId": ""}, "postponed", interrupted=True)["success"])
+        self.assertTrue(broker.ack(message, "postponed", interrupted=True)["success"])
+        self.assertEqual([(each.get("interrupted"), each["deliveryAttempt"]) for each in queue.pop()],
+                         [(None, 1)])
+
     def test_a_purged_job_keeps_its_attempts(self):
         queue = Queue(broker)
         queue.start()

@@ -68,8 +68,9 @@ struct ClaimedPartition {
     bool drained = false;                                ///< the batch ends with the last message
     bool last_delivery = false; ///< its only message may be what kills its consumers
     std::vector<ClaimedSegment> segments;
-    std::map<Offset, ClaimedJob> jobs{}; ///< the tracked ones
-    std::vector<OffsetRange> expired{};  ///< the messages whose previous lease has expired
+    std::map<Offset, ClaimedJob> jobs{};    ///< the tracked ones
+    std::vector<OffsetRange> expired{};     ///< the messages whose previous lease has expired
+    std::vector<OffsetRange> interrupted{}; ///< those that a consumer has started and postponed
 };
 
 /// Messages that have reached their queue's maxDeliveries, and the lease that a pop has on them.

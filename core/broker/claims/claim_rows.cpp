@@ -65,6 +65,9 @@ void add_claim(ClaimResult& result, const VerdictRow& verdict, ClaimRow& row, bo
     if (row.follows_expiry) {
         batch.expired.insert(batch.expired.end(), ranges.begin(), ranges.end());
     }
+    if (row.kind == "interrupted") {
+        batch.interrupted.insert(batch.interrupted.end(), ranges.begin(), ranges.end());
+    }
     if (ranges.empty() && !result.conflates && !result.traits) {
         result.traits.emplace();
     }

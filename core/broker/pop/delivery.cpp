@@ -116,8 +116,8 @@ private:
     JobFields fields_;
 };
 
-bool has_expired_before(const ClaimedPartition& batch, Offset offset) {
-    return std::ranges::any_of(batch.expired, [offset](const OffsetRange& range) {
+bool contains(std::span<const OffsetRange> ranges, Offset offset) {
+    return std::ranges::any_of(ranges, [offset](const OffsetRange& range) {
         return range.first <= offset && offset <= range.last;
     });
 }
@@ -176,7 +176,7 @@ std::vector<std::string> Delivery::read(std::size_t index,
             const auto content = detach_headers(payload.value_or(frame.payload));
             sealed = sealed || !payload;
             carried.read(content.options);
-            if (!carried.task().empty() && has_expired_before(batch, offset)) {
+            if (!carried.task().empty() && contains(batch.expired, offset)) {
                 pop_->context.activity->tasks.add(
                     pop_->request.tenant, batch.queue,
                     {{{carried.task(), "LeaseExpired"}, {.failed = 1}}});
@@ -188,7 +188,7 @@ std::vector<std::string> Delivery::read(std::size_t index,
                    content.payload, content.headers, offset, segment.created_at,
                    segment.attempt + job.attempts, batch.last_delivery, segment.priority, job.id,
                    !payload, segment.failures + job.failures, job.has_steps, carried.members(),
-                   segment.first_delivered_at});
+                   segment.first_delivered_at, contains(batch.interrupted, offset)});
             if (!auto_ack && options.registry != nullptr) {
                 hashes_[index].push_back(hash_transaction_id(frame.transaction_id));
             }

@@ -32,6 +32,7 @@ struct DeliveredMessage {
     bool has_steps = false;
     std::string_view options{};                   ///< see JobFields::members()
     std::optional<WallTime> first_delivered_at{}; ///< see date_lost_deliveries()
+    bool interrupted = false; ///< a consumer has started it and then postponed it
 };
 
 /// What a pop has claimed: a batch from each of zero or more partitions.

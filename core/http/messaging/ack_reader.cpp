@@ -46,7 +46,7 @@ Result<void> add_item(BodyValue value, broker::AckRequest& request) {
     }
     BodyObject ack(value, {"transactionId", "partitionId", "leaseId", "status", "offset", "error",
                            "delayMs", "result", "retryLimit", "taskName", "errorType", "durationMs",
-                           "waitMs", "hold", "started"});
+                           "waitMs", "hold", "started", "interrupted"});
     broker::AckItem& item = request.items.emplace_back();
     item.transaction_id = read_text(ack, "transactionId");
     item.partition_id = read_text(ack, "partitionId");
@@ -59,6 +59,8 @@ Result<void> add_item(BodyValue value, broker::AckRequest& request) {
     read_ack_attempt(ack, item);
     read_hold(ack, item);
     item.started = ack["started"].boolean().value_or(true);
+    item.interrupted =
+        item.status == broker::AckStatus::postponed && ack["interrupted"].boolean().value_or(false);
     return ack.finish();
 }
 

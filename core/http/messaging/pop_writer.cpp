@@ -51,6 +51,9 @@ public:
         if (message.last_delivery) {
             out_.append(R"(,"lastDelivery":true)");
         }
+        if (message.interrupted) {
+            out_.append(R"(,"interrupted":true)");
+        }
         if (message.undecryptable) {
             out_.append(R"(,"undecryptable":true)");
         }

@@ -28,9 +28,13 @@ LANGUAGE sql IMMUTABLE AS $$
         ELSE 'drop' END
 $$;
 
--- `postponed` needs the lease, so that a resend refunds nothing.
+-- Whether an ack gives its delivery back. `interrupted` is a `postponed` of a message that its consumer has started.
+CREATE OR REPLACE FUNCTION queen._postpones(p_status text) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT p_status IN ('postponed', 'interrupted') $$;
+
+-- Such an ack needs the lease, so that a resend refunds nothing.
 CREATE OR REPLACE FUNCTION queen._lacks_lease(p_status text, p_lease text) RETURNS boolean
-LANGUAGE sql IMMUTABLE AS $$ SELECT p_status = 'postponed' AND p_lease = '' $$;
+LANGUAGE sql IMMUTABLE AS $$ SELECT queen._postpones(p_status) AND p_lease = '' $$;
 
 -- Records the messages that acks have given up: the dead letters p_filed with the retries that they used, and
 -- p_dropped. p_offsets are those of the acks. The reason of a dead letter is its message's own error, or else

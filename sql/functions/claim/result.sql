@@ -1,9 +1,10 @@
 -- The result of every claim. The kinds of a claim:
 --
---   delivered  the pop has a lease on the messages or, with auto-ack, has consumed them
---   last       the same for the last delivery of a message whose lease has expired before. It may be what kills its
---              consumers, so the pop gets nothing else.
---   exhausted  the messages have reached maxDeliveries; the broker must dead-letter them under the pop's lease
+--   delivered    the pop has a lease on the messages or, with auto-ack, has consumed them
+--   interrupted  the same for messages that a consumer has started and then postponed
+--   last         the same for the last delivery of a message whose lease has expired before. It may be what kills its
+--                consumers, so the pop gets nothing else.
+--   exhausted    the messages have reached maxDeliveries; the broker must dead-letter them under the pop's lease
 --
 -- The states of a verdict:
 --

@@ -38,7 +38,7 @@ CREATE OR REPLACE FUNCTION queen._new_run(
 RETURNS queen.log_runs
 LANGUAGE sql IMMUTABLE AS $$
     SELECT ROW(c.partition_id, p_last_offset, p_visible_at, NULL, p_attempts, p_failures, 0, 0, c.consumer_group,
-               p_state, NULL, p_offsets, p_error, 0, NULL, NULL, NULL)::queen.log_runs
+               p_state, NULL, p_offsets, p_error, 0, NULL, NULL, NULL, NULL)::queen.log_runs
 $$;
 
 CREATE OR REPLACE FUNCTION queen._new_append_result(

@@ -68,11 +68,12 @@ BEGIN
     WHEN MATCHED THEN UPDATE SET
         visible_at = n.visible_at, first_at = n.first_at, attempts = n.attempts, failures = n.failures,
         expiries = n.expiries, state = n.state, lease = n.lease, offsets = n.offsets, error = n.error,
-        excused = n.excused, task = n.task, error_type = n.error_type, charged_at = n.charged_at
+        excused = n.excused, task = n.task, error_type = n.error_type, charged_at = n.charged_at,
+        interrupted = n.interrupted
     WHEN NOT MATCHED THEN INSERT VALUES (
         n.partition_id, n.last_offset, n.visible_at, n.first_at, n.attempts, n.failures, n.expiries,
         n.priority, n.consumer_group, n.state, n.lease, n.offsets, n.error, n.excused, n.task, n.error_type,
-        n.charged_at);
+        n.charged_at, n.interrupted);
 END $$;
 
 -- The same, and updates their cursors to match. The caller has set each

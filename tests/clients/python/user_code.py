@@ -1,6 +1,10 @@
 """Handlers cannot break a worker that runs them in its own process."""
+import asyncio
 import urllib.request
+from unittest.mock import Mock
 
+from queen_broker.worker.execution import Execution
+from queen_broker.worker.outcome import RELEASED
 from support.broker import eventually, reserve_port
 from support.scenario import slow
 
@@ -48,6 +52,12 @@ class UserCode(WorkerCase):
         self.events.wait("closed")
         self.assertEqual(len(self.events.find("tidied")), 2)
         self.assertEqual(self.broker.depth(self.queue), (3, 0))
+
+    def test_a_job_that_is_interrupted_before_its_turn_on_the_loop_has_not_started(self) -> None:
+        job = Mock(job_id=None, interruption="shutdown", _attempt=None)
+        execution = Execution(job, Mock(at_most_once=False), Mock())
+        self.assertEqual((asyncio.run(execution.run_async(Mock())), execution.started_at),
+                         (RELEASED, None))
 
     @slow
     def test_a_worker_stops_although_its_event_loop_is_blocked(self):

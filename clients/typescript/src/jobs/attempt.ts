@@ -54,6 +54,8 @@ export interface PoppedMessage extends MessageIds {
   deliveryAttempt: number;
   failures?: number;
   firstDeliveredAt?: string;
+  /** The job had started when a worker gave it up. */
+  interrupted?: true;
   lastDelivery?: true;
   /** `data` is still encrypted. */
   undecryptable?: true;

@@ -17,7 +17,9 @@ import { toSaved } from './steps/saved-error.js';
 
 /** The fields of an ack that say what happened to the job. */
 export interface Outcome {
-  readonly status: 'completed' | 'failed' | 'dlq' | 'postponed' | 'retry';
+  readonly status: 'completed' | 'failed' | 'dlq' | 'postponed';
+  /** The job that is postponed had started. */
+  readonly interrupted?: true;
   readonly error?: string;
   readonly errorType?: string;
   readonly delayMs?: number;

@@ -15,6 +15,7 @@ const FEATURES = {
   allJobs: [],
   declarations: [],
   groups: [],
+  interruptions: [],
   jobCounts: [],
   jobSearch: [],
   limits: ['keyed', 'maxRunning', 'rate', 'rateBurst', 'partitionRate', 'partitionRateBurst'],
@@ -123,7 +124,12 @@ export function recordsHooks(notice: { id?: string | null }): boolean {
 
 /** What an ack may say about its job's run. */
 export function ackFields(known: Features, { oldBroker }: QueueSettings, hasTasks: boolean) {
-  return { reportsTasks: hasTasks && !oldBroker, reportsDurations: !oldBroker, refunds: known.includes('refunds') };
+  return {
+    reportsTasks: hasTasks && !oldBroker,
+    reportsDurations: !oldBroker,
+    refunds: known.includes('refunds'),
+    reportsInterruptions: known.includes('interruptions'),
+  };
 }
 
 /** Returns `undefined` if the broker has no list of workers. */

@@ -14,7 +14,7 @@ import type { StepLink } from '../protocol/steps.js';
 import { runAtMostOnce } from './at-most-once.js';
 import { outcomesOf } from './batch-call.js';
 import { completion, encodeEmitted, failureOf } from './endings.js';
-import { expiryOf, hasDeadline } from './expiry.js';
+import { expiryOf } from './expiry.js';
 
 /** The `errorType` of a job that is postponed because a newer worker may know its task. */
 export const UNKNOWN_TASK = 'UnknownTask';
@@ -25,7 +25,7 @@ const UNKNOWN_NOTICE_MS = 24 * 3600 * 1000;
 const NO_HEADERS = Object.freeze({});
 
 /** A job with its handler, or with the outcome that it gets without running. */
-export type Admission = { job: Attempt; mayExpire?: boolean } & (
+export type Admission = { job: Attempt } & (
   { handler: Handler; outcome?: undefined } | { handler?: undefined; outcome: Outcome }
 );
 
@@ -90,9 +90,9 @@ export function admit(
   const job = new Attempt(data, link);
   if (message.undecryptable) return { job, outcome: UNDECRYPTABLE };
   if (!handler) return { job, outcome: outcome ?? unknownTask(subscription, message) };
-  const mayExpire = hasDeadline(envelope, expiresMs) && failures === 0 && !message.hasSteps && !hasStarted;
+  const mayExpire = failures === 0 && !message.hasSteps && !message.interrupted && !hasStarted;
   const expiry = mayExpire ? expiryOf(message, envelope, expiresMs) : undefined;
-  return expiry ? { job, outcome: expiry } : { job, handler, mayExpire };
+  return expiry ? { job, outcome: expiry } : { job, handler };
 }
 
 function ageOf({ createdAt }: PoppedMessage): number {

@@ -2,20 +2,6 @@
 import type { PoppedMessage } from '../jobs/attempt.js';
 import type { Outcome } from '../jobs/outcome.js';
 import type { Envelope } from '../jobs/task-queue.js';
-import { isCumulative, type QueueSettings } from '../protocol/queues.js';
-
-export function hasDeadline({ expiresAt, expiresInMs }: Partial<Envelope>, expiresMs?: number): boolean {
-  return expiresMs !== undefined || typeof expiresInMs === 'number' || typeof expiresAt === 'number';
-}
-
-/**
- * Whether a started job with a deadline is released with `retry`, which counts its delivery as a crash does.
- * After `postponed`, the broker would report a first delivery again, and the job would expire.
- * A cumulative queue would count it for the jobs behind this one too, which would then never expire.
- */
-export function countsRelease({ deliveryAttempt }: PoppedMessage, settings: QueueSettings): boolean {
-  return deliveryAttempt === 1 && !isCumulative(settings) && settings.maxDeliveries !== 1;
-}
 
 /** Returns an outcome if the job has missed its own deadline, or its task's `expiresMs`. */
 export function expiryOf(message: PoppedMessage, envelope: Partial<Envelope>, expiresMs?: number): Outcome | undefined {

@@ -15,7 +15,6 @@ import { IMPLICIT_QUEUE } from '../protocol/queues.js';
 import { Plan, type Call } from './batch-plan.js';
 import { Batches } from './batches.js';
 import { admit, type Admission, type Runner } from './execution.js';
-import { countsRelease } from './expiry.js';
 import { FailureLog } from './failure-log.js';
 import type { HooklessTasks } from './hookless-tasks.js';
 import type { JobLog } from './job-log.js';
@@ -310,12 +309,10 @@ export class Pool {
   }
 
   #admit(delivery: Delivery): Admission {
-    const { message, times, counted, index } = delivery;
+    const { message, times, index } = delivery;
     const link = this.#shared.keeper.linkOf(delivery);
     const known = { features: this.features, hasStarted: times[2 * index]! > 0, hookless: this.hookless.names };
-    const admission = admit(this.subscription, message, this.settings, link, known);
-    if (admission.mayExpire && countsRelease(message, this.settings)) counted[index] = 1;
-    return admission;
+    return admit(this.subscription, message, this.settings, link, known);
   }
 
   #start(sequence: Sequence, startedAt: number): void {

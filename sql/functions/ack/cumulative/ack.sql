@@ -149,7 +149,7 @@ BEGIN
         IF queen._lacks_lease(v_statuses[i], v_lease) THEN
             v_outcomes[i] := 'lost';
         END IF;
-        IF v_statuses[i] = 'postponed' THEN
+        IF queen._postpones(v_statuses[i]) THEN
             v_statuses[i] := 'retry';
         END IF;
         IF v_outcomes[i] <> 'applied' THEN
@@ -183,7 +183,7 @@ BEGIN
     WHERE p_offsets[a.ordinality] > p_settlement.committed AND a.status <> 'completed'
     ORDER BY p_offsets[a.ordinality] LIMIT 1;
     p_settlement.error := v_nack.error;
-    p_settlement.refund := CASE WHEN p_settlement.charge IS NULL THEN v_nack.status = 'postponed'
+    p_settlement.refund := CASE WHEN p_settlement.charge IS NULL THEN queen._postpones(v_nack.status)
                                 ELSE v_nack.retry_limit IS NOT NULL AND p_queue.max_deliveries > 0 END IS TRUE;
     p_settlement.hold := nullif(p_now + coalesce(
         v_nack.delay_ms * interval '1 ms',

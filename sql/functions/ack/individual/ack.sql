@@ -54,7 +54,10 @@ BEGIN
         p_run.visible_at := v_at;
         RETURN;
     END IF;
-    p_run := queen._released(p_run, v_at, p_ack.status = 'postponed');
+    p_run := queen._released(p_run, v_at, queen._postpones(p_ack.status));
+    IF p_ack.status = 'interrupted' THEN
+        p_run.interrupted := true;
+    END IF;
     p_run.task := coalesce(p_ack.task, p_run.task);
     IF queen._kept_error(p_ack) IS NOT NULL OR p_ack.error_type IS NOT NULL THEN
         p_run.error := queen._kept_error(p_ack);

@@ -5,7 +5,8 @@ CREATE OR REPLACE FUNCTION queen._claim_kind(r queen.log_runs, p_max_deliveries 
 LANGUAGE sql IMMUTABLE AS $$
     SELECT CASE WHEN p_max_deliveries BETWEEN 1 AND r.attempts - r.excused THEN 'exhausted'
                 WHEN r.attempts - r.excused + 1 = p_max_deliveries AND (r.expiries > 0 OR r.state = 'leased')
-                THEN 'last' ELSE 'delivered' END
+                THEN 'last'
+                WHEN r.interrupted THEN 'interrupted' ELSE 'delivered' END
 $$;
 
 -- Fills the pops that visit each key one after the other, and returns a claim for each pop and run. o_taken has the

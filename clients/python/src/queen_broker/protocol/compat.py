@@ -27,6 +27,7 @@ ALL_FEATURES: Features = frozenset([
     "allJobs",
     "declarations",
     "groups",
+    "interruptions",
     "jobCounts",
     "jobSearch",
     "limits",
@@ -142,6 +143,11 @@ def has_holds(known: Features) -> bool:
 def unstarted_fields(known: Features) -> str:
     """Returns the members of an ack that refund the rate of a job that has not started."""
     return ',"started":false' if "refunds" in known else ""
+
+
+def keeps_interruptions(known: Features) -> bool:
+    """Whether an ack may say that the job that it postpones had started."""
+    return "interruptions" in known
 
 
 def ack_members(is_current: bool, run: str, outcome: Any) -> tuple[str, Any]:

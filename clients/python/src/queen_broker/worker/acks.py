@@ -16,7 +16,7 @@ from ..base.arguments import to_json
 from ..client.outbox import take
 from ..errors import QueenError, is_invalid
 from ..jobs.steps.journal import lacks_key
-from ..protocol.compat import ack_members
+from ..protocol.compat import ack_members, keeps_interruptions
 from ..protocol.transport import parse
 from .delivery import Delivery
 from .gathering import Gathering
@@ -150,7 +150,8 @@ class Acks:
                              permanent=True)
         else:
             log.warning("the ack of %s was rejected: %s", job, reason)
-            outcome = {"status": job.release_status, "delayMs": _REJECTION_DELAY_MS}
+            outcome = _release(job)
+            outcome["delayMs"] = _REJECTION_DELAY_MS
         if job._settings.ordered:
             job.lease.stopped_partitions.add(job.partition_id)
         return [(job, outcome), *await self._commit(rest)]
@@ -220,6 +221,13 @@ def _size(ack: Ack) -> int:
     return len(ack[1].get("result") or ack[1].get("error", "")) + len(ack[1].get("emits", ""))
 
 
+def _release(job: Delivery) -> Outcome:
+    """The worker itself gives the job up. If that has started, it must not expire afterwards."""
+    if job.has_started and keeps_interruptions(job._settings.features):
+        return {"status": "postponed", "interrupted": True}
+    return {"status": "postponed"}
+
+
 def _encode(job: Delivery, outcome: Outcome) -> str:
     """The default status is `completed`."""
     run = f',"taskName":{_quoted(job.task)}{job.run_fields}' if job.task else job.run_fields
@@ -232,5 +240,5 @@ def _encode(job: Delivery, outcome: Outcome) -> str:
     if outcome["status"] == "completed":
         return ack + "}"
     if outcome == RELEASED:
-        outcome = {"status": job.release_status}
+        outcome = _release(job)
     return f"{ack},{to_json(outcome)[1:]}"

@@ -1,7 +1,7 @@
 """A leased message."""
 from functools import lru_cache
 from time import monotonic, time
-from typing import Any, Literal
+from typing import Any
 
 from ..base.iso import parse_time
 from ..jobs.job import Handler, Job
@@ -34,8 +34,8 @@ class Delivery(Job):
         self.lease = lease
         self.run_fields = unstarted_fields(settings.features)
         """The fields of the ack that say whether and how long the job ran, each after a comma."""
-        self._has_started = False
-        self._may_expire = False
+        self.has_started: bool = message.get("interrupted", False)
+        """Whether its handler has run in this delivery, or until a worker gave the job up."""
 
     @property
     def fence(self) -> str:
@@ -56,25 +56,8 @@ class Delivery(Job):
         message = self.lease.original(self.partition_id, self.offset)
         job = Delivery(self.queue, message, self.lease, self._settings)
         job.failures, job.run_fields = self.failures, self.run_fields
-        job._has_started, job._may_expire = self._has_started, self._may_expire
+        job.has_started = self.has_started
         return job
-
-    @property
-    def release_status(self) -> Literal["postponed", "retry"]:
-        """Of the ack with which the worker itself gives the job up.
-
-        After `postponed`, the broker reports a first delivery again, so a job that has started in
-        time would expire. `retry` counts the delivery, as a crash does. A cumulative queue would
-        count it for the jobs behind this one too, which would then never expire.
-        """
-        settings = self._settings
-        counts = (self._has_started and self._may_expire and self.attempt == 1
-                  and not settings.cumulative and settings.max_deliveries != 1)
-        return "retry" if counts else "postponed"
-
-    def note_stored_step(self) -> None:
-        """Its next delivery has `hasSteps`, so it no longer expires."""
-        self._may_expire = False
 
     def assign(self, handler: Handler) -> None:
         """Fills in the fields that depend on the task."""
@@ -96,10 +79,9 @@ class Delivery(Job):
     def expiry(self, handler: Handler) -> str | None:
         """Returns the reason if the job must not start any more."""
         has_own = self.task and ("expiresAt" in self.payload or "expiresInMs" in self.payload)
-        if (handler.expires is None and not has_own) or self.failures or self.has_steps:
+        if handler.expires is None and not has_own:
             return None
-        self._may_expire = True
-        if self._has_started:  # in a batch that has failed
+        if self.has_started or self.failures or self.has_steps:
             return None
         start = self._earliest_start()
         if handler.expires is not None and start - _timestamp(self._created_at) > handler.expires:
@@ -127,7 +109,7 @@ class Delivery(Job):
             return _timestamp(self._created_at)
 
     def measure(self, started_at: float, duration_ms: int) -> None:
-        self._has_started = True
+        self.has_started = True
         self.run_fields = f',"durationMs":{duration_ms}'
         if self.task and (age := self.age) >= 0:
             wait = max(age - (monotonic() - started_at), 0)

@@ -52,9 +52,9 @@ class Execution:
     async def _run(self, hooks: RunHooks, wait: Wait | None) -> Outcome:
         job, attempt, result = self.job, self.job._attempt, None
         CURRENT_JOB.set(job)
-        self.started_at = monotonic()
         if job.interruption:
             return RELEASED
+        self.started_at = monotonic()
         with hooks.scope(job):
             try:
                 if attempt:

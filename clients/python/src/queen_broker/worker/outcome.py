@@ -22,11 +22,12 @@ _LIBRARY_FILE = re.compile(r"[/\\](site-packages|dist-packages|queen_broker)[/\\
 
 
 class Outcome(TypedDict, total=False):
-    status: Literal["completed", "failed", "dlq", "postponed", "retry", "suspended"]
+    status: Literal["completed", "failed", "dlq", "postponed", "suspended"]
     error: str
     errorType: str
     delayMs: int
     hold: Literal["partition", "queue"]
+    interrupted: bool
     retryLimit: int
     result: str
     """JSON. An invoked child that fails has its error here."""

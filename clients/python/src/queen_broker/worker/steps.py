@@ -82,10 +82,7 @@ class StepRequests:
         async def send(path: str, body: str | None, expect: str) -> None:
             # After the length of a lease, the job must run again anyway.
             deadline = monotonic() + job.lease.seconds
-            result = await self._request(path, body, expect, deadline)
-            if kind == "create" and result.get("status") == "saved":
-                job.note_stored_step()
-            response.set_result(result)
+            response.set_result(await self._request(path, body, expect, deadline))
 
         if self._closed:
             return
@@ -137,8 +134,6 @@ class StepRequests:
             return
         results = response.get("results", [response] * len(batch))
         for write, result in zip(batch, results):
-            if "seq" in result or "steps" in result:  # of a save, and of a wait
-                write.job.note_stored_step()
             if _must_resend(write, result):
                 self._resend(write, result["error"])
             else:

@@ -137,7 +137,7 @@ export class Acks {
     ack.lease.stopAfter(ack.index);
     if (!hasStatus(cause, 400, 413)) {
       log.warn(`the ack of ${this.#describe(ack)} was rejected: ${describe(cause)}`);
-      return { ...ack, outcome: { status: ack.lease.releaseStatus(ack.index), delayMs: REJECTION_DELAY_MS } };
+      return { ...ack, outcome: { ...ack.lease.releaseOf(ack.index), delayMs: REJECTION_DELAY_MS } };
     }
     const error = `an emitted message cannot be stored: ${describe(cause)}`;
     log.error(`${this.#describe(ack)} becomes a dead letter: ${error}`);
@@ -223,7 +223,7 @@ function allSucceeded(text: string): boolean {
 /** Returns the members of an ack's object. The default status is `completed`. */
 function encode({ lease, index, outcome }: Ack): string {
   const job = lease.ackMembers(index);
-  const status = isRelease(outcome) ? lease.releaseStatus(index) : outcome.status;
-  const ack = status === 'completed' ? job : `${job},${members({ ...outcome, status, result: undefined })}`;
+  const release = isRelease(outcome) ? lease.releaseOf(index) : undefined;
+  const ack = outcome.status === 'completed' ? job : `${job},${members({ ...outcome, ...release, result: undefined })}`;
   return outcome.result ? `${ack},"result":${outcome.result}` : ack;
 }

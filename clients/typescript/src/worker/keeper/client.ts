@@ -29,7 +29,6 @@ export interface Delivery {
   readonly leaseId: string;
   readonly cells: Int32Array;
   readonly times: Float64Array;
-  readonly counted: Uint8Array;
   /** The position of the message in its pop. */
   readonly index: number;
   /** Only a subscription with batches has this. */
@@ -104,7 +103,7 @@ export class KeeperClient {
 
   #parse(request: PopRequest, popped?: PopResult): Popped | undefined {
     if (!popped) return undefined;
-    const { text, ticket, cells, times, counted, transferMs } = popped;
+    const { text, ticket, cells, times, transferMs } = popped;
     const body = JSON.parse(text) as PopBody;
     const { leaseId, messages, errors = [], limited = false } = body;
     if (ticket !== undefined) this.channel.notify('adopt', ticket, summarize(body, request));
@@ -112,7 +111,7 @@ export class KeeperClient {
     if (messages.length === 0) return undefined;
     const arrival = request.hasBatches ? new Arrival(text, messages.length) : undefined;
     return {
-      deliveries: messages.map((message, index) => ({ message, leaseId, cells, times, counted, index, arrival })),
+      deliveries: messages.map((message, index) => ({ message, leaseId, cells, times, index, arrival })),
       transferMs,
       limited,
     };

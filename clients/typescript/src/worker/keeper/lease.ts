@@ -79,7 +79,6 @@ export class Lease {
   readonly #acks: Acks;
   readonly #request: PopRequest;
   readonly #summary: Summary;
-  readonly #counted: Uint8Array;
   /** The text of the pop until `messages` is used. */
   #body: string | readonly PoppedMessage[];
   /** The indexes of the jobs that have no outcome yet, in ascending order. */
@@ -93,7 +92,7 @@ export class Lease {
   #lostAt = Infinity;
 
   constructor(context: Context, acks: Acks, pop: Pop, summary: Summary) {
-    const { request, text, cells, times, counted, grantedAt } = pop;
+    const { request, text, cells, times, grantedAt } = pop;
     this.id = summary.leaseId;
     this.queue = request.queue;
     this.lengthMs = request.leaseSeconds * 1000;
@@ -104,7 +103,6 @@ export class Lease {
     this.#acks = acks;
     this.#request = request;
     this.#summary = summary;
-    this.#counted = counted;
     this.#body = text;
     this.#open = new Set(summary.offsets.keys());
     this.#expiresAt = grantedAt + this.lengthMs;
@@ -197,14 +195,9 @@ export class Lease {
     return `${job},"durationMs":${Math.round(this.times[2 * index + 1]!)}${wait}`;
   }
 
-  /** The status of the ack with which the worker itself gives a job up. */
-  releaseStatus(index: number): 'postponed' | 'retry' {
-    return this.#counted[index] && this.times[2 * index] ? 'retry' : 'postponed';
-  }
-
-  /** The job's next delivery has `hasSteps`, so it no longer expires. */
-  noteStoredStep(index: number): void {
-    this.#counted[index] = 0;
+  /** The ack with which the worker itself gives a job up. If that has started, it must not expire afterwards. */
+  releaseOf(index: number): Outcome {
+    return this.times[2 * index] && this.#request.reportsInterruptions ? { ...RELEASED, interrupted: true } : RELEASED;
   }
 
   cancel({ partitionId, offset }: Position): void {

@@ -53,6 +53,8 @@ export interface PopRequest {
   readonly reportsDurations: boolean;
   /** Whether an ack may say that its job has not started, which then does not count against a rate. */
   readonly refunds: boolean;
+  /** Whether an ack may say that the job that it postpones had started. */
+  readonly reportsInterruptions: boolean;
   readonly aliases?: ReadonlyMap<string, string>;
   readonly batch: number;
   readonly partitions: number;
@@ -75,8 +77,6 @@ export interface PopResult {
   readonly cells: Int32Array;
   /** Two numbers in shared memory for each job that has started: `Date.now()` at its start, and its duration. */
   readonly times: Float64Array;
-  /** In shared memory, 1 for each job whose release counts as a delivery once it has started. */
-  readonly counted: Uint8Array;
   /** How long the body took to arrive. */
   readonly transferMs: number;
 }

@@ -43,23 +43,20 @@ export class StepRequests {
   }
 
   /** Never rejects. */
-  async send(lease: Lease, index: number, ...[kind, text]: StepRequest): Promise<StepResponse> {
+  send(lease: Lease, index: number, ...[kind, text]: StepRequest): Promise<StepResponse> {
     const { partitionId, offset, jobId } = lease.messages[index]!;
     if (kind === 'overrun') {
       lease.timeOut(index, text);
-      return {};
+      return Promise.resolve({});
     }
     const deadline = now() + lease.lengthMs; // the job must then run again anyway
     if (kind === 'read')
       return this.#request(deadline, jobPath(lease.queue, jobId!) + text, text ? 'children' : 'state');
     const item = `{"partitionId":"${partitionId}","offset":${offset},"leaseId":"${lease.id}",${text}}`;
-    let response = await (kind === 'create'
-      ? this.#request(deadline, 'steps/children', 'status', item)
-      : this.#add(item));
-    // Only the saves of a workflow end with RENEW.
-    if (text.endsWith(RENEW) && mayPass(response)) response = await this.#resend(lease, index, item, response);
-    if (showsStoredStep(response)) lease.noteStoredStep(index);
-    return response;
+    if (kind === 'create') return this.#request(deadline, 'steps/children', 'status', item);
+    const written = this.#add(item);
+    if (!text.endsWith(RENEW)) return written; // only the saves of a workflow have that
+    return written.then((response) => (mayPass(response) ? this.#resend(lease, index, item, response) : response));
   }
 
   /** In the end the value counts as unstorable, so that its step does not run again. */
@@ -129,9 +126,4 @@ export class StepRequests {
 /** Whether a request has had an error such as 500 or 403, which says nothing about its content. */
 function mayPass(response: StepResponse): boolean {
   return response.status === 'failed' && !lacksKey(response);
-}
-
-/** These are the fields of a save, of a wait, of a wait that has become an error, and of new children. */
-function showsStoredStep({ seq, steps, name, created }: StepResponse): boolean {
-  return (seq ?? steps ?? name ?? created) !== undefined;
 }

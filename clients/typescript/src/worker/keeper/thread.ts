@@ -136,12 +136,11 @@ class Keeper implements KeeperApi, Context {
   #receive(request: PopRequest, text: string, grantedAt: number, body?: PopBody): PopResult {
     const transferMs = now() - grantedAt;
     const count = body?.messages.length ?? request.batch;
-    const bytesPerJob = 2 * Float64Array.BYTES_PER_ELEMENT + Int32Array.BYTES_PER_ELEMENT + 1;
+    const bytesPerJob = 2 * Float64Array.BYTES_PER_ELEMENT + Int32Array.BYTES_PER_ELEMENT;
     const memory = new SharedArrayBuffer(count * bytesPerJob);
     const times = new Float64Array(memory, 0, 2 * count);
     const cells = new Int32Array(memory, times.byteLength, count);
-    const counted = new Uint8Array(memory, times.byteLength + cells.byteLength);
-    const result = { text, times, cells, counted, transferMs };
+    const result = { text, times, cells, transferMs };
     const pop = { ...result, request, grantedAt };
     this.#ticker ??= setInterval(() => this.#tick(), TICK_MS);
     if (transferMs > TICK_MS) {
