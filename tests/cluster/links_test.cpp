@@ -30,10 +30,12 @@ void hinted(Cluster& cluster, std::size_t from, std::size_t to, const std::strin
 
 // K34: the fallback that docs/semantics.md states.
 TEST(Links, K34_WithoutALinkAPushIsSeenByTheFloor) {
-    Cluster cluster({.patient = false});
-    cluster.each_link(&TcpProxy::cut);
-    cluster.await_at_most(kA, kConnected, 0);
     for (const bool pinned : {true, false}) {
+        // A broker without a link polls for its peers' writes, which could wake the pop first.
+        Cluster cluster(
+            {.patient = false, .more = pinned ? "pop: {peer_poll_interval: 0s}\n" : ""});
+        cluster.each_link(&TcpProxy::cut);
+        cluster.await_at_most(kA, kConnected, 0);
         const Cause cause(cluster, kB);
         auto parked = cluster.park(kB, "q", kPop, pinned ? "p" : "");
         ASSERT_EQ(cluster[kA].api->push_ids("q", "p", {pinned ? "1" : "2"}).status, 201);
