@@ -1,6 +1,6 @@
 """Consumers: their retries, their start, their groups and the messages that they emit."""
 import itertools
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 from urllib.parse import quote
 
 from support.broker import eventually
@@ -43,7 +43,10 @@ class Retries(StreamScenario):
 class Groups(StreamScenario):
     def test_a_new_group_begins_at_its_start(self):
         self.broker.push(self.queue, [{"n": 0}])
-        starts = {"all": "all", "new": "new", "time": datetime.now(timezone.utc).isoformat()}
+        # A JavaScript date drops the microseconds, and must still be after that push.
+        between = datetime.now(timezone.utc) + timedelta(milliseconds=1)
+        eventually(lambda: datetime.now(timezone.utc) > between)
+        starts = {"all": "all", "new": "new", "time": between.isoformat()}
         self.broker.push(self.queue, [{"n": 1}])
         self.worker(consumers=[{"queue": self.queue, "group": name, "start": at,
                                 "own": {"by": name}}
