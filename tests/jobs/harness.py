@@ -57,6 +57,8 @@ class Broker(native.Broker):
             print(statement, file=session.stdin, flush=True)
             session.stdout.readline()
             yield session
+            # If psql only disconnected, the server could hold its locks after it has exited.
+            print("rollback; select pg_advisory_unlock_all();", file=session.stdin, flush=True)
 
     def get(self, path, **query):
         return self.native("GET", f"{path}?{urlencode(query)}")
