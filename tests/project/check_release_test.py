@@ -1,5 +1,6 @@
 """tools/check-release, in a repository of its own and with the real ctest and test runners."""
 import os
+import re
 import shutil
 import subprocess
 import tempfile
@@ -29,6 +30,12 @@ class Case(unittest.TestCase):
         self.skipTest("it's raining")
 unittest.main()
 """
+INPUTS = """
+[[unread]]
+paths = ["docs"]
+results = ["tests", "tests/[bc]", "whole"]
+"""
+RECORD = "tools/release_checks/record.tsv"
 ALL = ["a", "b", "c", "fixture", "whole"]
 
 
@@ -40,7 +47,8 @@ class CheckRelease(unittest.TestCase):
         (self.root / "build").mkdir()
         self.git("init", "--quiet")
         self.commit({".gitignore": "build\nTesting\n", "CTestTestfile.cmake": TESTS,
-                     "tools/release_checks/checks.toml": CHECKS, "skipping.py": SKIPPING})
+                     "tools/release_checks/checks.toml": CHECKS, "skipping.py": SKIPPING,
+                     "tools/release_checks/inputs.toml": INPUTS, RECORD: ""})
         self.scripts(**dict.fromkeys(["unwanted", *ALL], ""))
 
     def git(self, *arguments):
@@ -49,6 +57,7 @@ class CheckRelease(unittest.TestCase):
 
     def commit(self, files):
         for name, text in files.items():
+            (self.root / name).parent.mkdir(exist_ok=True)
             (self.root / name).write_text(text)
         self.git("add", "--all")
         self.git("commit", "--quiet", "--allow-empty", "--message=change")
@@ -67,14 +76,61 @@ class CheckRelease(unittest.TestCase):
             self.assertCountEqual(record.read_text().split(), ran, result.stdout)
         return result.stdout
 
-    def test_a_result_counts_for_its_tree_whatever_the_commit(self):
+    def test_a_result_counts_for_its_inputs_whatever_the_commit(self):
         self.assertIn("missing: whole", self.check("--status", status=1, ran=[]))
         self.assertIn("tests: 3 passed\n", self.check(ran=ALL))
         self.commit({})
         self.check(ran=[])
         self.commit({"README": "another tree"})
-        self.assertIn("tests: 3 passed on an older tree", self.check("--status", status=1))
+        self.assertIn("tests: 3 passed on older inputs", self.check("--status", status=1))
         self.check(ran=ALL)
+
+    def test_a_change_repeats_only_the_results_that_read_it(self) -> None:
+        self.check(ran=ALL)
+        self.commit({"docs/page.md": "text"})
+        self.check(ran=["a"])
+        self.commit({"docs-new/page.md": "a folder that no list names"})
+        self.check(ran=ALL)
+
+    def test_the_committed_record_is_all_that_another_machine_needs(self) -> None:
+        self.scripts(whole="test -e build/repaired")
+        self.check(status=1, ran=ALL)
+        self.commit({})
+        self.git("clean", "--quiet", "-dfx")
+        (self.root / "build").mkdir()
+        self.assertIn("failed: whole; its log is not here", self.check("--status", status=1))
+        (self.root / "build/repaired").touch()
+        self.assertNotIn("=== tests", self.check(ran=["whole"]))  # it is not even built
+
+    def test_only_the_record_may_be_committed_during_a_run(self) -> None:
+        commit = "git -c user.name=test -c user.email=test@example.com commit -qam change"
+        self.scripts(whole=commit)
+        self.check(ran=ALL)
+        self.scripts(whole=f"echo >>a.sh; {commit}")
+        self.assertIn("changed during the run:\na.sh", self.check("whole", status=1))
+
+    def test_a_new_test_has_to_run_and_a_removed_one_leaves_the_record(self) -> None:
+        self.check(ran=ALL)
+        self.commit({"CTestTestfile.cmake": TESTS.replace("(a b c", "(unwanted b c")})
+        self.assertIn("may lack new ones", self.check("--status", "--accept-older", status=1))
+        self.check("tests/b", ran=["b"])
+        self.assertIn("missing: tests/unwanted", self.check("--status", "--accept-older", status=1))
+        self.check("--accept-older", ran=["unwanted"])
+        self.assertEqual(re.findall(r"tests/(\w+)", (self.root / RECORD).read_text()),
+                         ["b", "c", "unwanted"])
+
+    def test_the_total_counts_parallel_tests_once_and_names_what_it_lacks(self) -> None:
+        tests = "passed\t60\t60\ttests\npassed\t100\t100\ttests/a\npassed\t120\t20\ttests/b\n"
+        self.commit({RECORD: tests})
+        output = self.check("--status", status=1)
+        self.assertIn("0:03:00  tests; longest: b 120 s, a 100 s, the build 60 s\n", output)
+        self.assertIn("0:03:00  total, without the missing results of whole\n", output)
+        self.commit({RECORD: tests + "passed\t3600\t3600\twhole\n"})
+        self.assertIn("1:03:00  total\n", self.check("--status", status=1))
+
+    def test_a_damaged_record_is_an_error(self) -> None:
+        self.commit({RECORD: "<<<<<<< HEAD\n"})
+        self.assertIn("record.tsv:1: ", self.check(status=1, ran=[]))
 
     def test_only_a_failed_test_runs_again_and_its_log_is_kept(self):
         self.scripts(b="echo the cause; test -e build/repaired")
@@ -89,7 +145,7 @@ class CheckRelease(unittest.TestCase):
         self.check(status=1)
         self.scripts(whole="")
         self.check("tests/[c]", ran=["c", "fixture"])
-        self.assertIn("passed on an older tree: tests/a, tests/b; tree ",
+        self.assertIn("passed on older inputs: tests/a, tests/b\n",
                       self.check("--accept-older", ran=["whole"]))
 
     def test_an_interrupted_run_stops_its_servers_and_continues_later(self):
@@ -141,3 +197,19 @@ class CheckRelease(unittest.TestCase):
     def test_a_name_that_selects_nothing_is_an_error(self):
         self.assertIn("there is no check 'test'", self.check("test", status=2, ran=[]))
         self.assertIn("no test matches", self.check("tests/z", status=1, ran=[]))
+
+
+class Manual(unittest.TestCase):
+    # The tests that name a page of the manual, or another README.
+    READERS = ("clients/", "docs/", "project/", "examples/testing_example.py",
+               "jobs/states_test.py", "packaging/procedures_test.py",
+               "postgresql/logical_replication_test.cpp", "strategies/guide_test.py")
+
+    def test_no_further_test_reads_it(self) -> None:
+        page = re.compile(rb"""["'/](docs/|(README|CHANGELOG|CONTRIBUTING|SECURITY)\.md)""")
+        tests = TOOLS.parent / "tests"
+        found = [str(file.relative_to(tests)) for file in tests.rglob("*")
+                 if file.is_file() and file.suffix not in (".md", ".pyc")
+                 and "node_modules" not in file.parts and page.search(file.read_bytes())]
+        self.assertEqual([name for name in found if not name.startswith(self.READERS)], [],
+                         "remove its results from inputs.toml, and then add it to READERS")

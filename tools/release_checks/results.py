@@ -1,24 +1,20 @@
-"""The results of the release checks, each with the git tree that it tested."""
+"""Decides what the recorded results mean for the checked-out commit."""
 
-import json
-import sqlite3
+import hashlib
 from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
 
+from . import record
+from .inputs import KEY_LENGTH, Inputs
+from .record import Entry
+from .running import Outcome
 from .skips import AcceptedSkips, find_skips
-
-SCHEMA = """
-create table if not exists listings (check_name text, tree text, names text);
-create table if not exists results (
-    id integer primary key, name text, tree text, passed integer, skips text, seconds real);
-create index if not exists results_by_name on results (name);
-"""
 
 
 class State(Enum):
     PASSED = "passed"
-    OLDER = "passed on an older tree"
+    OLDER = "passed on older inputs"
     FAILED = "failed"
     MISSING = "missing"
 
@@ -30,48 +26,49 @@ class Result:
 
 
 class Results:
-    """What is known about one tree. Each record is on disk when its method returns."""
+    """A test is named CHECK/TEST. The entry CHECK of a ctest check is its build and listing.
 
-    def __init__(self, folder: Path, tree: str, accepted: AcceptedSkips) -> None:
-        self.folder, self.tree, self._accepted = folder, tree, accepted
-        (folder / "logs").mkdir(parents=True, exist_ok=True)
-        self._database = sqlite3.connect(folder / "results.sqlite", isolation_level=None)
-        self._database.executescript(SCHEMA)
+    Each change is on disk when its method returns.
+    """
 
-    def record_names(self, check: str, names: list[str]) -> None:
-        self._database.execute("insert into listings values (?, ?, ?)",
-                               (check, self.tree, json.dumps(names)))
+    def __init__(self, file: Path, logs: Path, inputs: Inputs, accepted: AcceptedSkips) -> None:
+        self._file, self._logs, self._inputs, self._accepted = file, logs, inputs, accepted
+        self._entries = record.read(file)
 
-    def names(self, check: str) -> list[str]:
-        """The results that a check needs. Until it has listed its tests, that is its own name."""
-        row = self._database.execute(
-            "select names from listings where check_name = ? order by tree = ? desc, rowid desc",
-            (check, self.tree)).fetchone()
-        return list(json.loads(row[0])) if row else [check]
+    def tests(self, check: str) -> list[str]:
+        return sorted(name for name in self._entries if name.startswith(f"{check}/"))
 
-    def record(self, name: str, passed: bool, seconds: float, log: str) -> None:
-        number = self._database.execute(
-            "insert into results values (null, ?, ?, ?, ?, ?)",
-            (name, self.tree, passed, json.dumps(find_skips(log)), seconds)).lastrowid
-        assert number is not None
-        self._log(number).write_text(log)
+    def entry(self, name: str) -> Entry:
+        return self._entries.get(name, Entry())
+
+    def record_listing(self, check: str, tests: list[str], seconds: int) -> None:
+        if self.get(check).state is State.PASSED:  # a resumed run has nothing left to build
+            seconds = max(seconds, self.entry(check).seconds)
+        former = {name: self._entries.pop(name) for name in self.tests(check)}
+        self._entries |= {name: former.get(name, Entry()) for name in tests}
+        self._entries[check] = Entry(self._inputs.key(check), "passed", seconds, seconds)
+        record.write(self._file, self._entries)
+
+    def record(self, outcome: Outcome, elapsed: int) -> None:
+        self._entries[outcome.name] = Entry(
+            self._inputs.key(outcome.name), "passed" if outcome.passed else "failed",
+            round(outcome.seconds), elapsed, tuple(find_skips(outcome.log)))
+        self._logs.mkdir(parents=True, exist_ok=True)
+        self._log(outcome.name).write_text(outcome.log)
+        record.write(self._file, self._entries)
 
     def get(self, name: str) -> Result:
-        """The last result on this tree, or else the last on any tree."""
-        row = self._database.execute(
-            "select id, tree, passed, skips from results where name = ? "
-            "order by tree = ? desc, id desc", (name, self.tree)).fetchone()
-        if not row:
+        entry = self.entry(name)
+        if entry.status == "missing":
             return Result(State.MISSING)
-        number, tree, passed, skips = row
-        if not passed:
-            return Result(State.FAILED, f"see {self._log(number)}")
-        unlisted = [each for each in json.loads(skips) if not self._accepted.explains(name, each)]
-        if unlisted:
+        if entry.status != "passed":
+            log = self._log(name)
+            return Result(State.FAILED, f"see {log}" if log.exists() else "its log is not here")
+        if unlisted := [each for each in entry.skips if not self._accepted.explains(name, each)]:
             return Result(State.FAILED, f"skips.toml has no reason for {unlisted}")
-        if tree != self.tree:
-            return Result(State.OLDER, f"tree {tree[:12]}")
-        return Result(State.PASSED)
+        return Result(State.PASSED if entry.key == self._inputs.key(name) else State.OLDER)
 
-    def _log(self, number: int) -> Path:
-        return self.folder / "logs" / f"{number}.log"
+    def _log(self, name: str) -> Path:
+        """The name of a parameterized test can be too long for a file."""
+        digest = hashlib.sha256(name.encode()).hexdigest()[:KEY_LENGTH]
+        return self._logs / f"{digest}.{self.entry(name).status}.log"

@@ -29,9 +29,9 @@ class AcceptedSkips:
         self._rows = tomllib.loads(file.read_text()).get("skip", [])
 
     def explains(self, result: str, message: str) -> bool:
-        return any(row.get("reason") and _matches(result, row["results"])
-                   and _matches(message, row["messages"]) for row in self._rows)
+        return any(row.get("reason") and matches(result, row["results"])
+                   and matches(message, row["messages"]) for row in self._rows)
 
 
-def _matches(text: str, patterns: list[str]) -> bool:
+def matches(text: str, patterns: list[str]) -> bool:
     return any(fnmatchcase(text, pattern) for pattern in patterns)
