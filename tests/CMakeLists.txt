@@ -1,3 +1,5 @@
+include("${PROJECT_SOURCE_DIR}/cmake/QueenPythonTests.cmake")
+
 add_subdirectory(support)
 add_subdirectory(core)
 add_subdirectory(plugins)

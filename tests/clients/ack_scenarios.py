@@ -1,10 +1,10 @@
 """When acks are sent, and what they say about a job's run."""
 from typing import Any
 
-from support.broker import eventually
-from support.programs import HOUR
-from support.proxy import Proxy
-from support.scenario import Scenario, calls, steps
+from harness.programs import HOUR
+from harness.proxy import Proxy
+from harness.scenario import Scenario, calls, steps
+from support.waiting import eventually
 
 
 def acks_of(proxy: Proxy) -> list[dict[str, Any]]:

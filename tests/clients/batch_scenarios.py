@@ -2,9 +2,10 @@
 import random
 import subprocess
 
-from support.broker import eventually
-from support.scenario import only, slow, steps
-from support.streams import AT_ONCE, MODES, StreamScenario
+from harness.scenario import only, steps
+from harness.streams import AT_ONCE, MODES, StreamScenario
+from support.runner import slow
+from support.waiting import eventually
 
 HOUR = 3_600_000
 

@@ -1,8 +1,8 @@
 """Tasks whose name, queue or arguments change while their jobs wait."""
 import psycopg
 
-from support.broker import eventually
-from support.scenario import Scenario
+from harness.scenario import Scenario
+from support.waiting import eventually
 
 
 class Changes(Scenario):

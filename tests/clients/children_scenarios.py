@@ -3,11 +3,11 @@ import itertools
 import json
 import uuid
 
-from support.broker import eventually
-from support.flows import Flow, FlowScenario, also
-from support.programs import children, nap, progress, step, wait
-from support.proxy import LOSE
-from support.scenario import slow
+from harness.flows import Flow, FlowScenario, also
+from harness.programs import children, nap, progress, step, wait
+from harness.proxy import LOSE
+from support.runner import slow
+from support.waiting import eventually
 
 BOTH = ("workflow", "task")
 

@@ -1,6 +1,6 @@
 """What holds between a workflow, its children and its hooks."""
-from support.flows import FlowScenario, also
-from support.programs import HOUR, attempt, bug, children, invoke, nap, race, receive, step, wait
+from harness.flows import FlowScenario, also
+from harness.programs import HOUR, attempt, bug, children, invoke, nap, race, receive, step, wait
 
 DIES = bug("dies", fatal=True)
 

@@ -1,7 +1,7 @@
 """Debounce."""
-from support.broker import eventually
-from support.programs import HOUR
-from support.scenario import Scenario
+from harness.programs import HOUR
+from harness.scenario import Scenario
+from support.waiting import eventually
 
 
 def call(n, key=7, delayMs=HOUR, maxWaitMs=None, **args):

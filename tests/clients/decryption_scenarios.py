@@ -2,9 +2,10 @@
 import itertools
 from urllib.parse import quote
 
-from support.broker import Broker, eventually, shared_broker
-from support.flows import Flow, FlowScenario, also
-from support.programs import attempt, children, step, wait
+from harness.broker import Broker, shared_broker
+from harness.flows import Flow, FlowScenario, also
+from harness.programs import attempt, children, step, wait
+from support.waiting import eventually
 
 UNDECRYPTABLE = {"error": "no key decrypts the value", "code": "undecryptable"}
 

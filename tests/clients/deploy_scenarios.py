@@ -2,9 +2,10 @@
 import itertools
 from urllib.parse import quote
 
-from producing_scenarios import SECRET, token
-from support.broker import eventually
-from support.scenario import Scenario, calls, slow, steps
+from harness.scenario import Scenario, calls, steps
+from support.runner import slow
+from support.tokens import SECRET, token
+from support.waiting import eventually
 
 QUICK_REMOVAL = {"QUEEN_SCHEDULE_RETENTION": "2"}
 

@@ -6,8 +6,9 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from support.broker import eventually, shared_broker
-from support.scenario import LANGUAGE, WORK
+from harness.broker import shared_broker
+from harness.scenario import LANGUAGE, WORK
+from support.waiting import eventually
 
 ROOT = Path(os.environ["QUEEN_CLIENTS_ROOT"])
 EXAMPLES = ROOT / "examples/workflows"

@@ -3,9 +3,10 @@ import itertools
 import tempfile
 import time
 
-from support.broker import eventually
-from support.programs import HOUR, nap, step, wait
-from support.scenario import Scenario, calls, slow
+from harness.programs import HOUR, nap, step, wait
+from harness.scenario import Scenario, calls
+from support.runner import slow
+from support.waiting import eventually
 
 
 class Expiry(Scenario):

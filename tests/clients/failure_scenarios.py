@@ -2,8 +2,9 @@
 import itertools
 from collections import Counter
 
-from support.proxy import LOSE
-from support.scenario import Scenario, slow, steps
+from harness.proxy import LOSE
+from harness.scenario import Scenario, steps
+from support.runner import slow
 
 
 class Failures(Scenario):

@@ -10,8 +10,10 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-from support.broker import eventually, reserve_port
-from support.scenario import WORK, Scenario, slow
+from harness.scenario import WORK, Scenario
+from support.broker import reserve_port
+from support.runner import slow
+from support.waiting import eventually
 
 EXAMPLES = Path(os.environ["QUEEN_CLIENTS_ROOT"]) / "examples/handlers"
 SCRIPT = """import json, sys

@@ -4,9 +4,10 @@ import os
 import tempfile
 from urllib.parse import quote
 
-from support.broker import eventually
-from support.programs import HOUR, bug, nap, step
-from support.scenario import Driver, Scenario, only, slow
+from harness.programs import HOUR, bug, nap, step
+from harness.scenario import Driver, Scenario, only
+from support.runner import slow
+from support.waiting import eventually
 
 
 class HookScenario(Scenario):

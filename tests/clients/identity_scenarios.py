@@ -3,11 +3,12 @@ import os
 import uuid
 from typing import Any
 
-from support.broker import eventually
-from support.flows import Application, Flow, FlowScenario, also
-from support.programs import attempt, bug, nap, sleep, step, wait
-from support.proxy import Proxy
-from support.scenario import Driver, slow
+from harness.flows import Application, Flow, FlowScenario, also
+from harness.programs import attempt, bug, nap, sleep, step, wait
+from harness.proxy import Proxy
+from harness.scenario import Driver
+from support.runner import slow
+from support.waiting import eventually
 
 
 class IdentityScenario(FlowScenario):

@@ -2,9 +2,10 @@
 import itertools
 import unittest
 
-from support.broker import eventually
-from support.proxy import LOSE
-from support.scenario import LANGUAGE, Scenario, calls, slow, steps
+from harness.proxy import LOSE
+from harness.scenario import LANGUAGE, Scenario, calls, steps
+from support.runner import slow
+from support.waiting import eventually
 
 HOUR = 3_600_000
 JOB_ID = "a/b +%2Fé?#"  # must be escaped in paths

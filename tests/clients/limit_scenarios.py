@@ -2,9 +2,9 @@
 import subprocess
 import threading
 
-from support.broker import TIMEOUT, eventually
-from support.programs import HOUR
-from support.scenario import Scenario
+from harness.programs import HOUR
+from harness.scenario import Scenario
+from support.waiting import TIMEOUT, eventually
 
 SLIDING = {"rate": "3/d", "window": "sliding"}
 THROTTLES_QUEUE = {"throttle": {"delayMs": HOUR, "queue": True}, "throttleUntil": "never"}

@@ -1,9 +1,9 @@
 """Tasks that run at most once."""
 import itertools
 
+from harness.proxy import LOSE
 from hook_scenarios import HookScenario
-from support.broker import eventually
-from support.proxy import LOSE
+from support.waiting import eventually
 
 ONCE = {"track": True, "atMostOnce": True}
 

@@ -3,9 +3,9 @@ import time
 from collections.abc import Callable
 from functools import partial
 
-from support.broker import eventually
-from support.programs import HOUR
-from support.scenario import Driver, Scenario, calls
+from harness.programs import HOUR
+from harness.scenario import Driver, Scenario, calls
+from support.waiting import eventually
 
 NO_JOBS = dict.fromkeys(["waiting", "running", "ready", "limited", "retrying", "scheduled",
                          "suspended", "dead", "completed", "cancelled", "removed"], 0)

@@ -2,12 +2,12 @@
 import unittest
 import uuid
 
-from support.flows import Flow, FlowScenario, also
-from support.programs import (
+from harness.flows import Flow, FlowScenario, also
+from harness.programs import (
     DAY, attempt, bug, children, first, hold, invoke, nap, race, receive, sleep, step, together,
     wait,
 )
-from support.scenario import LANGUAGE
+from harness.scenario import LANGUAGE
 
 DECLINED = step("charge", "permanent")
 """It succeeds if it runs again."""

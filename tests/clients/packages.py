@@ -13,8 +13,9 @@ from pathlib import Path
 
 import psycopg
 
-from support.broker import eventually, shared_broker
-from support.scenario import WORK
+from harness.broker import shared_broker
+from harness.scenario import WORK
+from support.waiting import eventually
 
 ROOT = Path(__file__).parents[2]
 MODULES = WORK / "typescript/node_modules"

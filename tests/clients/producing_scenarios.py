@@ -1,25 +1,15 @@
 """Enqueueing and pushing."""
-import base64
-import hmac
 import itertools
-import json
 import subprocess
 import tempfile
 import uuid
 
-from support.broker import eventually, reserve_port
-from support.proxy import LOSE
-from support.scenario import LANGUAGE, Scenario, calls, slow
-
-SECRET = "s" * 32
-
-
-def token(**claims):
-    def encode(data):
-        return base64.urlsafe_b64encode(data).rstrip(b"=")
-
-    signed = b".".join(encode(json.dumps(part).encode()) for part in ({"alg": "HS256"}, claims))
-    return (signed + b"." + encode(hmac.digest(SECRET.encode(), signed, "sha256"))).decode()
+from harness.proxy import LOSE
+from harness.scenario import LANGUAGE, Scenario, calls
+from support.broker import reserve_port
+from support.runner import slow
+from support.tokens import SECRET, token
+from support.waiting import eventually
 
 
 class Producing(Scenario):

@@ -3,10 +3,11 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from producing_scenarios import SECRET, token
-from support.broker import eventually
-from support.programs import HOUR
-from support.scenario import Driver, Scenario, calls, slow
+from harness.programs import HOUR
+from harness.scenario import Driver, Scenario, calls
+from support.runner import slow
+from support.tokens import SECRET, token
+from support.waiting import eventually
 
 ENCRYPTED = {"encryptionEnabled": True}
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import psycopg
 
+from harness.scenario import Scenario, steps
 from queen_broker import App, BrokerError
-from support.scenario import Scenario, steps
 
 MODULE = """
 from queen_broker import App

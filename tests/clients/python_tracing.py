@@ -5,8 +5,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from support.scenario import Scenario
-from support.streams import BATCH_SPANS
+from harness.scenario import Scenario
+from harness.streams import BATCH_SPANS
 
 DRIVER = Path(__file__).parent / "drivers/traced.py"
 

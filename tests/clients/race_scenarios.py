@@ -1,6 +1,6 @@
 """`job.race`, in an App that guesses no races."""
-from support.flows import FlowScenario, also
-from support.programs import (
+from harness.flows import FlowScenario, also
+from harness.programs import (
     DAY, attempt, bug, first, invoke, loop, nap, race, receive, sleep, step, wait,
 )
 

@@ -1,8 +1,8 @@
 """Messages, single children, long waits, and the races in which they take part."""
 import uuid
 
-from support.flows import Flow, FlowScenario, also
-from support.programs import (
+from harness.flows import Flow, FlowScenario, also
+from harness.programs import (
     DAY, attempt, children, choose, invoke, loop, nap, progress, race, receive, sleep, step,
     together, wait,
 )

@@ -3,12 +3,13 @@ import itertools
 import re
 import subprocess
 
-from support.flows import Flow, FlowScenario, also
-from support.programs import (
+from harness.flows import Flow, FlowScenario, also
+from harness.programs import (
     attempt, bug, children, collect, hold, nest, progress, race, receive, sleep, step, together,
     version, wait,
 )
-from support.scenario import only, released_libraries, slow
+from harness.scenario import only, released_libraries
+from support.runner import slow
 
 
 @also(plain=True)

@@ -3,8 +3,8 @@ import itertools
 import socket
 from urllib.parse import parse_qs, urlsplit
 
-from support.broker import eventually
-from support.scenario import LANGUAGE, Scenario
+from harness.scenario import LANGUAGE, Scenario
+from support.waiting import eventually
 
 OFTEN = (200, {}, {"intervalMs": 1000})
 

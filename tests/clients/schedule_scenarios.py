@@ -3,8 +3,8 @@ import time
 from datetime import datetime
 from typing import Any
 
-from support.programs import DAY, HOUR
-from support.scenario import Scenario
+from harness.programs import DAY, HOUR
+from harness.scenario import Scenario
 
 
 class WithTasks(Scenario):

@@ -1,8 +1,8 @@
 """Finds and removes jobs by their arguments, with a broker and in the test mode."""
 from typing import Any
 
-from support.broker import eventually
-from support.scenario import Scenario, steps
+from harness.scenario import Scenario, steps
+from support.waiting import eventually
 
 
 class Search(Scenario):

@@ -1,8 +1,8 @@
 """Slots that all queues of a worker share."""
 from itertools import accumulate
 
-from support.broker import eventually
-from support.scenario import Scenario, steps
+from harness.scenario import Scenario, steps
+from support.waiting import eventually
 
 
 class Slots(Scenario):

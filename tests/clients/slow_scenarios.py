@@ -1,6 +1,7 @@
 """Scenarios that wait for one of the libraries' long intervals."""
-from support.broker import eventually
-from support.scenario import Scenario, slow, steps
+from harness.scenario import Scenario, steps
+from support.runner import slow
+from support.waiting import eventually
 
 
 @slow

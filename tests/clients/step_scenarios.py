@@ -1,12 +1,13 @@
 """Steps, failures and waits, as a handler's author sees them. Most run in the test mode too."""
 import time
 
-from support.flows import RETRIES, FlowScenario, also
-from support.programs import (
+from harness.flows import RETRIES, FlowScenario, also
+from harness.programs import (
     DAY, HOUR, attempt, bug, children, choose, collect, hold, limit, loop, mark, nap, nest,
     progress, race, sleep, step, together, version, wait,
 )
-from support.scenario import only, slow
+from harness.scenario import only
+from support.runner import slow
 
 MIB = 2**20
 BOTH = ("workflow", "task")

@@ -1,11 +1,11 @@
 """How a cancellation, a shutdown, an outage or a timeout stops a workflow's steps."""
 import itertools
 
-from support.flows import Flow, FlowScenario, also
-from support.programs import (
+from harness.flows import Flow, FlowScenario, also
+from harness.programs import (
     HOUR, attempt, hold, mark, nap, nest, race, step, together,
 )
-from support.scenario import slow
+from support.runner import slow
 
 OVERRUN = "StepOverrunError step {} timed out after 0.02 s"
 BROKEN = 500, {}, {"error": "broken", "code": "internal"}

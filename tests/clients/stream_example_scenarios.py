@@ -5,8 +5,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-from support.scenario import LANGUAGE, WORK, slow
-from support.streams import StreamScenario
+from harness.scenario import LANGUAGE, WORK
+from harness.streams import StreamScenario
+from support.runner import slow
 
 ROOT = Path(os.environ["QUEEN_CLIENTS_ROOT"])
 EXAMPLES = ROOT / "examples/streams"

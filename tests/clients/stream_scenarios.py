@@ -3,10 +3,10 @@ import itertools
 from datetime import datetime, timedelta, timezone
 from urllib.parse import quote
 
-from support.broker import eventually
-from support.proxy import LOSE
-from support.scenario import steps
-from support.streams import AT_ONCE, MODES, StreamScenario
+from harness.proxy import LOSE
+from harness.scenario import steps
+from harness.streams import AT_ONCE, MODES, StreamScenario
+from support.waiting import eventually
 
 
 class Retries(StreamScenario):

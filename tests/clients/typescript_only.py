@@ -2,8 +2,9 @@
 import json
 import subprocess
 
-from support.scenario import WORK, Scenario, slow
-from support.streams import BATCH_SPANS
+from harness.scenario import WORK, Scenario
+from harness.streams import BATCH_SPANS
+from support.runner import slow
 
 PROGRAM = WORK / "typescript/tests/traced.mjs"
 PRODUCER, CONSUMER = 3, 4

@@ -10,9 +10,11 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
-from producing_scenarios import SECRET, token
-from support.broker import KEY, Broker, eventually
-from support.scenario import Driver, Scenario, released_libraries, slow, steps
+from harness.broker import KEY, Broker
+from harness.scenario import Driver, Scenario, released_libraries, steps
+from support.runner import slow
+from support.tokens import SECRET, token
+from support.waiting import eventually
 
 QUICK = {"QUEEN_SCHEDULE_RETENTION": "2"}
 LIMITS = [{"running": 20, "rate": "9/s"}, {"running": 2}, {"rate": "5/s"}]
@@ -137,7 +139,7 @@ class Versions(Scenario):
 
     @slow
     def test_the_time_in_which_the_broker_is_down_is_not_silence(self) -> None:
-        self.broker = Broker(KEY)
+        self.broker = Broker(KEY, durable=True)
         self.addCleanup(self.broker.close)
         for version in 0, 1:
             worker = self.start(version)

@@ -4,10 +4,11 @@ import os
 import re
 from subprocess import DEVNULL
 
-from support.flows import FlowScenario, also
-from support.programs import hold, progress
-from support.proxy import Proxy
-from support.scenario import Driver, Scenario, slow
+from harness.flows import FlowScenario, also
+from harness.programs import hold, progress
+from harness.proxy import Proxy
+from harness.scenario import Driver, Scenario
+from support.runner import slow
 
 
 class JobLog(Scenario):

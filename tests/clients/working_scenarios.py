@@ -4,8 +4,9 @@ import json
 import subprocess
 import unittest
 
-from support.broker import eventually
-from support.scenario import LANGUAGE, Scenario, slow, steps
+from harness.scenario import LANGUAGE, Scenario, steps
+from support.runner import slow
+from support.waiting import eventually
 
 
 class Handlers(Scenario):

@@ -7,10 +7,7 @@ add_dependencies(package_history_test queend queenctl hotlist fairshare timers s
 add_test(NAME examples.lint_workers COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/lint-workers")
 set_tests_properties(examples.lint_workers PROPERTIES LABELS sdk TIMEOUT 300)
 
-add_test(NAME examples.django COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run-django")
-set_tests_properties(examples.django PROPERTIES LABELS slow TIMEOUT 300 ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>")
+queen_python_test(examples.django django_example BROKER LIBRARIES LABELS slow PATH tests/clients)
 
-add_test(NAME examples.testing COMMAND /usr/bin/python3 -B -m unittest -v testing_example
-  WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
-set_tests_properties(examples.testing PROPERTIES LABELS sdk TIMEOUT 600 FIXTURES_REQUIRED clients_build
-  ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>;QUEEN_CLIENTS_WORK=${PROJECT_BINARY_DIR}/tests/clients/work")
+queen_python_test(examples.testing testing_example BROKER LIBRARIES LABELS sdk TIMEOUT 600)
+set_tests_properties(examples.testing PROPERTIES FIXTURES_REQUIRED clients_build)

@@ -14,7 +14,8 @@ from pathlib import Path
 
 import psycopg
 
-from support.broker import Broker, eventually
+from harness.broker import Broker
+from support.waiting import eventually
 
 EXAMPLE = Path(__file__).parents[2] / "examples/django"
 # Tasks that end badly. The example's own hooks keep their rows.
@@ -39,7 +40,7 @@ def cause(name, **options):
 class DjangoExample(unittest.TestCase):
     def setUp(self):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.database = Broker()  # only its embedded PostgreSQL is used
+        self.database = Broker(durable=True)  # only its embedded PostgreSQL is used
         self.addCleanup(self.database.close)
         self.broker = Broker(beside=self.database)
         self.addCleanup(self.broker.close)
@@ -113,8 +114,7 @@ class DjangoExample(unittest.TestCase):
         with self.assertRaisesRegex(urllib.error.HTTPError, "409"):
             self.call("/orders", "reference=first")
 
-        self.database.process.terminate()
-        self.database.process.wait()
+        self.database.stop()
         self.database.start()
         self.order_and_wait("after-the-restart")
 

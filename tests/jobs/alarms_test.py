@@ -9,7 +9,7 @@ from typing import Any
 import progress_test
 from harness import DAY, HOUR, Case
 from progress_test import MINUTE, Tasks, end, minutes
-from support import eventually
+from support.waiting import eventually
 
 Minutes = Iterator[object]
 

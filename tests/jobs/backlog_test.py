@@ -3,7 +3,7 @@ import json
 import uuid
 
 from harness import HOUR, Broker, Case, Queue, column, fence, unique
-from support import eventually
+from support.waiting import eventually
 
 
 def setUpModule() -> None:

@@ -2,9 +2,9 @@
 import json
 from collections import Counter
 
-import native
 from harness import HOUR, Broker, Case, Queue
-from support import eventually
+from support.checked_broker import CheckedBroker
+from support.waiting import eventually
 
 SIZES = 500, 5_000
 TENANT = "'00000000-0000-0000-0000-000000000001'"
@@ -27,7 +27,7 @@ def buffers(setup: str, statement: str) -> int:
     return plan["Shared Hit Blocks"] + plan["Shared Read Blocks"]
 
 
-def metric(source: native.Broker, prefix: str) -> float:
+def metric(source: CheckedBroker, prefix: str) -> float:
     return sum(float(line.split()[-1]) for line in source.http("GET", "/metrics/prometheus")[1].splitlines()
                if line.startswith(prefix))
 
@@ -68,7 +68,7 @@ class Bursts(Case):
 
 
 class HeldKeys(Case):
-    def override_keys(self, size: int, other: native.Broker) -> int:
+    def override_keys(self, size: int, other: CheckedBroker) -> int:
         """Checks that no broker scans the queue again, and returns the buffers of an override with its report."""
         queue = Queue(broker, keyed=True, maxInFlight=1, leaseTime=3600)
         push_all([queue.item(None, partition=f"k{n}") for n in range(size) for _ in range(2)])
@@ -91,7 +91,7 @@ class HeldKeys(Case):
                            f"from queen.change_limits_v1({named}, 'set', 'k4', '{{\"running\": 2}}')")
 
     def test_an_override_costs_the_same_beside_many_held_keys(self) -> None:
-        other = native.Broker(beside=broker)
+        other = CheckedBroker(beside=broker)
         self.addCleanup(other.stop)
         few, many = (self.override_keys(size, other) for size in SIZES)
         self.assertLess(many, 1.5 * few)

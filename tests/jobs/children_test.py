@@ -5,7 +5,7 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import HOUR, Broker, Case, Queue, column, fence, unique
-from support import eventually
+from support.waiting import eventually
 
 
 def setUpModule():

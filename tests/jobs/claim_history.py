@@ -14,7 +14,7 @@ class Site:
 
     def __init__(self):
         self.broker = Broker("maintenance: {retention_interval: 1h}\npop: {starvation_limit: 0s}")
-        self.database = psycopg.connect(self.broker.database, autocommit=True, cursor_factory=psycopg.ClientCursor)
+        self.database = psycopg.connect(self.broker.conninfo, autocommit=True, cursor_factory=psycopg.ClientCursor)
         self.database.execute("""
             set jit = off; set check_function_bodies = off;
             create sequence public.seconds; select setval('public.seconds', extract(epoch from now())::bigint);

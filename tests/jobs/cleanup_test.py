@@ -2,7 +2,7 @@
 import unittest
 
 from harness import Broker, Queue
-from support import eventually
+from support.waiting import eventually
 
 STEPS = ("log_partition_cleanup_step_v1(now() - interval '30 days', 100)",
          "log_key_cleanup_step_v1(100, null, null)")

@@ -1,27 +1,18 @@
 """A database session that stays open, and a database clock that only the test moves."""
-import subprocess
 import unittest
 
 from harness import Broker
+from support.psql import Connection
 
 BROKER = "00000000-0000-0000-0000-00000000c10c"
 
 
-class Session:
+class Session(Connection):
     """It ends with the module."""
 
     def __init__(self, broker: Broker) -> None:
-        self.psql = subprocess.Popen(broker.psql, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        unittest.addModuleCleanup(self.psql.communicate)
-
-    def run(self, statements: str) -> str:
-        assert self.psql.stdin and self.psql.stdout
-        print(f"{statements};\n\\echo done", file=self.psql.stdin, flush=True)
-        output = ""
-        while (line := self.psql.stdout.readline()) != "done\n":
-            assert line, f"failed: {statements}"
-            output += line
-        return output.strip()
+        super().__init__(broker.conninfo)
+        unittest.addModuleCleanup(self.close)
 
 
 class Clock:

@@ -2,10 +2,10 @@
 import shlex
 import uuid
 
-import native
 from declared import DEFAULTS, MINUTE, RETENTION, Declared, Json
 from harness import DAY, Queue
-from support import eventually
+from support.checked_broker import CheckedBroker
+from support.waiting import eventually
 
 STRUCTURE = {"ordering": "partition", "ackMode": "individual", "keyed": True, "encryptionEnabled": True}
 
@@ -409,7 +409,7 @@ class Schedules(Declared):
         broker.sql(f"update queen.log_timers set deliver_at = queen._clock() where queue = '{self.queue.name}'")
         eventually(lambda: broker.pending(self.queue.name) == 2)
         self.assertEqual([self.queue.take(consumerGroup="g", subscriptionMode="all")["data"] for _ in range(2)], [1, 1])
-        keyless = native.Broker(beside=broker)
+        keyless = CheckedBroker(beside=broker)
         self.addCleanup(keyless.stop)
         self.assertEqual([keyless.take(self.queue.name).get("undecryptable") for _ in range(2)], [True, True])
 

@@ -7,7 +7,8 @@ from pathlib import Path
 
 from botocore.exceptions import ClientError
 from harness import HOUR, Broker, Case, Queue, column, fence, unique
-from support import eventually
+from support.aws import sqs_client
+from support.waiting import eventually
 
 TENANT, FREEZE = str(uuid.uuid4()), "/resources/tenant/freeze"
 
@@ -42,7 +43,7 @@ class Freeze(Case):
         self.assertEqual(moving.call("POST", "/push", push)[0], 201)
 
     def test_every_write_is_rejected_and_running_jobs_finish(self):
-        queue, sqs = self.queue, broker.client("moving", "s" * 32)
+        queue, sqs = self.queue, sqs_client(broker.url, "moving", "s" * 32)
         url = sqs.create_queue(QueueName="sqs")["QueueUrl"]
         moving.ack(queue.start("dead"), "dlq")
         running, sleeping, new = queue.start(), queue.start("sleeping"), Queue(moving, unique())
@@ -132,12 +133,12 @@ class Restore(Case):
         broker.save(message, "a")
         broker.wait(message, "go")
         dump, backup = broker.folder / "dump", broker.folder / "backup"
-        subprocess.run([tools / "pg_dump", "-Fc", "-nqueen", "-f", dump, broker.database], check=True)
-        places = "--data", broker.folder / "elsewhere", "--database", broker.database
+        subprocess.run([tools / "pg_dump", "-Fc", "-nqueen", "-f", dump, broker.conninfo], check=True)
+        places = "--data", broker.folder / "elsewhere", "--database", broker.conninfo
         self.assertEqual(broker.ctl("backup", backup, *places).returncode, 0)
 
         def clean():
-            eventually(lambda: subprocess.run([tools / "pg_restore", "--clean", "-1", "-d", broker.database, dump],
+            eventually(lambda: subprocess.run([tools / "pg_restore", "--clean", "-1", "-d", broker.conninfo, dump],
                                               capture_output=True, check=False).returncode == 0)
 
         def drop():

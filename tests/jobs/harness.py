@@ -1,18 +1,17 @@
 """A broker that checks tokens, and a queue with shortcuts for tracked jobs."""
 import copy
-import os
 import subprocess
 import unittest
 import uuid
 from contextlib import contextmanager
 from urllib.parse import quote, urlencode
 
-import native
-from support import eventually
+from support.checked_broker import CheckedBroker
+from support.tokens import SECRET, bearer
+from support.waiting import eventually
 
 HOUR = 3_600_000
 DAY = 24 * HOUR
-slow = unittest.skipUnless(os.environ.get("QUEEN_TEST_SLOW"), "it has the label slow")
 
 
 def unique():
@@ -27,17 +26,17 @@ def column(rows, name):
     return [row.get(name) for row in rows]
 
 
-class Broker(native.Broker):
+class Broker(CheckedBroker):
     """Its requests carry an admin's token."""
 
-    def __init__(self, config=""):
-        super().__init__(f"auth: {{enabled: true, secret: {native.SECRET}}}\n{config}")
-        self.token = native.bearer(role="admin")
+    def __init__(self, config="", **options):
+        super().__init__(f"auth: {{enabled: true, secret: {SECRET}}}\n{config}", **options)
+        self.token = bearer(role="admin")
 
     def using(self, role="admin", queues=None, tenant=None):
         """The same broker with another token."""
         other = copy.copy(self)
-        other.token = native.bearer(role=role, queen_queues=queues, queen_tenant=tenant)
+        other.token = bearer(role=role, queen_queues=queues, queen_tenant=tenant)
         return other
 
     def http(self, method, target, body=None, headers=None):

@@ -3,7 +3,7 @@ import re
 from collections import Counter
 
 from harness import Broker, Case, Queue
-from support import eventually
+from support.waiting import eventually
 
 
 def statements(broker):

@@ -3,7 +3,7 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import HOUR, Broker, Case, Queue, column
-from support import eventually
+from support.waiting import eventually
 
 NEWER = {"weights": {"gold-*": 4}, "rateWindow": "sliding", "partitionRateWindow": "sliding"}
 DEFAULTS = {"weights": {}, "rateWindow": "bucket", "partitionRateWindow": "bucket"}

@@ -2,7 +2,7 @@
 import json
 
 from harness import HOUR, Broker, Case, Queue, fence
-from support import eventually
+from support.waiting import eventually
 
 OLD_KEY, NEW_KEY = "a" * 64, "b" * 64
 NEEDED = "encryption.decryption_keys is still needed for "

@@ -3,9 +3,10 @@ import os
 import random
 from concurrent.futures import ThreadPoolExecutor
 
-import native
 from harness import Case, fence, unique
-from support import MESH, eventually
+from support.broker import MESH
+from support.checked_broker import CheckedBroker
+from support.waiting import eventually
 
 QUEUE_LIMIT, KEY_LIMIT, KEYS, JOBS = 5, 2, 6, 120
 LONG_JOBS = 40  # more leases than every claim would count
@@ -47,8 +48,8 @@ class TwoBrokers(Case):
 
     @classmethod
     def setUpClass(cls):
-        cls.first = native.Broker(cls.config)
-        cls.second = native.Broker(cls.config, beside=cls.first)
+        cls.first = CheckedBroker(cls.config)
+        cls.second = CheckedBroker(cls.config, beside=cls.first)
         cls.first.sql(WITNESS)
 
     def limit(self, queue, **options):

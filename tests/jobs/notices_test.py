@@ -3,7 +3,7 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import DAY, HOUR, Broker, Case, Queue, column
-from support import eventually
+from support.waiting import eventually
 
 
 def setUpModule():

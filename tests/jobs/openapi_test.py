@@ -6,9 +6,9 @@ from unittest import mock
 
 import jsonschema
 
-import openapi
 import openapi_tour
 from harness import Broker
+from support import openapi
 
 
 def gaps(schema: openapi.Schema, place: str) -> Iterator[str]:

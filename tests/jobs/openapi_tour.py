@@ -3,10 +3,11 @@ import json
 import re
 import uuid
 
-import support
 from harness import HOUR, Broker, Queue, fence, unique
-from openapi import OPERATIONS
-from support import eventually
+from support.broker import MESH
+from support.checked_broker import CheckedBroker
+from support.openapi import OPERATIONS
+from support.waiting import eventually
 
 CONFIG = """
 analytics: {interval: 1s}
@@ -212,7 +213,7 @@ def system(broker: Broker) -> None:
 
 def mesh(broker: Broker) -> None:
     path = "/internal/api/inter-instance/stats"
-    peer = support.Broker(support.MESH, beside=broker)
+    peer = CheckedBroker(MESH, beside=broker)
     eventually(lambda: json.loads(broker.http("GET", path)[1])["peers"])
     peer.stop()
 

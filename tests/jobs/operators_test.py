@@ -2,7 +2,7 @@
 import uuid
 
 from harness import DAY, HOUR, Broker, Case, Queue, column, unique
-from support import eventually
+from support.waiting import eventually
 
 
 def setUpModule():

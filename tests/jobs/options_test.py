@@ -4,7 +4,7 @@ import uuid
 from datetime import datetime, timedelta, timezone
 
 from harness import Broker, Case, Queue, fence
-from support import eventually
+from support.waiting import eventually
 
 LATER = "2099-01-01T00:00:00Z"
 ITEMS = [

@@ -3,7 +3,7 @@ from typing import Any
 from uuid import uuid4
 
 from harness import Broker, Case, Queue, column, fence, unique
-from support import eventually
+from support.waiting import eventually
 
 JOIN = {"name": "card", "join": True}
 START = {"timestamp": "2000-01-01T00:00:00Z"}

@@ -46,7 +46,7 @@ def suspend(broker: Broker, queue: Queue) -> None:
 
 
 def main() -> None:
-    broker = Broker("statistics: {interval: 1h}")
+    broker = Broker("statistics: {interval: 1h}", durable=True)
     clock = Clock(broker)
     queues = [Queue(broker, leaseTime=DAY // 1000) for _ in range(QUEUES)]
     measure(clock, "No backlog")

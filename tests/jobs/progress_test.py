@@ -3,8 +3,9 @@ from collections.abc import Iterator
 from typing import Any
 
 from clock import Clock
-from harness import DAY, HOUR, Broker, Case, Queue, column, fence, slow, unique
-from support import eventually
+from harness import DAY, HOUR, Broker, Case, Queue, column, fence, unique
+from support.runner import slow
+from support.waiting import eventually
 
 MINUTE = 60_000
 Json = dict[str, Any]

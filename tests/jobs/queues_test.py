@@ -3,7 +3,7 @@ import json
 import uuid
 
 from harness import DAY, HOUR, Broker, Case, Queue, column, unique
-from support import eventually
+from support.waiting import eventually
 
 DEFAULTS = {"ordering": "none", "retryLimit": 9, "leaseTime": 30}
 

@@ -5,10 +5,11 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
-import native
 from clock import Clock, Session
-from harness import HOUR, Broker, Case, Queue, fence, slow
-from support import eventually
+from harness import HOUR, Broker, Case, Queue, fence
+from support.checked_broker import CheckedBroker
+from support.runner import slow
+from support.waiting import eventually
 
 Message = dict[str, Any]
 SECOND, MINUTE = 1000, 60_000
@@ -29,7 +30,7 @@ def refund(*messages: Message, status: str = "completed", **fields: object) -> N
         {**fence(message), "status": status, "started": False, **fields} for message in messages])
 
 
-def has_parked_pop(server: native.Broker) -> bool:
+def has_parked_pop(server: CheckedBroker) -> bool:
     return "\nqueen_parked_pops 1\n" in server.http("GET", "/metrics/prometheus")[1]
 
 
@@ -74,7 +75,7 @@ class QueueRate(Case):
     def test_an_ordered_queue_refunds_an_ack_by_transaction_id(self) -> None:
         queue = self.queue(Rate(1, 3600, burst=1), ordering="partition", ackMode="individual")
         [message] = pop(queue)
-        native.Broker.ack(broker, message, started=False)
+        CheckedBroker.ack(broker, message, started=False)
         self.assertEqual(len(pop(queue)), 1)
 
     def test_a_redelivery_is_refunded_long_after_the_first(self) -> None:
@@ -130,7 +131,7 @@ class QueueRate(Case):
     def test_a_refund_wakes_a_pop_on_either_broker(self) -> None:
         # Other tests have moved the clock, so a new broker would take the first one for dead.
         broker.sql("update queen.brokers set seen_at = queen._clock()")
-        other = native.Broker("pop: {peer_poll_interval: 50ms}", beside=broker)
+        other = CheckedBroker("pop: {peer_poll_interval: 50ms}", beside=broker)
         self.addCleanup(other.stop)
         for server in broker, other:
             queue = self.queue(Rate(1, 3600, burst=1))

@@ -4,7 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from clock import Clock
 from harness import DAY, HOUR, Broker, Case, Queue, column, fence
-from support import eventually
+from support.waiting import eventually
 
 
 def setUpModule() -> None:

@@ -7,8 +7,9 @@ from itertools import product
 from typing import Any
 
 from clock import Clock, Session
-from harness import HOUR, Broker, Case, Queue, column, slow
-from support import eventually
+from harness import HOUR, Broker, Case, Queue, column
+from support.runner import slow
+from support.waiting import eventually
 
 Message = dict[str, Any]
 LIMIT = 70

@@ -4,7 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from harness import DAY, HOUR, Broker, Case, Queue, column, fence
-from support import eventually
+from support.waiting import eventually
 
 ORDERED = {"ordering": "partition", "ackMode": "individual"}
 
@@ -403,6 +403,5 @@ class Compensation(Case):
                 retried = pool.submit(retry, queue, notice["data"]["jobId"], force=n % 2 == 0)
                 for _ in range(n % 5):  # varies who comes first
                     queue.job("j0")
-                while (status := start_hook(notice, True)) == "again":
-                    pass
+                status = eventually(lambda: (outcome := start_hook(notice, True)) != "again" and outcome)
                 self.assertIn((status, retried.result()[0]), [("saved", 409), ("retried", 200)])

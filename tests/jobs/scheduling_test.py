@@ -2,7 +2,7 @@
 import json
 
 from harness import Broker, Case, Queue, column, unique
-from support import eventually
+from support.waiting import eventually
 
 TENANT = "00000000-0000-0000-0000-000000000001"
 

@@ -25,7 +25,7 @@ def fill(jobs: int, batch: int, keys: int) -> Queue:
 
 
 def main() -> None:
-    search_test.setUpModule()
+    search_test.setUpModule(durable=True)
     for title, jobs, batch, keys in (("In batches of 1,000", 1_000_000, 1000, 1),
                                      ("One per segment", 100_000, 100, 100),
                                      ("One per segment, 10,000 keys", 100_000, 1000, 10_000)):

@@ -9,9 +9,9 @@ from harness import HOUR, Broker, Case, Queue, column
 Json = dict[str, Any]
 
 
-def setUpModule() -> None:
+def setUpModule(durable: bool = False) -> None:
     global broker
-    broker = Broker(f"encryption: {{key: '{'ab' * 32}'}}")
+    broker = Broker(f"encryption: {{key: '{'ab' * 32}'}}", durable=durable)
 
 
 def call(queue: Queue, args: Json, task: str = "t", job: str | None = None, **fields: Any) -> Json:

@@ -3,7 +3,7 @@ from typing import Any
 
 from clock import Clock
 from harness import HOUR, Broker, Case, Queue
-from support import eventually
+from support.waiting import eventually
 
 
 def setUpModule() -> None:

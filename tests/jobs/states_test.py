@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from harness import HOUR, Broker, Case, Queue, column, fence, unique
-from support import eventually
+from support.waiting import eventually
 
 MANUAL = Path(__file__).parents[2] / "docs/api/job-states.md"
 

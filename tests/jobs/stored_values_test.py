@@ -3,8 +3,9 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import Broker, Case, Queue, fence, slow
-from support import eventually
+from harness import Broker, Case, Queue, fence
+from support.runner import slow
+from support.waiting import eventually
 
 MIB = 1 << 20
 

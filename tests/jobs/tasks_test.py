@@ -5,7 +5,7 @@ import uuid
 from itertools import product
 
 from harness import HOUR, Broker, Case, Queue, column, fence, unique
-from support import eventually
+from support.waiting import eventually
 
 HOSTILE = "<b>\"x\\\x1b[2J\x9b\x07\r\ny"
 

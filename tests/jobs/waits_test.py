@@ -3,9 +3,9 @@ import itertools
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
-import native
 from harness import DAY, HOUR, Broker, Case, Queue, column, fence
-from support import eventually
+from support.checked_broker import CheckedBroker
+from support.waiting import eventually
 
 JOIN = {"name": "all", "join": True}
 
@@ -90,7 +90,7 @@ class Lists(Case):
                          [200, 404, 404])
 
     def test_the_children_start_after_the_broker_that_stored_them_has_crashed(self):
-        children, other = Queue(broker, maxPending=2), native.Broker(beside=broker)
+        children, other = Queue(broker, maxPending=2), CheckedBroker(beside=broker)
         other.native("POST", "/steps/children", {
             **fence(Queue(broker).start()), "name": "all", "list": str(uuid.uuid4()), "first": 0, "last": True,
             "items": [children.item(f"c{n}") for n in range(6)]})

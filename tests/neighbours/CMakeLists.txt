@@ -1,6 +1,3 @@
 foreach(name IN ITEMS conditions tokens surprises sharing)
-  add_test(NAME neighbours.${name} COMMAND /usr/bin/python3 -B -W ignore::ResourceWarning -m unittest -v ${name}_test
-    WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
-  set_tests_properties(neighbours.${name} PROPERTIES LABELS http TIMEOUT 300 ENVIRONMENT
-    "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/sqs")
+  queen_python_test(neighbours.${name} ${name}_test BROKER LABELS http)
 endforeach()

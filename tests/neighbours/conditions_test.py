@@ -4,8 +4,8 @@ import re
 import subprocess
 import unittest
 
-from native import Broker
-from support import eventually
+from support.checked_broker import CheckedBroker
+from support.waiting import eventually
 
 OLD_KEY, NEW_KEY = "a" * 64, "b" * 64
 NO_RELAY = "enqueue: {poll_interval: 0s}"
@@ -13,7 +13,7 @@ NO_RELAY = "enqueue: {poll_interval: 0s}"
 
 def setUpModule():
     global broker
-    broker = Broker(f"""
+    broker = CheckedBroker(f"""
 encryption: {{key: {OLD_KEY}}}
 {NO_RELAY}
 maintenance: {{retention_interval: 200ms}}
@@ -47,7 +47,7 @@ class Conditions(unittest.TestCase):
         return queue
 
     def second_broker(self, config):
-        other = Broker(f"{config}\n{NO_RELAY}", beside=broker)
+        other = CheckedBroker(f"{config}\n{NO_RELAY}", beside=broker)
         self.addCleanup(other.stop)
         return other
 
@@ -189,7 +189,7 @@ class Conditions(unittest.TestCase):
 
         config = rotated.folder / "doctor.yaml"
         for keys, status, words in [("none", "error", "no configured key"), (OLD_KEY, "ok", "still needed")]:
-            config.write_text(f'database: {{url: "{broker.database}"}}\n'
+            config.write_text(f'database: {{url: "{broker.conninfo}"}}\n'
                               f"encryption: {{key: {NEW_KEY}, decryption_keys: {keys}}}")
             finding = json.loads(broker.ctl("doctor", "--config", config, "--json").stdout)["encryption keys"]
             self.assertEqual(finding["status"], status)

@@ -1,8 +1,8 @@
 """One tenant's burst is under way. Another tenant's single message must pass it, on every shared path."""
 import unittest
 
-from native import Broker
-from support import eventually
+from support.checked_broker import CheckedBroker
+from support.waiting import eventually
 
 NOISY, QUIET = "0199f0aa-0000-7000-8000-000000000001", "0199f0aa-0000-7000-8000-000000000002"
 BURST = 100_000
@@ -10,7 +10,7 @@ BURST = 100_000
 
 def setUpModule():
     global broker
-    broker = Broker("tenancy: {header: true, trusted_proxy: true}")
+    broker = CheckedBroker("tenancy: {header: true, trusted_proxy: true}")
 
 
 class Sharing(unittest.TestCase):

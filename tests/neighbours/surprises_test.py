@@ -5,13 +5,13 @@ import subprocess
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from native import Broker
-from support import eventually
+from support.checked_broker import CheckedBroker
+from support.waiting import eventually
 
 
 def setUpModule():
     global broker
-    broker = Broker("enqueue: {poll_interval: 0s}")
+    broker = CheckedBroker("enqueue: {poll_interval: 0s}")
 
 
 class Surprises(unittest.TestCase):
@@ -74,7 +74,7 @@ class Surprises(unittest.TestCase):
 
     def test_brokers_find_each_others_messages_without_a_mesh(self):
         """Nothing else could wake the pop: the other ways to find the message are off or an hour away."""
-        other = Broker("pop: {starvation_limit: 0s}\n"
+        other = CheckedBroker("pop: {starvation_limit: 0s}\n"
                        "plugins: [{name: hotlist, path: hotlist.so, options: {reseed: 1h, reseed_full: 1h}}]",
                        beside=broker)
         self.addCleanup(other.stop)
@@ -90,7 +90,7 @@ class Surprises(unittest.TestCase):
     def test_backslashes_may_be_escapes_in_sql_strings(self):
         broker.sql("create database legacy")
         broker.sql("alter database legacy set standard_conforming_strings = off")
-        legacy = Broker(beside=broker, dbname="legacy")
+        legacy = CheckedBroker(beside=broker, dbname="legacy")
         self.addCleanup(legacy.stop)
         queue = legacy.queue(ordering="none", maxDeliveries=1, redriveQueue="failed")
         legacy.push(queue, 2)
@@ -103,16 +103,16 @@ class Surprises(unittest.TestCase):
 
     def test_a_first_install_does_not_wait_for_other_queries(self):
         broker.sql("create database busy")
-        command = [*broker.psql[:-1], broker.database + " dbname=busy"]
+        command = [*broker.psql[:-1], broker.conninfo + " dbname=busy"]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as session:
             print("begin isolation level repeatable read; select 1;", file=session.stdin, flush=True)
             session.stdout.readline()
-            installer = Broker(beside=broker, dbname="busy")
+            installer = CheckedBroker(beside=broker, dbname="busy")
             self.addCleanup(installer.stop)
             self.assertIn("schema ready", installer.log())
 
     def test_a_port_in_local_conf_is_rejected(self):
-        stopped = Broker()
+        stopped = CheckedBroker()
         stopped.stop()
         (stopped.folder / "data/postgres/local.conf").write_text("work_mem = '8MB'\nport=5433\n")
         result = subprocess.run([os.environ["QUEEND"], "--data", stopped.folder / "data", "--port", "0"],

@@ -1,12 +1,13 @@
 """What a token can reach."""
 import unittest
 
-from native import SECRET, Broker, bearer
+from support.checked_broker import CheckedBroker
+from support.tokens import SECRET, bearer
 
 
 def setUpModule():
     global broker
-    broker = Broker(f"auth: {{enabled: true, secret: {SECRET}, queues_claim: groups, "
+    broker = CheckedBroker(f"auth: {{enabled: true, secret: {SECRET}, queues_claim: groups, "
                     "require_queues_claim: true, require_tenant_claim: true}")
 
 

@@ -8,26 +8,15 @@ queen_suite(patroni_test PROGRAM cluster_test LABELS slow TIMEOUT 1200
 target_link_libraries(cluster_test PRIVATE queen_replay)
 queen_unit(cluster_test deployments packaging background_traffic.cpp)
 
-# These use the brokers and AWS clients of tests/sqs/support.py, which needs Debian's Python.
-foreach(name IN ITEMS proxy_settings shards)
-  add_test(NAME packaging.${name} COMMAND /usr/bin/python3 -B -W ignore::ResourceWarning -m unittest -v ${name}_test
-    WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
-  set_tests_properties(packaging.${name} PROPERTIES LABELS cluster TIMEOUT 600 ENVIRONMENT
-    "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/sqs")
-endforeach()
-set_tests_properties(packaging.shards PROPERTIES LABELS slow)
+queen_python_test(packaging.proxy_settings proxy_settings_test BROKER LABELS cluster TIMEOUT 600)
+queen_python_test(packaging.shards shards_test BROKER LABELS slow TIMEOUT 600)
 
 # It limits the time of an enqueue, so it runs alone. Its first run also builds the previous release.
-add_test(NAME packaging.procedures COMMAND /usr/bin/python3 -B -W ignore::ResourceWarning -m unittest -v procedures_test
-  WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
-set_tests_properties(packaging.procedures PROPERTIES LABELS slow RUN_SERIAL ON TIMEOUT 2400 FIXTURES_REQUIRED clients_build ENVIRONMENT
-  "QUEEN_CLIENTS_WORK=${PROJECT_BINARY_DIR}/tests/clients/work;QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/sqs:${PROJECT_SOURCE_DIR}/clients/python/src")
+queen_python_test(packaging.procedures procedures_test BROKER LIBRARIES LABELS slow TIMEOUT 2400)
+set_tests_properties(packaging.procedures PROPERTIES RUN_SERIAL ON FIXTURES_REQUIRED clients_build)
 
 if(NOT QUEEN_SANITIZE)
-  add_test(NAME packaging.release COMMAND /usr/bin/python3 -B -W ignore::ResourceWarning -m unittest -v release_test
-    WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
-  set_tests_properties(packaging.release PROPERTIES LABELS slow TIMEOUT 900 ENVIRONMENT
-    "QUEEND=$<TARGET_FILE:queend>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/sqs")
+  queen_python_test(packaging.release release_test BROKER LABELS slow TIMEOUT 900)
 
   add_test(NAME container_image
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/image_test.sh" "${PROJECT_SOURCE_DIR}" "${CMAKE_CURRENT_BINARY_DIR}/compose")

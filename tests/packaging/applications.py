@@ -12,13 +12,13 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import psycopg
-from botocore.exceptions import BotoCoreError, ConnectionClosedError
+from botocore.exceptions import BotoCoreError, ClientError, ConnectionClosedError
 from psycopg.types.json import Jsonb
 
 from deployment import scratch
 from queen_broker import App, QueenError
 from shards import by_header, by_host
-from support import ClientError, eventually
+from support.waiting import eventually
 
 MAX_WAIT = 3  # seconds that an enqueue may take outside an outage
 PACE = 0.05  # seconds between the messages of a producer

@@ -1,6 +1,6 @@
 """The proxy examples and PostgreSQL servers, on the loopback interface.
 
-The module `support` is that of tests/sqs. Every process stops with the test that started it.
+Every process stops with the test that started it.
 """
 import http.client
 import os
@@ -11,7 +11,9 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from support import Config, boto3, eventually
+from support.aws import sqs_client
+from support.broker import reserve_port
+from support.waiting import eventually
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -88,12 +90,7 @@ class Proxy:
         self.test = test
         self.folder = scratch(test)
         self.configuration = self.folder / "proxy.conf"
-        # This socket keeps the port from other programs, and lets the proxy bind it too.
-        reservation = socket.socket()
-        test.addCleanup(reservation.close)
-        reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        reservation.bind(("127.0.0.1", 0))
-        self.port = reservation.getsockname()[1]
+        self.port = test.enterContext(reserve_port()).getsockname()[1]
         self.address = f"127.0.0.1:{self.port}"
 
     def start_haproxy(self, name, replacements):
@@ -143,9 +140,7 @@ class Proxy:
 
     def sqs(self, key, secret, host=None, scheme="http", **options):
         """An SQS client. It connects to the proxy's loopback address, whatever `host` it sends."""
-        client = boto3.client(
-            "sqs", endpoint_url=f"{scheme}://{self.address}", aws_access_key_id=key,
-            aws_secret_access_key=secret, config=Config(retries={"max_attempts": 0}), **options)
+        client = sqs_client(f"{scheme}://{self.address}", key, secret, **options)
         if host:
             client.meta.events.register(
                 "before-sign.sqs", lambda request, **_: request.headers.add_header("Host", host))

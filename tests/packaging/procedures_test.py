@@ -19,7 +19,7 @@ from applications import MAX_WAIT, PACE, Applications, Load
 from deployment import ROOT, Proxy, scratch
 from shards import ACME, DEFAULT, GLOBEX, OPERATOR, ShardTest, by_header, configuration
 from shops import Shop, Shops
-from support import eventually
+from support.waiting import eventually
 
 
 def execute(url, sql):
@@ -46,7 +46,7 @@ class ProcedureTest(ShardTest):
     def start(self, database):
         self.broker = self.start_broker(database, ACME, GLOBEX)
         self.start_proxy([self.broker.address] * 2, [self.absent] * 2)
-        url = database.url if database else self.broker.database
+        url = database.url if database else self.broker.conninfo
         self.acme = self.start_applications(ACME, url)
 
     def start_applications(self, tenant, database):
@@ -67,7 +67,7 @@ class ProcedureTest(ShardTest):
     def restore(self, database):
         """Restores the backup as on a new machine."""
         folder = scratch(self)
-        (folder / "queen.yaml").write_text(configuration(database, []))
+        (folder / "queen.yaml").write_text(configuration([], database))
         self.queenctl("restore", self.backup,
                       "--config", folder / "queen.yaml", "--data", folder / "data")
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from deployment import ROOT, Proxy
-from support import Broker
+from support.broker import Broker
 
 SECURED = """
 auth: {enabled: true, secret: 0123456789abcdef0123456789abcdef}

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import previous
 from deployment import ROOT, scratch
-from support import Broker
+from support.broker import Broker
 
 VERSION = subprocess.check_output([ROOT / "tools/version"], text=True).strip()
 LICENCE = (ROOT / "LICENSE").read_bytes()

@@ -1,32 +1,19 @@
 """A fixture with two databases behind packaging/proxy/shards, and the clients of their tenants."""
-import base64
-import hmac
 import json
 import os
 import subprocess
 import unittest
 
 from deployment import Postgres, Proxy, example
-from support import MESH, Broker
+from support.broker import MESH, Broker
+from support.tokens import SECRET, bearer
 
 DEFAULT = "00000000-0000-0000-0000-000000000001"
 ACME = "0199f0aa-0000-7000-8000-000000000002"
 GLOBEX = "0199f0aa-0000-7000-8000-000000000003"
 UNKNOWN = "0199f0aa-0000-7000-8000-000000000004"
 NAMES = {DEFAULT: "default", ACME: "acme", GLOBEX: "globex"}
-SECRET = "0123456789abcdef0123456789abcdef"
-
-
-def token(**claims):
-    def encode(data):
-        return base64.urlsafe_b64encode(data).rstrip(b"=")
-
-    signed = encode(b'{"alg":"HS256"}') + b"." + encode(json.dumps(claims).encode())
-    signature = encode(hmac.digest(SECRET.encode(), signed, "sha256"))
-    return {"Authorization": f"Bearer {signed.decode()}.{signature.decode()}"}
-
-
-OPERATOR = token(role="admin")
+OPERATOR = bearer(role="admin")
 
 
 def host(tenant):
@@ -34,15 +21,14 @@ def host(tenant):
 
 
 def by_host(tenant):
-    return {"Host": host(tenant), **token(role="read-write", queen_tenant=tenant)}
+    return {"Host": host(tenant), **bearer(role="read-write", queen_tenant=tenant)}
 
 
 def by_header(tenant):
     return {"x-queen-tenant": tenant, **OPERATOR}
 
 
-def configuration(database, tenants):
-    """Without a database, the broker has an embedded one."""
+def configuration(tenants, database=None):
     url = f'database: {{url: "{database.url}"}}' if database else ""
     keys = [{"id": NAMES[tenant], "secret": "dummy", "role": "admin", "tenant": tenant}
             for tenant in tenants]
@@ -62,7 +48,8 @@ class ShardTest(unittest.TestCase):
             (self.proxy.folder / name).write_text(example("shards/" + name, {}))
 
     def start_broker(self, database, *tenants):
-        broker = Broker(configuration(database, tenants))
+        """Without a database, the broker has an embedded one."""
+        broker = Broker(configuration(tenants), durable=True, external=database and database.url)
         self.addCleanup(broker.stop)
         return broker
 

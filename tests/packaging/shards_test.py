@@ -1,10 +1,13 @@
 """Two databases behind packaging/proxy/shards, set up and split as the manual describes."""
 import json
 
+from botocore.exceptions import ClientError
+
 from deployment import Proxy, scratch
 from shards import (ACME, DEFAULT, GLOBEX, NAMES, UNKNOWN, ShardTest, by_header, by_host,
-                    configuration, host, token)
-from support import ClientError, eventually
+                    configuration, host)
+from support.tokens import bearer
+from support.waiting import eventually
 
 
 class TwoShards(ShardTest):
@@ -30,7 +33,7 @@ class TwoShards(ShardTest):
             sqs.send_message(QueueUrl=url, MessageBody=tenant)
             self.assertEqual(self.take(by_host(tenant), "jobs"), [tenant])
 
-        bound = token(role="read-write", queen_tenant=GLOBEX)
+        bound = bearer(role="read-write", queen_tenant=GLOBEX)
         for case, status, headers in [
                 ("no tenant", 421, bound),
                 ("unknown host", 421, {**bound, "Host": "other.queen.example"}),
@@ -142,7 +145,7 @@ class Split(ShardTest):
         self.queenctl("backup", folder / "backup",
                       "--config", old.folder / "queen.yaml", "--data", old.folder / "data")
         self.push(by_host(ACME), "during")
-        (folder / "queen.yaml").write_text(configuration(self.b, [GLOBEX]))
+        (folder / "queen.yaml").write_text(configuration([GLOBEX], self.b))
         self.queenctl("restore", folder / "backup",
                       "--config", folder / "queen.yaml", "--data", folder / "data")
         new = self.start_broker(self.b, GLOBEX)

@@ -19,7 +19,7 @@ import previous
 from deployment import ROOT, scratch
 from queen_broker import __version__
 from shards import by_host
-from support import eventually
+from support.waiting import eventually
 
 HERE = Path(__file__).parent
 STAGES = ("old broker", "both brokers", "new broker", "new libraries")

@@ -7,7 +7,10 @@ from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
-from support import Broker, SqsTest, eventually
+from case import SqsTest
+from support.aws import sqs_client
+from support.broker import Broker
+from support.waiting import eventually
 
 SECURED = """
 auth: {enabled: true, secret: 0123456789abcdef0123456789abcdef}
@@ -25,14 +28,14 @@ sqs:
 def setUpModule():
     Browsers.broker = Broker()
     Keys.broker = Broker(SECURED, beside=Browsers.broker)
-    Keys.sqs = Keys.broker.client("admin", "a")
-    Browsers.sqs = Browsers.broker.client()
+    Keys.sqs = sqs_client(Keys.broker.url, "admin", "a")
+    Browsers.sqs = sqs_client(Browsers.broker.url)
 
 
 class Keys(SqsTest):
     def test_a_request_needs_a_valid_signature(self):
-        self.assert_fails("InvalidClientTokenId", self.broker.client("nobody", "a").list_queues)
-        self.assert_fails("SignatureDoesNotMatch", self.broker.client("admin", "b").list_queues)
+        self.assert_fails("InvalidClientTokenId", sqs_client(self.broker.url, "nobody", "a").list_queues)
+        self.assert_fails("SignatureDoesNotMatch", sqs_client(self.broker.url, "admin", "b").list_queues)
         status, text = self.broker.http("GET", "/?Action=ListQueues")
         self.assertEqual(status, 403)
         self.assertIn("MissingAuthenticationToken", text)
@@ -54,7 +57,7 @@ class Keys(SqsTest):
         for key, secret, allowed in [
                 ("writer", "p", {"send_message"}), ("reader", "r", {"list_queue_tags"}),
                 ("worker", "w", {"send_message", "list_queue_tags", "receive_message"})]:
-            client = self.broker.client(key, secret)
+            client = sqs_client(self.broker.url, key, secret)
             for name, members in calls.items():
                 if name in allowed:
                     getattr(client, name)(QueueUrl=url, **members)
@@ -62,7 +65,7 @@ class Keys(SqsTest):
                     self.assert_fails("AccessDenied", getattr(client, name), QueueUrl=url, **members)
 
     def test_a_limited_key_reaches_only_its_queues(self):
-        limited = self.broker.client("limited", "l")
+        limited = sqs_client(self.broker.url, "limited", "l")
         other = self.sqs.create_queue(QueueName="other")["QueueUrl"]
         arn = "arn:aws:sqs:us-east-1:000000000000:"
         members = {"QueueUrl": other, "QueueName": "other", "SourceArn": arn + "other"}
@@ -102,7 +105,7 @@ class Keys(SqsTest):
     def test_administrative_actions_are_logged_with_their_key(self):
         url = self.sqs.create_queue(QueueName="audited")["QueueUrl"]
         self.send(url, "sesame")
-        self.assert_fails("AccessDenied", self.broker.client("worker", "w").purge_queue, QueueUrl=url)
+        self.assert_fails("AccessDenied", sqs_client(self.broker.url, "worker", "w").purge_queue, QueueUrl=url)
         presigned = self.sqs.generate_presigned_url("delete_queue", {"QueueUrl": url}, HttpMethod="GET")
         self.assertEqual(self.broker.http("GET", presigned.removeprefix(self.broker.url))[0], 200)
         log = self.broker.folder / "log"
@@ -114,7 +117,7 @@ class Keys(SqsTest):
         url = self.sqs.create_queue(QueueName="same")["QueueUrl"]
         self.send(url, "m")
         [message] = self.receive(url)
-        stranger = self.broker.client("stranger", "s")
+        stranger = sqs_client(self.broker.url, "stranger", "s")
         self.assertNotIn("QueueUrls", stranger.list_queues())
         self.assert_fails("NonExistentQueue", stranger.receive_message, QueueUrl=url)
         stranger.create_queue(QueueName="same")

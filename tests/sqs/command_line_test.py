@@ -2,12 +2,14 @@
 import json
 import subprocess
 
-from support import Broker, SqsTest
+from case import SqsTest
+from support.aws import sqs_client
+from support.broker import Broker
 
 
 def setUpModule():
     SqsTest.broker = Broker()
-    SqsTest.sqs = SqsTest.broker.client()
+    SqsTest.sqs = sqs_client(SqsTest.broker.url)
 
 
 class CommandLine(SqsTest):

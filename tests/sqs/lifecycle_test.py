@@ -5,13 +5,16 @@ from concurrent.futures import ThreadPoolExecutor
 
 from botocore.exceptions import ClientError
 
-from support import Broker, SqsTest, eventually, name_of
+from case import SqsTest, name_of
+from support.aws import sqs_client
+from support.broker import Broker
+from support.waiting import eventually
 
 
 def setUpModule():
     Lifecycle.broker = Broker("sqs: {cooldown: 0s}")
     Lifecycle.other = Broker(beside=Lifecycle.broker)
-    Lifecycle.sqs = Lifecycle.broker.client()
+    Lifecycle.sqs = sqs_client(Lifecycle.broker.url)
 
 
 class Lifecycle(SqsTest):
@@ -48,7 +51,7 @@ class Lifecycle(SqsTest):
                 return error.response["Error"]["Code"]
 
         with ThreadPoolExecutor(4) as pool:
-            producers = [pool.submit(produce, broker.client(), delay)
+            producers = [pool.submit(produce, sqs_client(broker.url), delay)
                          for broker in (self.broker, self.other) for delay in (0, 600)]
             started.wait()
             delete(url)

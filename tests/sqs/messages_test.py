@@ -4,14 +4,17 @@ import json
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
-from support import MESH, Broker, SqsTest, eventually, name_of
+from case import SqsTest, name_of
+from support.aws import sqs_client
+from support.broker import MESH, Broker
+from support.waiting import eventually
 
 
 def setUpModule():
     config = "maintenance: {retention_interval: 1s}\n" + MESH
     SqsTest.broker = Broker(config)
     SqsTest.other = Broker(config, beside=SqsTest.broker)
-    SqsTest.sqs = SqsTest.broker.client()
+    SqsTest.sqs = sqs_client(SqsTest.broker.url)
 
 
 def bodies(messages):

@@ -1,16 +1,17 @@
 """Queues, their attributes and tags, redrive and move tasks."""
 import json
 import re
-import subprocess
 from concurrent.futures import ThreadPoolExecutor
-from glob import glob
 
-from support import Broker, SqsTest, eventually, name_of
+from case import SqsTest, name_of
+from support.aws import sqs_client
+from support.broker import Broker
+from support.waiting import eventually
 
 
 def setUpModule():
     SqsTest.broker = Broker()
-    SqsTest.sqs = SqsTest.broker.client()
+    SqsTest.sqs = sqs_client(SqsTest.broker.url)
 
 
 class Queues(SqsTest):
@@ -152,9 +153,7 @@ class Redrive(SqsTest):
         eventually(lambda: self.counts(source)[0] > 0)
         other.stop()
         self.assertEqual(other.process.returncode, 0)
-        subprocess.run([max(glob("/usr/lib/postgresql/*/bin/psql")), "-qX",
-                        f"host={self.broker.folder}/data/run dbname=queen user=queen", "-c",
-                        "update queen.queue_moves set lease_until = now(), per_second = 0;"
-                        "update queen.maintenance_leases set next_due_at = now()"], check=True)
+        self.broker.sql("update queen.queue_moves set lease_until = now(), per_second = 0;"
+                        "update queen.maintenance_leases set next_due_at = now()")
         eventually(lambda: self.task(target)["Status"] == "COMPLETED")
         self.assertEqual((self.counts(source), self.counts(target)), ((30, 0, 0), (0, 0, 0)))

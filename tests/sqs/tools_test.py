@@ -3,12 +3,15 @@ import os
 import subprocess
 import sys
 
-from support import Broker, SqsTest, eventually
+from case import SqsTest
+from support.aws import sqs_client
+from support.broker import Broker
+from support.waiting import eventually
 
 
 def setUpModule():
     SqsTest.broker = Broker()
-    SqsTest.sqs = SqsTest.broker.client()
+    SqsTest.sqs = sqs_client(SqsTest.broker.url)
     os.environ["QUEEN_ADDRESS"] = SqsTest.broker.address
 
 

@@ -4,14 +4,9 @@ queen_label_program(unfair sdk)
 queen_label_program(fixture_regions sdk)
 set_target_properties(unfair PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${CMAKE_CURRENT_BINARY_DIR}")
 
-set(environment
-  "QUEEND=$<TARGET_FILE:queend>" "QUEEN_BENCH=$<TARGET_FILE:queen-bench>"
-  "QUEEN_CLIENTS_WORK=${PROJECT_BINARY_DIR}/tests/clients/work" PYTHONDONTWRITEBYTECODE=1
-  "PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/clients:${PROJECT_SOURCE_DIR}/clients/python/src")
 foreach(name IN ITEMS priorities libraries guide recording replay what_if plugins shares)
-  add_test(NAME strategies.${name} COMMAND /usr/bin/python3 -W ignore::ResourceWarning -m unittest -v ${name}_test
-    WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
-  set_tests_properties(strategies.${name} PROPERTIES LABELS sdk TIMEOUT 300 ENVIRONMENT "${environment}")
+  queen_python_test(strategies.${name} ${name}_test BROKER LIBRARIES LABELS sdk
+    PATH tests/clients ENVIRONMENT "QUEEN_BENCH=$<TARGET_FILE:queen-bench>")
 endforeach()
 set_property(TEST strategies.what_if strategies.plugins APPEND PROPERTY ENVIRONMENT
   "QUEEN_UNFAIR_PLUGIN=$<TARGET_FILE:unfair>" "QUEEN_REGIONS_PLUGIN=$<TARGET_FILE:fixture_regions>")

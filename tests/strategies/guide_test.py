@@ -6,7 +6,8 @@ import sys
 import unittest
 from pathlib import Path
 
-from support.broker import Broker, eventually
+from harness.broker import Broker
+from support.waiting import eventually
 
 ROOT = Path(__file__).resolve().parents[2]
 GUIDE = (ROOT / "docs/strategies/flood.md").read_text()

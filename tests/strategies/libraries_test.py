@@ -2,7 +2,7 @@
 from collections import Counter
 
 from sources import CUSTOMERS, SHIPPED, Case
-from support.broker import eventually
+from support.waiting import eventually
 
 LANGUAGES = ("python", "typescript")
 # A claim may skip a partition that an ack has locked, so each urgent job has its own.

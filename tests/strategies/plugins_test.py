@@ -3,8 +3,8 @@ import json
 import os
 import signal
 
-from support.broker import eventually
-from support.scenario import Scenario, steps
+from harness.scenario import Scenario, steps
+from support.waiting import eventually
 
 
 class Plugins(Scenario):

@@ -4,8 +4,8 @@ import os
 import subprocess
 import unittest
 
+from harness.broker import Broker
 from queen_broker import App, current_job
-from support.broker import Broker
 
 LIMITS = """
 plugins: [{name: hotlist, path: hotlist.so}, {name: paced, path: limits.so, options: {rate: ["secret=5"]}}]

@@ -10,7 +10,7 @@ from collections import namedtuple
 from pathlib import Path
 
 from sources import SOURCES, Case
-from support.broker import eventually
+from support.waiting import eventually
 
 # The worker runs 16 jobs a second. Waits of seconds make the machine's speed unimportant.
 CONSUMERS = 4
@@ -40,6 +40,8 @@ def bench(*arguments):
 
 
 class Replay(Case):
+    broker_options = {"durable": True}
+
     def send(self, queue, push, due):
         self.broker.call("push", {"items": [
             {"queue": queue, "partition": partition, "priority": push.priority,

@@ -5,8 +5,8 @@ import sys
 import time
 from collections import Counter
 
-from support.broker import eventually
-from support.scenario import Scenario
+from harness.scenario import Scenario
+from support.waiting import eventually
 
 AFFINITY = """
 plugins: [{name: hotlist, path: hotlist.so}, {name: fairshare, path: fairshare.so, options: {affinity: 200ms}}]
@@ -14,6 +14,8 @@ plugins: [{name: hotlist, path: hotlist.so}, {name: fairshare, path: fairshare.s
 
 
 class Shares(Scenario):
+    broker_options = {"durable": True}
+
     def start_workers(self, count, slots):
         command = [sys.executable, "keyed_worker.py", self.broker.url, self.queue, str(slots)]
         workers = [subprocess.Popen(command, stdout=self.events.writer) for _ in range(count)]

@@ -1,11 +1,10 @@
 """Brokers that load every shipped candidate source, and choose one by the name of the queue."""
-import atexit
 import functools
 import json
 import uuid
 
-from support.broker import Broker
-from support.scenario import Events, Scenario
+from harness.broker import Broker
+from harness.scenario import Events, Scenario
 
 CUSTOMERS = ["cust-1", "cust-2", "cust-3", "cust-4"]
 # The sources with their plugins and options, as they would be set up for partitions `cust-N`.
@@ -28,7 +27,7 @@ SOURCES = {
 
 
 @functools.cache
-def brokers():
+def brokers(**broker_options):
     """Two brokers on one database."""
     plugins = [{"name": name, "path": f"{plugin}.so", "options": options}
                for name, (plugin, options) in SOURCES.items()]
@@ -37,18 +36,15 @@ def brokers():
     config = (f"plugins: {json.dumps([*plugins, {'name': 'timers', 'path': 'timers.so'}])}\n"
               f"candidates: {json.dumps({'routes': routes})}\n"
               "pop: {starvation_limit: 0s}\n")
-    first = Broker(config)
-    atexit.register(first.close)
-    second = Broker(config, beside=first)
-    atexit.register(second.close)
-    return first, second
+    first = Broker(config, **broker_options)
+    return first, Broker(config, beside=first)
 
 
 class Case(Scenario):
     maxDiff = None
 
     def setUp(self):
-        self.broker, self.other_broker = brokers()
+        self.broker, self.other_broker = brokers(**self.broker_options)
         self.queue = None  # a test names the queues of its drivers
         self.events = Events()
         self.addCleanup(self.events.close)

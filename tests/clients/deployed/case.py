@@ -10,8 +10,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from support.broker import TIMEOUT, eventually
-from support.scenario import WORK, Scenario
+from harness.scenario import WORK, Scenario
+from support.waiting import TIMEOUT, eventually
 
 README = Path(__file__).parents[3] / "README.md"
 Process = subprocess.Popen[bytes]

@@ -5,8 +5,8 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
-from support.broker import TIMEOUT
-from support.scenario import slow
+from support.runner import slow
+from support.waiting import TIMEOUT
 
 from .case import Deployment
 

@@ -5,8 +5,8 @@ import sys
 from signal import SIGINT, SIGTERM, SIGUSR2
 from time import monotonic
 
-from support.broker import eventually
-from support.scenario import slow
+from support.runner import slow
+from support.waiting import eventually
 
 from .case import Deployment, Process, family, send
 

@@ -1,7 +1,7 @@
 """The Python library, whenever and however gevent patches."""
 import sys
 
-from support.scenario import slow
+from support.runner import slow
 
 from .case import Deployment
 

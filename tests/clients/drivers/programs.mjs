@@ -1,5 +1,5 @@
 // Runs a handler that is written as data, and reports what it does. programs.py is its twin.
-// support/programs.py describes the operations.
+// harness/programs.py describes the operations.
 import { createHash } from 'node:crypto';
 import { appendFileSync, existsSync, statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,6 +1,6 @@
 """Runs a handler that is written as data, and reports what it does. programs.mjs is its twin.
 
-support/programs.py describes the operations. One interpreter serves both kinds of handler: for a
+harness/programs.py describes the operations. One interpreter serves both kinds of handler: for a
 plain one its coroutines block instead of suspending.
 """
 import asyncio

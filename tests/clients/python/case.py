@@ -6,8 +6,8 @@ import sys
 import tempfile
 from pathlib import Path
 
+from harness.scenario import Scenario
 from queen_broker import App
-from support.scenario import Scenario
 
 PROGRAMS = Path(__file__).parent / "programs"
 

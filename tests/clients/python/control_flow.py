@@ -11,9 +11,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime, timezone
 
+from harness.scenario import Scenario
 from queen_broker import App, JobFailedError, PermanentError, Postpone, StepError, current_job
 from queen_broker.testing import capture
-from support.scenario import Scenario
 
 PAUSE = 0.02
 NEVER = 3600

@@ -9,7 +9,7 @@ from queen_broker import (
     Debounce, JobFailedError, QueenError, StepError, WaitTimeoutError, current_job,
 )
 from queen_broker.testing import capture
-from support.broker import eventually
+from support.waiting import eventually
 
 from .case import WorkerCase
 

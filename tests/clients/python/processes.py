@@ -2,8 +2,8 @@
 import json
 from collections import Counter
 
-from support.broker import eventually
-from support.scenario import slow
+from support.runner import slow
+from support.waiting import eventually
 
 from .case import WorkerCase, is_running
 

@@ -10,11 +10,11 @@ import time
 from email.utils import formatdate
 from unittest import mock
 
+from harness.proxy import TRICKLE
 from queen_broker import App, QueenError, UnavailableError
 from queen_broker.testing import capture
-from support.broker import eventually
-from support.proxy import TRICKLE
-from support.scenario import slow
+from support.runner import slow
+from support.waiting import eventually
 
 from .case import WorkerCase
 

@@ -11,9 +11,10 @@ import psycopg
 from queen_broker import QueenError
 from queen_broker.protocol.message import NewJob, RandomJobId
 
-from producing_scenarios import SECRET, token
-from support.broker import eventually, reserve_port
-from support.scenario import slow
+from support.broker import reserve_port
+from support.runner import slow
+from support.tokens import SECRET, token
+from support.waiting import eventually
 
 from .case import WorkerCase
 

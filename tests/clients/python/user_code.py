@@ -5,8 +5,9 @@ from unittest.mock import Mock
 
 from queen_broker.worker.execution import Execution
 from queen_broker.worker.outcome import RELEASED
-from support.broker import eventually, reserve_port
-from support.scenario import slow
+from support.broker import reserve_port
+from support.runner import slow
+from support.waiting import eventually
 
 from .case import WorkerCase
 

@@ -7,8 +7,9 @@ from unittest import skipUnless
 import django
 import psycopg
 
-from support.broker import eventually, reserve_port
-from support.scenario import slow
+from support.broker import reserve_port
+from support.runner import slow
+from support.waiting import eventually
 
 from .case import WorkerCase
 

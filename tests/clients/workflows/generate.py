@@ -3,7 +3,7 @@ import itertools
 import random
 from dataclasses import dataclass, field
 
-from support import programs as p
+from harness import programs as p
 
 NEVER = 30 * p.DAY
 TEN_YEARS = 3653 * p.DAY

@@ -8,11 +8,11 @@ import os
 from random import Random
 from urllib.parse import quote
 
-from support.flows import FINISHED, Flow, FlowScenario
-from support.programs import (
+from harness.flows import FINISHED, Flow, FlowScenario
+from harness.programs import (
     DAY, attempt, bug, children, first, invoke, nap, race, receive, sleep, step, wait,
 )
-from support.scenario import slow
+from support.runner import slow
 
 RELEASED = os.environ.get("QUEEN_WORKFLOW_API")
 LACKS_RACES = RELEASED == "0.3.0"

@@ -4,9 +4,10 @@ With QUEEN_WORKFLOW_API=0.2.0, the programs use only what the libraries of that 
 """
 import os
 
-from support.flows import FlowScenario, also
-from support.programs import HOUR
-from support.scenario import LANGUAGE, slow
+from harness.flows import FlowScenario, also
+from harness.programs import HOUR
+from harness.scenario import LANGUAGE
+from support.runner import slow
 
 from .generate import Options
 from .runner import LEASE, violations

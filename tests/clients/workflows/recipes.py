@@ -13,8 +13,10 @@ import unittest
 from pathlib import Path
 from random import Random
 
-from support.broker import eventually, shared_broker
-from support.scenario import LANGUAGE, WORK, released_libraries, slow
+from harness.broker import shared_broker
+from harness.scenario import LANGUAGE, WORK, released_libraries
+from support.runner import slow
+from support.waiting import eventually
 
 from .provider import Provider
 

@@ -5,9 +5,9 @@ import json
 import time
 from collections.abc import Callable
 
-from support.broker import TIMEOUT, eventually
-from support.flows import FINISHED, Application
-from support.programs import HOUR, step
+from harness.flows import FINISHED, Application
+from harness.programs import HOUR, step
+from support.waiting import TIMEOUT, eventually
 
 from .generate import Options, generate
 from .history import UNCERTAIN, VALUES, History, Violation

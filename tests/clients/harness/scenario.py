@@ -11,9 +11,12 @@ from collections import defaultdict
 from pathlib import Path
 from urllib.parse import quote
 
-from .broker import RUN, TIMEOUT, Broker, eventually, shared_broker
+from support.waiting import TIMEOUT, eventually
+
+from .broker import Broker, shared_broker
 from .proxy import Proxy
 
+RUN = Path(__file__).parent.parent / "run"
 WORK = Path(os.environ["QUEEN_CLIENTS_WORK"])
 RELEASES = {"0.1.0": "e983ab5a", "0.2.0": "f71ee0b8", "0.3.0": "cdedea84", "0.4.0": "34e89153"}
 LANGUAGE = os.environ.get("QUEEN_CLIENTS_LANGUAGE")
@@ -21,12 +24,6 @@ DRIVERS = {
     "python": [sys.executable, Path(__file__).parent.parent / "drivers/driver.py"],
     "typescript": ["node", WORK / "typescript/tests/driver.mjs"],
 }
-
-
-def slow(test):
-    """Moves a test, or a class of tests, to the label `slow`."""
-    test.slow = True
-    return test
 
 
 @functools.cache
@@ -177,9 +174,10 @@ class Driver:
 
 class Scenario(unittest.TestCase):
     settings = {}
+    broker_options = {}
 
     def setUp(self):
-        self.broker = shared_broker()
+        self.broker = shared_broker(**self.broker_options)
         self.queue = f"a/b +%é {uuid.uuid4().hex}"  # must be escaped in paths and queries
         self.escaped_queue = quote(self.queue, safe="")
         self.events = Events()

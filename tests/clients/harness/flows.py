@@ -9,7 +9,9 @@ import uuid
 from pathlib import Path
 from urllib.parse import quote
 
-from .broker import TIMEOUT, eventually, shared_broker
+from support.waiting import TIMEOUT, eventually
+
+from .broker import shared_broker
 from .proxy import Proxy
 from .scenario import LANGUAGE, Driver, Events
 

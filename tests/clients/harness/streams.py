@@ -1,7 +1,8 @@
 """The base class of the scenarios for consumers, emitted messages and batches."""
 from urllib.parse import quote
 
-from .broker import eventually
+from support.waiting import eventually
+
 from .scenario import Scenario
 
 MODES = {"cumulative": {"ordering": "partition"}, "unordered": {},
