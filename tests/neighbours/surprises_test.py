@@ -75,8 +75,8 @@ class Surprises(unittest.TestCase):
     def test_brokers_find_each_others_messages_without_a_mesh(self):
         """Nothing else could wake the pop: the other ways to find the message are off or an hour away."""
         other = CheckedBroker("pop: {starvation_limit: 0s}\n"
-                       "plugins: [{name: hotlist, path: hotlist.so, options: {reseed: 1h, reseed_full: 1h}}]",
-                       beside=broker)
+                              "plugins: [{name: hotlist, path: hotlist.so, options: {reseed: 1h, reseed_full: 1h}}]",
+                              beside=broker)
         self.addCleanup(other.stop)
         queue = broker.queue()
         broker.push(queue)

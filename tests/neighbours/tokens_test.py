@@ -8,7 +8,7 @@ from support.tokens import SECRET, bearer
 def setUpModule():
     global broker
     broker = CheckedBroker(f"auth: {{enabled: true, secret: {SECRET}, queues_claim: groups, "
-                    "require_queues_claim: true, require_tenant_claim: true}")
+                           "require_queues_claim: true, require_tenant_claim: true}")
 
 
 def token(role="read-write", **claims):
