@@ -1,7 +1,8 @@
 // The routes that the console relies on: search, bulk replay and message statuses.
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { Broker } from '../sdk/broker.mjs';
+import { Broker } from '../support/broker.mjs';
+import { eventually } from '../support/eventually.mjs';
 import { Api, payloads, range } from './support.mjs';
 
 describe('the API behind the console', () => {
@@ -81,9 +82,10 @@ describe('the API behind the console', () => {
     await pop({ batch: 1 });
     await pop({ consumerId: 'labels', namespace: 'seen' }, '');
     const waiting = pop({ consumerId: 'late', wait: true, timeout: 60_000 });
-    let rows;
-    do ({ rows } = await search('consumers', { queue, sort: 'messages' }));
-    while (rows.length < 4);
+    const rows = await eventually(async () => {
+      const found = await search('consumers', { queue, sort: 'messages' });
+      return found.rows.length >= 4 && found.rows;
+    });
     assert.deepEqual(
       rows.map((row) => [row.name, row.openPops, row.pops, row.messages, row.secondsSinceDelivery !== null]),
       [

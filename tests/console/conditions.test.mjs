@@ -1,7 +1,7 @@
 // The paths from Overview to each remedy, with hostile names. incidents.test.mjs has real workers.
 import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, it } from 'node:test';
-import { Broker } from '../sdk/broker.mjs';
+import { Broker } from '../support/broker.mjs';
 import { launch, rejectGarbage, Tab } from './browser.mjs';
 import { python } from './failures.mjs';
 import { Api, HOUR_MS, MARKUP, range } from './support.mjs';

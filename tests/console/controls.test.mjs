@@ -1,7 +1,7 @@
 // Schedules and limits, and the warnings before a change that may do harm.
 import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, it } from 'node:test';
-import { Broker } from '../sdk/broker.mjs';
+import { Broker } from '../support/broker.mjs';
 import { launch, rejectGarbage, Tab } from './browser.mjs';
 import { Api, HOUR_MS, MARKUP, path, range } from './support.mjs';
 

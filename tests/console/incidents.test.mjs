@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { dirname } from 'node:path';
 import { after, afterEach, before, describe, it } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
-import { Broker } from '../sdk/broker.mjs';
+import { Broker } from '../support/broker.mjs';
 import { launch, rejectGarbage, Tab } from './browser.mjs';
 import { Clock, Service, Shop, until } from './stage.mjs';
 import { Api } from './support.mjs';

@@ -1,7 +1,8 @@
 // Priorities, tracked jobs, retries and the errors of failed messages, as an operator sees them.
 import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, it } from 'node:test';
-import { Broker } from '../sdk/broker.mjs';
+import { Broker } from '../support/broker.mjs';
+import { eventually } from '../support/eventually.mjs';
 import { launch, rejectGarbage, Tab } from './browser.mjs';
 import { FAILURES, node, python } from './failures.mjs';
 import { Api, HOUR_MS, MARKUP, path, payloads, range } from './support.mjs';
@@ -203,7 +204,10 @@ describe('jobs in the console', () => {
     await api.unordered(queue, { maxDeliveries: 1 });
     await api.push(queue, [1]);
     await api.work(queue, () => ({ status: 'retry', error: node('Error: busy') }));
-    while ((await api.totals(queue)).deadLetter === 0) await api.get(`pop/queue/${queue}`);
+    await eventually(async () => {
+      await api.get(`pop/queue/${queue}`);
+      return (await api.totals(queue)).deadLetter > 0;
+    });
     await tab.open('dead-letters', { queue });
     await tab.sees('Error: busy (maxDeliveries reached after 1 delivery)');
   });
@@ -231,7 +235,7 @@ describe('jobs in the console', () => {
     const queue = 'growing';
     await api.push(queue, range(7));
     const recorded = async () => (await api.get(`analytics/queue-ops?queue=${queue}`)).backlog.at(-1)?.messages;
-    while ((await recorded()) !== 7);
+    await eventually(async () => (await recorded()) === 7);
     // The pointer rests on the middle of the hour, long after the only recorded minutes.
     api.sql(`update queen.queue_backlogs set minute = minute - interval '45 minutes';
              update queen.broker_minutes set minute = minute - interval '45 minutes'`);
@@ -249,7 +253,10 @@ describe('jobs in the console', () => {
     await api.consume(queue, { consumerGroup: 'slow', batch: 1 });
     await api.consume(queue, { consumerGroup: 'fast', batch: 4 });
     const recorded = async () => (await api.get(`analytics/queue-ops?queue=${queue}&group=fast`)).backlog.at(-1);
-    while ((await recorded())?.messages !== 5) await api.post('stats/refresh');
+    await eventually(async () => {
+      await api.post('stats/refresh');
+      return (await recorded())?.messages === 5;
+    });
     api.sql(`update queen.group_backlogs set minute = minute - interval '45 minutes'`);
     await api.consume(queue, { consumerGroup: 'fast', batch: 2 });
     await tab.open('group', { queue, group: 'fast' });

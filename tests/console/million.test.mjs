@@ -1,7 +1,7 @@
 // The way from the overview to retrying one kind of failure, in a queue with 1,000,000 tracked jobs.
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { Broker } from '../sdk/broker.mjs';
+import { Broker } from '../support/broker.mjs';
 import { launch, rejectGarbage, Tab } from './browser.mjs';
 import { python } from './failures.mjs';
 import { Api, HOUR_MS, range } from './support.mjs';

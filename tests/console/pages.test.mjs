@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { after, afterEach, before, describe, it } from 'node:test';
-import { Broker } from '../sdk/broker.mjs';
+import { Broker } from '../support/broker.mjs';
+import { eventually } from '../support/eventually.mjs';
 import { launch, rejectGarbage, Tab } from './browser.mjs';
 import { Api, MARKUP, payloads, range } from './support.mjs';
 
@@ -26,11 +27,13 @@ describe('the console', () => {
   /** Repeats `traffic` and refreshes until a chart's legend shows a value above zero for `series`. */
   async function charted(title, series, traffic) {
     const value = page.getByRole('figure', { name: title }).locator('li', { hasText: series }).locator('b');
-    while (!/[1-9]/.test(await value.textContent())) {
+    await eventually(async () => {
+      if (/[1-9]/.test(await value.textContent())) return true;
       await traffic();
       const loaded = page.waitForEvent('requestfinished', (request) => /metrics|candidates/.test(request.url()));
       await Promise.all([loaded, tab.button('Refresh').click()]);
-    }
+      return false;
+    });
   }
 
   it('shows no error behind a proxy that blocks the metrics', async () => {
@@ -448,10 +451,11 @@ describe('the console', () => {
     writeFileSync(api.broker.file, config.replace('percent: 50', 'period: 100ms'));
     await api.post('system/reload');
     const group = async () => (await api.get('system/candidates')).routes[0].experiment.groups[0];
-    while (!(await group())?.metrics.throughput.ratio) {
+    await eventually(async () => {
       await api.push('trial', range(8));
       await api.get(`pop/queue/trial?autoAck=true&batch=100&consumerGroup=${encodeURIComponent(MARKUP)}`);
-    }
+      return (await group())?.metrics.throughput.ratio;
+    });
     await tab.open('queues');
     await tab.open('strategies');
     await tab.sees(MARKUP, tab.card('Experiment on trial'));

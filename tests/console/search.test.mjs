@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { after, afterEach, before, describe, it } from 'node:test';
 import { promisify } from 'node:util';
-import { Broker } from '../sdk/broker.mjs';
+import { Broker } from '../support/broker.mjs';
 import { launch, rejectGarbage, Tab } from './browser.mjs';
 import { Api, range } from './support.mjs';
 

@@ -1,23 +1,15 @@
 // Foreign pages, reverse proxies and tokens. Every server here is started by the test, on loopback.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, request } from 'node:http';
 import { after, before, describe, it } from 'node:test';
-import { Broker } from '../sdk/broker.mjs';
+import { Broker } from '../support/broker.mjs';
+import { SECRET, token } from '../support/tokens.mjs';
 import { launch, Tab } from './browser.mjs';
 import { Api } from './support.mjs';
 
-const SECRET = 'a secret that only these tests use';
 const POP = '/api/v1/pop/queue/victim?autoAck=true';
-
-function token(claims) {
-  const text = [{ alg: 'HS256' }, claims]
-    .map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
-    .join('.');
-  return `${text}.${createHmac('sha256', SECRET).update(text).digest('base64url')}`;
-}
 
 async function serve(test, handler) {
   const server = createServer(handler).listen(0, '127.0.0.1');

@@ -4,18 +4,12 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { createInterface } from 'node:readline';
-import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { eventually } from '../support/eventually.mjs';
 import { range } from './support.mjs';
 
-/** Polls until `check` returns a true value. */
-export async function until(check) {
-  const deadline = Date.now() + 90_000;
-  while (!(await check())) {
-    assert.ok(Date.now() < deadline, `timed out: ${check}`);
-    await setTimeout(100);
-  }
-}
+/** Waits longer than usual, because workers and the broker report some events only periodically. */
+export const until = (probe) => eventually(probe, { timeoutMs: 90_000 });
 
 /** Responds to the jobs of a queue at once, unless the test has blocked that queue. */
 export class Service {

@@ -125,9 +125,7 @@ export class Api {
               as $$ select clock_timestamp() + interval '${seconds} seconds' $$`);
 
   sql(statement) {
-    return execFileSync('psql', ['-XAtqc', statement, `host=${this.broker.data}/run dbname=queen user=queen`], {
-      encoding: 'utf8',
-    });
+    return execFileSync('psql', ['-XAtqc', statement, this.broker.database], { encoding: 'utf8' });
   }
 }
 

@@ -1,7 +1,7 @@
 // Finding the jobs that fail, and acting on all of them at once.
 import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, it } from 'node:test';
-import { Broker } from '../sdk/broker.mjs';
+import { Broker } from '../support/broker.mjs';
 import { launch, rejectGarbage, Tab } from './browser.mjs';
 import { node, python } from './failures.mjs';
 import { Api, HOUR_MS, MARKUP, range } from './support.mjs';

@@ -1,7 +1,7 @@
 // What the administrative calls of the SDKs send and read.
 import { after, before, test } from 'node:test';
 import assert from 'node:assert/strict';
-import { Broker } from './broker.mjs';
+import { Broker } from '../support/broker.mjs';
 import { Queen } from './client.mjs';
 
 const limit = { timeout: 60_000 };

@@ -1,7 +1,7 @@
 // The consume loop: order, nacks, dead letters, renewal, conflation, many consumers.
 import { after, before, test } from 'node:test';
 import assert from 'node:assert/strict';
-import { Broker } from './broker.mjs';
+import { Broker } from '../support/broker.mjs';
 import { Queen } from './client.mjs';
 
 const limit = { timeout: 90_000 };

@@ -1,7 +1,7 @@
 // Several servers: a client goes on at another one when one dies, and nothing is lost.
 import { after, before, test } from 'node:test';
 import assert from 'node:assert/strict';
-import { Broker } from './broker.mjs';
+import { Broker } from '../support/broker.mjs';
 import { Queen } from './client.mjs';
 
 const limit = { timeout: 90_000 };

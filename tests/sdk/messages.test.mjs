@@ -2,8 +2,9 @@
 // whose shape a client depends on.
 import { after, before, test } from 'node:test';
 import assert from 'node:assert/strict';
-import { Broker, LossyLink } from './broker.mjs';
+import { Broker } from '../support/broker.mjs';
 import { BrokerError, Queen, uuid7 } from './client.mjs';
+import { LossyLink } from './lossy-link.mjs';
 
 const limit = { timeout: 60_000 };
 let broker, link, queen, lossy;

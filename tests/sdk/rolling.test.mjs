@@ -4,7 +4,8 @@
 import { after, before, test } from 'node:test';
 import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
-import { Broker, freePorts } from './broker.mjs';
+import { Broker } from '../support/broker.mjs';
+import { freePorts } from '../support/ports.mjs';
 import { Queen } from './client.mjs';
 
 const limit = { timeout: 120_000 };

@@ -3,7 +3,8 @@ import { after, before, test } from 'node:test';
 import assert from 'node:assert/strict';
 import { QueueDoesNotExist, SQS } from '@aws-sdk/client-sqs';
 import { Consumer } from 'sqs-consumer';
-import { Broker } from './broker.mjs';
+import { Broker } from '../support/broker.mjs';
+import { eventually } from '../support/eventually.mjs';
 
 process.env.AWS_EC2_METADATA_DISABLED = 'true';
 
@@ -80,7 +81,10 @@ test('consumers retry a failing message until it is redriven, and finish the oth
     const { Messages } = await sqs.receiveMessage({ QueueUrl: target, WaitTimeSeconds: 20 });
     assert.equal(Messages[0].Body, 'poison');
     const AttributeNames = ['ApproximateNumberOfMessages', 'ApproximateNumberOfMessagesNotVisible'];
-    while (Object.values((await sqs.getQueueAttributes({ QueueUrl, AttributeNames })).Attributes).some(Number));
+    await eventually(async () => {
+      const { Attributes } = await sqs.getQueueAttributes({ QueueUrl, AttributeNames });
+      return !Object.values(Attributes).some(Number);
+    });
   } finally {
     for (const consumer of consumers) consumer.stop({ abort: true });
   }

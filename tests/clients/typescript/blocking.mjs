@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict';
 import { existsSync, rmSync } from 'node:fs';
 import { it } from 'node:test';
-import { broker, createApp, createFolder, createProxy, eventually, freePort, startWorker } from './support.mjs';
+import { eventually } from '../../support/eventually.mjs';
+import { freePorts } from '../../support/ports.mjs';
+import { broker, createApp, createFolder, createProxy, startWorker } from './support.mjs';
 
 /** `start(folder, queue, url)` starts a worker of application.mjs. */
 export async function checkBlocking(t, start, folder = createFolder(t)) {
@@ -153,7 +155,7 @@ export default function () {
   it('reports its health while a handler blocks', async (t) => {
     const queue = await broker.queue();
     const folder = createFolder(t);
-    const port = await freePort();
+    const [port] = await freePorts(1);
     await broker.enqueue(queue, 'block', [{ gate: 'open' }]);
     const flags = `--health-file alive --health-port ${port} --health-host 127.0.0.1`;
     const worker = startWorker(folder, { queues: [queue] }, flags);

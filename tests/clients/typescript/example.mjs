@@ -4,7 +4,8 @@ import { randomUUID } from 'node:crypto';
 import { cpSync, readFileSync } from 'node:fs';
 import { it } from 'node:test';
 import pg from 'pg';
-import { Broker, CLI, createFolder, eventually, NEEDS_NODE_20, WORK } from './support.mjs';
+import { eventually } from '../../support/eventually.mjs';
+import { CLI, createFolder, JobBroker, NEEDS_NODE_20, WORK } from './support.mjs';
 
 const EXAMPLE = `${WORK}/fastify`;
 
@@ -16,8 +17,8 @@ const ENDLESS = 1e12;
 /** Installs the shop, with a broker of its own. */
 async function startShop(t) {
   const folder = createFolder(t, EXAMPLE);
-  const broker = await Broker.start();
-  t.after(() => broker.close());
+  const broker = await JobBroker.start();
+  t.after(() => broker.stop());
   cpSync(`${EXAMPLE}/dist`, folder.path, { recursive: true });
   const env = { QUEEN_URL: broker.url, DATABASE_URL: broker.database, PORT: '0', QUEEN_SCHEDULE_RETENTION: '2' };
   assert.equal(await folder.run(['node', 'migrate.js'], env).exit(), 0);
@@ -56,10 +57,8 @@ async function startShop(t) {
     async statusIs(report, status, error = null) {
       let row;
       const read = async () => (row = await (await shop.request(report)).json());
-      await eventually(
-        async () => (await read()).status === status,
-        () => `${status}: ${JSON.stringify(row)}`,
-      );
+      const describe = () => `${status}: ${JSON.stringify(row)}`;
+      await eventually(async () => (await read()).status === status, { describe });
       assert.equal(row.error, error);
     },
     async runEndless(customer) {
@@ -99,8 +98,7 @@ export default function () {
     await worker.until(async () => (await welcomed()) === 1);
     assert.deepEqual(await (await request(`${await shop.order(10)}/primes`)).json(), [2, 3, 5, 7]);
 
-    await broker.process.stop(); // and with it the embedded database
-    await broker.launch();
+    await broker.restart(); // and with it the embedded database
     assert.equal((await request('/users', { email: ALAN })).status, 201);
     await worker.until(async () => (await welcomed()) === 2);
     assert.deepEqual(await broker.timerKeys('mail'), ['schedule:daily-digest']);
@@ -150,7 +148,7 @@ export default function () {
     await configure({ maxDeliveries: 1 });
     const crashed = await shop.runEndless(ADA);
     worker.child.kill('SIGKILL');
-    await broker.process.stop('SIGKILL');
+    await broker.kill();
     await broker.launch();
     shop.deploy([/timeoutMs: \w+/, 'timeoutMs: 1000'], ['retries: 1', 'retries: 0']);
     worker = shop.startWorker();

@@ -5,7 +5,8 @@ import { it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { capture } from 'queen-broker/testing';
 import { z } from 'zod';
-import { APPLICATION, broker, CLI, createApp, createFolder, eventually, LIBRARY } from './support.mjs';
+import { eventually } from '../../support/eventually.mjs';
+import { APPLICATION, broker, CLI, createApp, createFolder, LIBRARY } from './support.mjs';
 
 const UNSHARE = ['unshare', '--pid', '--fork', '--kill-child'];
 const NEEDS_NAMESPACE = {

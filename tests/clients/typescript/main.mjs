@@ -9,6 +9,6 @@ const names = process.argv.length > 2 ? process.argv.slice(2) : modules.filter((
 const suites = await Promise.all(names.map((name) => import(`./${name}.mjs`)));
 
 describe('queen-broker for Node.js', () => {
-  after(() => broker.close());
+  after(() => broker.stop());
   names.forEach((name, index) => describe(name, PARALLEL, suites[index].default));
 });

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { it } from 'node:test';
-import { APPLICATION, broker, CLI, createApp, createFolder, eventually, startWorker } from './support.mjs';
+import { eventually } from '../../support/eventually.mjs';
+import { APPLICATION, broker, CLI, createApp, createFolder, startWorker } from './support.mjs';
 
 function hasEnded(pid) {
   try {

@@ -16,7 +16,7 @@ const load = createRequire(`${STACK}/`);
 const BUN = `${STACK}/node_modules/@oven/bun-linux-${process.arch === 'arm64' ? 'aarch64' : 'x64'}/bin/bun`;
 
 const config = {
-  host: new URLSearchParams(broker.database.split('?')[1]).get('host'),
+  host: `${broker.data}/run`,
   user: 'queen',
   database: 'queen',
 };

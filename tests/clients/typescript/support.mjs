@@ -1,39 +1,23 @@
 // A broker, a proxy and programs that use the library. Everything listens on loopback, and is stopped by process id.
-import { execFile, spawn } from 'node:child_process';
-import { createHmac, randomUUID } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import http from 'node:http';
 import { tmpdir } from 'node:os';
-import { createInterface } from 'node:readline';
 import { buffer } from 'node:stream/consumers';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { App } from 'queen-broker';
+import { Broker } from '../../support/broker.mjs';
+import { eventually } from '../../support/eventually.mjs';
+import { Process } from '../../support/process.mjs';
 
 export const LIBRARY = fileURLToPath(new URL('../..', import.meta.url));
 export const WORK = process.env.QUEEN_CLIENTS_WORK;
 export const ROOT = process.env.QUEEN_CLIENTS_ROOT;
-export const SECRET = 's'.repeat(32);
 /** The options of a suite whose tests mostly wait. */
 export const PARALLEL = { concurrency: 4 };
 
 export const NEEDS_NODE_20 = { skip: parseInt(process.versions.node) < 20 && 'it needs Node.js 20' };
-
-/** Repeats `probe` until it returns something. The deadline can only fail a test. */
-export async function eventually(probe, describe = () => probe) {
-  for (const deadline = Date.now() + 60_000; Date.now() < deadline; await sleep(30)) {
-    const result = await probe();
-    if (result) return result;
-  }
-  throw new Error(`the condition never held: ${describe()}`);
-}
-
-export function token(claims) {
-  const signed = [{ alg: 'HS256' }, claims].map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'));
-  return `${signed.join('.')}.${createHmac('sha256', SECRET).update(signed.join('.')).digest('base64url')}`;
-}
 
 export async function listen(t, server) {
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -44,83 +28,8 @@ export async function listen(t, server) {
   return server.address().port;
 }
 
-export async function freePort() {
-  const server = http.createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address();
-  await new Promise((resolve) => server.close(resolve));
-  return port;
-}
-
-/** A process. Its lines of JSON are `events`, and `output` has all that it prints. */
-export class Process {
-  events = [];
-  output = '';
-
-  constructor([command, ...args], options = {}) {
-    this.child = spawn(command, args, { ...options, env: { ...process.env, ...options.env } });
-    this.closed = once(this.child, 'close').then(([status, signal]) => (this.status = status ?? signal));
-    for (const input of [this.child.stdout, this.child.stderr]) {
-      createInterface({ input }).on('line', (line) => {
-        this.output += `${line}\n`;
-        if (line.startsWith('{"event"')) this.events.push(JSON.parse(line));
-      });
-    }
-  }
-
-  until(condition) {
-    return eventually(condition, () => `${condition}\n${this.output.slice(-3000)}`);
-  }
-
-  find(name) {
-    return this.events.filter(({ event }) => event === name);
-  }
-
-  /** Returns the events of this name when there are at least `count`. */
-  wait(name, count = 1) {
-    return this.until(() => this.find(name).length >= count && this.find(name));
-  }
-
-  printed(pattern) {
-    return this.until(() => pattern.exec(this.output));
-  }
-
-  async exit() {
-    await this.until(() => this.status !== undefined);
-    return this.status;
-  }
-
-  stop(signal = 'SIGTERM') {
-    this.child.kill(signal);
-    return this.exit();
-  }
-}
-
-/** A queend with an embedded database, or with that of `beside`. */
-export class Broker {
-  static async start(config = '', beside = undefined) {
-    const broker = new Broker();
-    broker.folder = mkdtempSync(`${tmpdir()}/queen-node-`);
-    chmodSync(broker.folder, 0o755); // the database of root's broker runs as another user
-    broker.database = beside?.database ?? `postgresql://queen@/queen?host=${broker.folder}/data/run`;
-    writeFileSync(`${broker.folder}/queen.yaml`, `${config}\n${beside ? `database: {url: "${broker.database}"}` : ''}`);
-    if (!beside) await promisify(execFile)(`${ROOT}/tests/support/data-folder`, [`${broker.folder}/data`]);
-    await broker.launch();
-    return broker;
-  }
-
-  async launch() {
-    const { folder, url } = this;
-    const options = ['--config', `${folder}/queen.yaml`, '--data', `${folder}/data`];
-    this.process = new Process([process.env.QUEEND, ...options, '--port', url ? new URL(url).port : '0']);
-    [, this.url] = await this.process.printed(/ready on (https?:\/\/127\.0\.0\.1:\d+)\s/);
-  }
-
-  async close() {
-    await this.process.stop();
-    rmSync(this.folder, { recursive: true });
-  }
-
+/** A broker with the requests that set up and inspect the library's queues. */
+export class JobBroker extends Broker {
   async call(path, body, { method = body ? 'POST' : 'GET', headers } = {}) {
     const response = await fetch(`${this.url}/api/v1/${path}`, { method, headers, body: body && JSON.stringify(body) });
     const text = await response.text();
@@ -168,15 +77,15 @@ export class Broker {
   }
 }
 
-/** The broker that the tests share. main.mjs closes it. */
-export const broker = await Broker.start();
+/** The broker that the tests share. main.mjs stops it. */
+export const broker = await JobBroker.start();
 
-let secondClosed = Promise.resolve();
+let secondStopped = Promise.resolve();
 
 /** Tests take turns, because an embedded database has connections for only two brokers. */
 export function secondBroker(t, config) {
-  const started = secondClosed.then(() => Broker.start(config, broker));
-  secondClosed = new Promise((resolve) => t.after(() => started.then((second) => second.close()).finally(resolve)));
+  const started = secondStopped.then(() => JobBroker.start({ config, beside: broker }));
+  secondStopped = new Promise((resolve) => t.after(() => started.then((second) => second.stop()).finally(resolve)));
   return started;
 }
 
@@ -187,7 +96,7 @@ export function createApp(t, options = {}, url = broker.url) {
   const app = new App(url, { logger: { info: level('info'), warn: level('warn'), error: level('error') }, ...options });
   return Object.assign(app, {
     logged,
-    logs: (pattern) => eventually(() => logged.find((line) => pattern.test(line)), logged.toString.bind(logged)),
+    logs: (pattern) => eventually(() => logged.find((line) => pattern.test(line)), { describe: () => logged }),
     serve(workOptions) {
       const worker = app.start({ graceMs: 0, ...workOptions });
       t.after(() => worker.stop());

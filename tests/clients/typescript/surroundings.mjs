@@ -10,8 +10,10 @@ import { it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
 import { App } from 'queen-broker';
-import { broker, createApp, createFolder, createProxy, eventually, freePort } from './support.mjs';
-import { secondBroker, SECRET, startWorker, token } from './support.mjs';
+import { eventually } from '../../support/eventually.mjs';
+import { freePorts } from '../../support/ports.mjs';
+import { SECRET, token } from '../../support/tokens.mjs';
+import { broker, createApp, createFolder, createProxy, secondBroker, startWorker } from './support.mjs';
 
 const AUTH = `auth: {enabled: true, algorithm: HS256, secret: ${SECRET}}`;
 
@@ -216,7 +218,8 @@ export default function () {
     const secured = await secondBroker(t, AUTH);
     const connection = await openDatabase(t);
     const bound = token({ role: 'read-write', queen_tenant: randomUUID() });
-    for (const url of [secured.url, `http://127.0.0.1:${await freePort()}`]) {
+    const [closedPort] = await freePorts(1);
+    for (const url of [secured.url, `http://127.0.0.1:${closedPort}`]) {
       const queue = randomUUID();
       await createApp(t, { token: bound }, url).task('step', { queue }).enqueue({}, { connection });
       assert.equal((await secured.take(queue, { authorization: `Bearer ${bound}` })).length, 1);

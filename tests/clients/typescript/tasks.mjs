@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { it } from 'node:test';
 import { z } from 'zod';
-import { broker, createApp, createProxy, eventually } from './support.mjs';
+import { eventually } from '../../support/eventually.mjs';
+import { broker, createApp, createProxy } from './support.mjs';
 
 const fail = () => Promise.reject(new Error('no luck'));
 
