@@ -2,10 +2,13 @@ import assert from 'node:assert/strict';
 import { execSync } from 'node:child_process';
 import { chromium } from 'playwright-core';
 
+/** The headless shell has the same engine, and spends no CPU on the browser's own interface and services. */
+const FIND_CHROMIUM = 'command -v chromium-headless-shell || command -v chromium';
+
 /** Starts Chromium. Names under .test resolve to loopback, and no other name resolves. */
 export function launch() {
   return chromium.launch({
-    executablePath: process.env.CHROMIUM ?? execSync('command -v chromium', { encoding: 'utf8' }).trim(),
+    executablePath: process.env.CHROMIUM ?? execSync(FIND_CHROMIUM, { encoding: 'utf8' }).trim(),
     args: [
       '--disable-gpu',
       '--disable-quic',
