@@ -6,10 +6,7 @@ import typescript from 'typescript-eslint';
 
 export default defineConfig(
   js.configs.recommended,
-  { rules: { eqeqeq: ['error', 'smart'], 'max-lines': ['error', 600] } },
-  { files: ['**/*.mjs'], languageOptions: { globals: globals.node } },
-  // The tests also contain functions that run in the page.
-  { files: ['tests/**'], languageOptions: { globals: globals.browser } },
+  { languageOptions: { globals: globals.node }, rules: { eqeqeq: ['error', 'smart'], 'max-lines': ['error', 600] } },
   {
     files: ['src/**/*.{ts,tsx}'],
     extends: [typescript.configs.recommendedTypeChecked, hooks.configs['recommended-latest']],
