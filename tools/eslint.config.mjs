@@ -1,4 +1,5 @@
 // The rules of tools/lint, for every file. The console and the TypeScript library add those that need type information.
+// Their configurations must repeat each rule of this one, because `tools/lint --skip-typed` leaves their sources to them.
 import js from '@eslint/js';
 import { defineConfig } from 'eslint/config';
 import globals from 'globals';

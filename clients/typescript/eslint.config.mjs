@@ -4,14 +4,13 @@ import globals from 'globals';
 import typescript from 'typescript-eslint';
 
 export default defineConfig(
-  { ignores: ['dist'] },
+  // The tests copy their own files to `support` and `tests`, and tools/lint checks the originals.
+  { ignores: ['dist', 'support', 'tests'] },
   js.configs.recommended,
-  { rules: { eqeqeq: ['error', 'smart'], 'max-lines': ['error', 600] } },
-  { files: ['**/*.mjs'], languageOptions: { globals: globals.node } },
-  { files: ['tests/**/*.ts'], extends: [typescript.configs.recommended] },
+  { languageOptions: { globals: globals.node }, rules: { eqeqeq: ['error', 'smart'], 'max-lines': ['error', 600] } },
   {
     files: ['src/**/*.ts'],
     extends: [typescript.configs.recommendedTypeChecked],
-    languageOptions: { parserOptions: { projectService: true } },
+    languageOptions: { parserOptions: { project: true } },
   },
 );
