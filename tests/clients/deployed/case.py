@@ -53,7 +53,6 @@ class Deployment(Scenario):
             "PYTHONUNBUFFERED": "1",
             "npm_config_offline": "true", "npm_config_update_notifier": "false",
             "npm_config_cache": str(self.folder / "cache")}
-        self.environment.pop("NODE_EXTRA_CA_CERTS", None)
 
     def start(self, *command: str, **options: Any) -> Process:
         with (self.folder / "output").open("a") as output:

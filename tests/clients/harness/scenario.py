@@ -8,22 +8,21 @@ import threading
 import unittest
 import uuid
 from collections import defaultdict
+from contextlib import suppress
 from pathlib import Path
 from urllib.parse import quote
 
 from support.waiting import TIMEOUT, eventually
 
 from .broker import Broker, shared_broker
+from .forking import ForkedPython
 from .proxy import Proxy
 
 RUN = Path(__file__).parent.parent / "run"
 WORK = Path(os.environ["QUEEN_CLIENTS_WORK"])
 RELEASES = {"0.1.0": "e983ab5a", "0.2.0": "f71ee0b8", "0.3.0": "cdedea84", "0.4.0": "34e89153"}
 LANGUAGE = os.environ.get("QUEEN_CLIENTS_LANGUAGE")
-DRIVERS = {
-    "python": [sys.executable, Path(__file__).parent.parent / "drivers/driver.py"],
-    "typescript": ["node", WORK / "typescript/tests/driver.mjs"],
-}
+PYTHON_DRIVER = Path(__file__).parent.parent / "drivers/driver.py"
 
 
 @functools.cache
@@ -102,6 +101,18 @@ class Events:
         os.close(reader)
 
 
+def _start_driver(language, released, env, **streams):
+    if language == "typescript":
+        package = released_libraries(released) / "typescript" if released else WORK / "bundled"
+        command = ["node", package / "tests/driver.mjs"]
+    elif released:
+        env = {**env, "PYTHONPATH": str(released_libraries(released) / "python/src")}
+        command = [sys.executable, PYTHON_DRIVER]
+    else:
+        return ForkedPython([PYTHON_DRIVER], env=env, **streams)
+    return subprocess.Popen(command, env=env, text=True, **streams)
+
+
 class Driver:
     """A process that uses a library."""
 
@@ -109,15 +120,10 @@ class Driver:
         self._events = events
         self._sent = 0
         self._called = 0
-        command, env = DRIVERS[language], {**os.environ, **(env or {})}
+        env = {**os.environ, **(env or {}), "SETTINGS": json.dumps(settings)}
         env.pop("NODE_EXTRA_CA_CERTS", None)  # parsing them would double the cost of a start
-        if released and language == "python":
-            env["PYTHONPATH"] = str(released_libraries(released) / "python/src")
-        elif released:
-            command = ["node", released_libraries(released) / "typescript/tests/driver.mjs"]
-        self.process = subprocess.Popen(
-            command, env={**env, "SETTINGS": json.dumps(settings)},
-            stdin=subprocess.PIPE, stdout=events.writer, stderr=stderr, text=True)
+        self.process = _start_driver(
+            language, released, env, stdin=subprocess.PIPE, stdout=events.writer, stderr=stderr)
         self.pid = self.process.pid
 
     def open(self, gate):
@@ -166,7 +172,10 @@ class Driver:
 
     def kill(self):
         self.process.kill()
-        self.process.communicate()
+        self.process.wait()
+        for pipe in filter(None, [self.process.stdin, self.process.stderr]):
+            with suppress(BrokenPipeError):
+                pipe.close()
 
     def _command(self, **command):
         print(json.dumps(command), file=self.process.stdin, flush=True)

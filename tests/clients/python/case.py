@@ -4,8 +4,10 @@ import os
 import subprocess
 import sys
 import tempfile
+from functools import partial
 from pathlib import Path
 
+from harness.forking import ForkedPython
 from harness.scenario import Scenario
 from queen_broker import App
 
@@ -27,17 +29,21 @@ class WorkerCase(Scenario):
         self.other = self.queue + "-other"
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
 
-    def start(self, *arguments, via=None, env=None, **settings):
+    def start(self, *arguments, **settings):
         """Starts a worker, with the `settings` that programs/jobs.py describes."""
-        return self.run_program("-m", "queen_broker", "worker", "jobs", *arguments,
-                                via=via, env=env, **settings)
+        return self._launch(
+            ForkedPython, ["-m", "queen_broker", "worker", "jobs", *arguments], **settings)
 
-    def run_program(self, *arguments, via=None, env=None, **settings):
+    def run_program(self, *arguments, **settings):
+        """Starts a new interpreter."""
+        popen = partial(subprocess.Popen, pass_fds=self.descriptors)
+        return self._launch(popen, [sys.executable, *map(str, arguments)], **settings)
+
+    def _launch(self, launcher, arguments, /, via=None, env=None, **settings):
         settings = {"queue": self.queue, "gates": str(self.folder), **settings}
-        process = subprocess.Popen(
-            [sys.executable, *map(str, arguments)], cwd=PROGRAMS, stdout=self.events.writer,
+        process = launcher(
+            arguments, cwd=PROGRAMS, stdout=self.events.writer,
             stderr=self.enterContext((self.folder / "stderr").open("a")),
-            pass_fds=self.descriptors,
             env={**os.environ, "QUEEN_URL": (via or self.broker).url,
                  "SETTINGS": json.dumps(settings), **(env or {})})
         self.addCleanup(process.wait)
