@@ -28,3 +28,10 @@ function(queen_python_test entry)
   set_tests_properties(${entry} PROPERTIES
     LABELS "${ARG_LABELS}" TIMEOUT ${ARG_TIMEOUT} ENVIRONMENT "PYTHONPATH=${path};${ARG_ENVIRONMENT}")
 endfunction()
+
+# queen_share_mypy_cache(<entry>): the entry runs mypy on code that imports the Python library. Such
+# entries take turns with one cache, so that only the first analyses the library and aiohttp.
+function(queen_share_mypy_cache entry)
+  set_property(TEST ${entry} APPEND PROPERTY ENVIRONMENT "MYPY_CACHE_DIR=${PROJECT_BINARY_DIR}/tests/mypy")
+  set_property(TEST ${entry} APPEND PROPERTY RESOURCE_LOCK mypy_cache)
+endfunction()

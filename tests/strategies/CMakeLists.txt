@@ -15,3 +15,4 @@ set_tests_properties(strategies.replay strategies.shares PROPERTIES LABELS slow 
 
 add_test(NAME strategies.lint COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/lint")
 set_tests_properties(strategies.lint PROPERTIES LABELS sdk TIMEOUT 300)
+queen_share_mypy_cache(strategies.lint)
