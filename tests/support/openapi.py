@@ -61,7 +61,21 @@ def _items(validator: Any, item: Schema, value: Any, _: Schema) -> Iterator[Any]
             yield from validator.descend(value[index], item, path=index)
 
 
-_Validator = jsonschema.validators.extend(jsonschema.Draft202012Validator, {"items": _items})
+def _properties(validator: Any, fields: Schema, value: Any, _: Schema) -> Iterator[Any]:
+    """Most scalars recur in every response, so a field's schema remembers those that passed."""
+    for name in fields.keys() & value.keys() if isinstance(value, dict) else ():
+        passed = fields[name].setdefault("x-passed", set())
+        # In Python, 1 equals True.
+        key = None if isinstance(value[name], (dict, list)) else (type(value[name]), value[name])
+        if key not in passed:
+            errors = list(validator.descend(value[name], fields[name], path=name))
+            if key and not errors:
+                passed.add(key)
+            yield from errors
+
+
+_Validator = jsonschema.validators.extend(
+    jsonschema.Draft202012Validator, {"items": _items, "properties": _properties})
 
 
 @cache
