@@ -220,7 +220,7 @@ class Scenario(unittest.TestCase):
         self.broker.configure(self.queue, **{"ordering": "none", "leaseTime": 600, **options})
 
     def wait_until_finished(self):
-        eventually(lambda: self.broker.depth(self.queue) == (0, 0))
+        eventually(lambda: self.broker.depth(self.queue) == (0, 0), costly=True)
 
     def assert_each_ran_once(self, numbers):
         self.wait_until_finished()

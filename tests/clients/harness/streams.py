@@ -40,7 +40,8 @@ class StreamScenario(Scenario):
         return self.broker.call(f"resources/queues/{escaped}/counts?group={group}")
 
     def wait_for_group(self, group="g", queue=None):
-        eventually(lambda: not any(map(self.counts(group, queue).get, ("waiting", "running"))))
+        eventually(lambda: not any(map(self.counts(group, queue).get, ("waiting", "running"))),
+                   costly=True)
 
     def dead(self):
         return {each["data"]["n"]: each for each in self.broker.dead_letters(self.queue)}
