@@ -268,7 +268,7 @@ int main(int argc, char** argv) {
             }
         }
     } catch (const std::invalid_argument& error) {
-        return usage_error({.message = error.what()});
+        return usage_error({queen::Errc::invalid_argument, error.what()});
     } catch (const std::exception& error) {
         std::cerr << "queen-bench: " << error.what() << "\n";
         return 1;

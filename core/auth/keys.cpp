@@ -143,9 +143,9 @@ bool signature_fits(Algorithm algorithm, EVP_PKEY* key, std::string_view text,
     return fits;
 }
 
-tl::unexpected<Error> unfit(std::string why) {
+tl::unexpected<Error> unfit(std::string_view why) {
     ERR_clear_error();
-    return fail(Errc::invalid_argument, std::move(why));
+    return fail(Errc::invalid_argument, why);
 }
 
 bool big_enough(const EVP_PKEY* key) {

@@ -4,12 +4,24 @@
 #include <tl/expected.hpp>
 
 #include <string>
+#include <string_view>
 #include <utility>
 
 namespace queen {
 
 /// An expected failure as a value: one sentence for a person, a code for the program.
+///
+/// Every move and destruction of a Result has a branch for its Error. These functions are not
+/// inline, so that the compiler does not repeat them in each of those branches.
 struct Error {
+    Error() noexcept;
+    Error(Errc error_code, std::string text, std::string state = {}) noexcept;
+    Error(const Error&);
+    Error(Error&&) noexcept;
+    Error& operator=(const Error&);
+    Error& operator=(Error&&) noexcept;
+    ~Error();
+
     Errc code = Errc::internal;
     std::string message;
     std::string sqlstate; ///< of the store, when it said one
@@ -18,11 +30,8 @@ struct Error {
 template <class T>
 using Result = tl::expected<T, Error>;
 
-inline tl::unexpected<Error> fail(Errc code, std::string message, std::string sqlstate = {}) {
-    return tl::unexpected<Error>(Error{code, std::move(message), std::move(sqlstate)});
-}
-inline tl::unexpected<Error> fail(Error error) {
-    return tl::unexpected<Error>(std::move(error));
-}
+tl::unexpected<Error> fail(Errc code, std::string_view message, std::string_view sqlstate = {});
+tl::unexpected<Error> fail(const Error& error);
+tl::unexpected<Error> fail(Error&& error) noexcept;
 
 } // namespace queen

@@ -1,14 +1,16 @@
 #pragma once
 #include <string_view>
-#include <tuple>
 
 /// Makes a struct the counterpart of the composite type queen.`type`. It lists the fields, which
-/// have the names and the order of the type's attributes.
+/// have the names and the order of the type's attributes. `visit_sql_fields(visit)` passes them all
+/// to `visit`.
 #define QUEEN_SQL_ROW(type, ...)                                                                   \
     static constexpr std::string_view kSqlName = #type, kSqlFields = #__VA_ARGS__;                 \
-    auto sql_fields() const {                                                                      \
-        return std::tie(__VA_ARGS__);                                                              \
+    template <class Visit>                                                                         \
+    auto visit_sql_fields(Visit visit) const {                                                     \
+        return visit(__VA_ARGS__);                                                                 \
     }                                                                                              \
-    auto sql_fields() {                                                                            \
-        return std::tie(__VA_ARGS__);                                                              \
+    template <class Visit>                                                                         \
+    auto visit_sql_fields(Visit visit) {                                                           \
+        return visit(__VA_ARGS__);                                                                 \
     }

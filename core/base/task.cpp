@@ -29,6 +29,26 @@ Detached run_detached(Task<> task) {
 
 } // namespace
 
+namespace detail {
+
+Thrown::~Thrown() = default;
+
+void Thrown::unhandled_exception() noexcept {
+    exception_ = std::current_exception();
+}
+
+void Thrown::set_exception(std::exception_ptr exception) noexcept {
+    exception_ = std::move(exception);
+}
+
+void Thrown::rethrow() const {
+    if (exception_) {
+        std::rethrow_exception(exception_);
+    }
+}
+
+} // namespace detail
+
 void spawn(Task<> task) {
     run_detached(std::move(task));
 }

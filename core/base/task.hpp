@@ -16,6 +16,7 @@
 #include <exception>
 #include <functional>
 #include <memory>
+#include <new>
 #include <optional>
 #include <utility>
 #include <variant>
@@ -23,31 +24,60 @@
 namespace queen {
 namespace detail {
 
-/// The value or exception that a coroutine waits for.
+/// The part of an Outcome that does not depend on its type, and is therefore compiled only once.
+class Thrown {
+public:
+    void unhandled_exception() noexcept;
+    void set_exception(std::exception_ptr exception) noexcept;
+
+protected:
+    Thrown() = default;
+    ~Thrown();
+    void rethrow() const;
+
+private:
+    std::exception_ptr exception_;
+};
+
+/// The value or exception that a coroutine waits for. It has a union, because a std::optional of
+/// every Result is slow to compile.
 template <class T>
-struct Outcome {
-    void return_value(T result) { value.emplace(std::move(result)); }
-    T take() {
-        if (exception) {
-            std::rethrow_exception(exception);
+class Outcome : public Thrown {
+public:
+    Outcome() noexcept {}
+    Outcome(const Outcome&) = delete;
+    Outcome& operator=(const Outcome&) = delete;
+    ~Outcome() {
+        if (has_value_) {
+            value_.~T();
         }
-        return std::move(*value);
     }
 
-    std::optional<T> value;
-    std::exception_ptr exception;
+    /// One of these may be called, once.
+    void return_value(T result) { emplace(std::move(result)); }
+    template <class... Argument>
+    void emplace(Argument&&... arguments) {
+        new (&value_) T(std::forward<Argument>(arguments)...);
+        has_value_ = true;
+    }
+
+    T take() {
+        rethrow();
+        return std::move(value_);
+    }
+
+private:
+    union {
+        T value_;
+    };
+    bool has_value_ = false;
 };
 
 template <>
-struct Outcome<void> {
+class Outcome<void> : public Thrown {
+public:
     void return_void() noexcept {}
-    void take() const {
-        if (exception) {
-            std::rethrow_exception(exception);
-        }
-    }
-
-    std::exception_ptr exception;
+    void take() const { rethrow(); }
 };
 
 } // namespace detail
@@ -66,7 +96,6 @@ public:
         Task get_return_object() noexcept { return Task(Handle::from_promise(*this)); }
         std::suspend_always initial_suspend() noexcept { return {}; }
         ResumeCaller final_suspend() noexcept { return {}; }
-        void unhandled_exception() noexcept { this->exception = std::current_exception(); }
 
         std::coroutine_handle<> caller;
     };
@@ -122,7 +151,7 @@ public:
     void operator()(Value&&... value) const {
         if (!state_->used.exchange(true)) {
             if constexpr (!std::is_void_v<T>) {
-                state_->outcome.value.emplace(std::forward<Value>(value)...);
+                state_->outcome.emplace(std::forward<Value>(value)...);
             }
             state_->task.resume();
         }
@@ -140,7 +169,7 @@ private:
         }
         void raise(std::exception_ptr exception) {
             if (!used.exchange(true)) {
-                outcome.exception = std::move(exception);
+                outcome.set_exception(std::move(exception));
                 task.resume();
             }
         }

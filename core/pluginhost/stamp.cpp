@@ -24,8 +24,8 @@ constexpr std::uint64_t kMostSections = 4096;
 constexpr std::uint64_t kMostSegments = 512;
 constexpr std::uint64_t kMostNameBytes = 1 << 20;
 
-tl::unexpected<Error> reject_file(std::string why) {
-    return fail(Errc::unsupported, std::move(why));
+tl::unexpected<Error> reject_file(std::string_view why) {
+    return fail(Errc::unsupported, why);
 }
 
 /// Reads from an open file and checks every range against the file's size.

@@ -25,6 +25,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 namespace queen::store {
@@ -144,12 +145,10 @@ void append_value(std::string& out, const T& value) {
     if constexpr (Scalar<T>) {
         append_binary(out, value);
     } else if constexpr (SqlRow<T>) {
-        std::apply(
-            [&]<class... Field>(const Field&... field) {
-                append_int32(out, sizeof...(Field));
-                ((append_int32(out, type_number<Field>()), append_member(out, field)), ...);
-            },
-            value.sql_fields());
+        value.visit_sql_fields([&]<class... Field>(const Field&... field) {
+            append_int32(out, sizeof...(Field));
+            ((append_int32(out, type_number<Field>()), append_member(out, field)), ...);
+        });
     } else {
         using Element = std::ranges::range_value_t<T>;
         begin_array(out, type_number<Element>(), std::ranges::size(value));
@@ -157,6 +156,11 @@ void append_value(std::string& out, const T& value) {
             append_member<Element>(out, element);
         }
     }
+}
+
+template <class T>
+auto fields_of(const T& value) {
+    return visit_fields(value, [](const auto&... field) { return std::tie(field...); });
 }
 
 /// Adds one array for each scalar that `select` reaches in the elements.
@@ -199,7 +203,7 @@ void add_argument(Parameters& to, const T& value) {
         detail::add_arrays<std::ranges::range_value_t<T>>(to, value, std::identity());
     } else {
         static_assert(std::is_aggregate_v<T>, "this type has no SQL form");
-        std::apply([&](const auto&... field) { (add_argument(to, field), ...); }, fields_of(value));
+        visit_fields(value, [&](const auto&... field) { (add_argument(to, field), ...); });
     }
 }
 

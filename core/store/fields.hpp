@@ -1,10 +1,11 @@
-// Access to the fields of a plain struct, in the order of their declaration.
+// Access to the fields of a plain struct, in the order of their declaration. A visitor receives
+// them as arguments, because a std::tuple for every struct is slow to compile.
 #pragma once
 #include "base/sql_row.hpp"
 
 #include <cstddef>
 #include <string_view>
-#include <tuple>
+#include <type_traits>
 #include <utility>
 
 namespace queen::store {
@@ -37,61 +38,71 @@ constexpr std::size_t field_count() {
     }
 }
 
+template <class... Field>
+struct FieldTypes {
+    template <class Visit>
+    static auto pass_to(Visit visit) {
+        return visit(std::type_identity<Field>()...);
+    }
+};
+
+struct ListTypes {
+    template <class... Field>
+    FieldTypes<Field...> operator()(const Field&...) const {
+        return {};
+    }
+};
+
 } // namespace detail
 
-#define QUEEN_TIE(count, ...)                                                                      \
-    if constexpr (detail::field_count<T>() == (count)) {                                           \
+#define QUEEN_VISIT(count, ...)                                                                    \
+    if constexpr (kCount == (count)) {                                                             \
         const auto& [__VA_ARGS__] = value;                                                         \
-        return std::tie(__VA_ARGS__);                                                              \
+        return visit(__VA_ARGS__);                                                                 \
     }
 
-/// Returns a tuple of references to the fields. The struct has no base class and up to 24 fields.
-template <class T>
-auto fields_of(const T& value) {
-    QUEEN_TIE(1, a)
-    QUEEN_TIE(2, a, b)
-    QUEEN_TIE(3, a, b, c)
-    QUEEN_TIE(4, a, b, c, d)
-    QUEEN_TIE(5, a, b, c, d, e)
-    QUEEN_TIE(6, a, b, c, d, e, f)
-    QUEEN_TIE(7, a, b, c, d, e, f, g)
-    QUEEN_TIE(8, a, b, c, d, e, f, g, h)
-    QUEEN_TIE(9, a, b, c, d, e, f, g, h, i)
-    QUEEN_TIE(10, a, b, c, d, e, f, g, h, i, j)
-    QUEEN_TIE(11, a, b, c, d, e, f, g, h, i, j, k)
-    QUEEN_TIE(12, a, b, c, d, e, f, g, h, i, j, k, l)
-    QUEEN_TIE(13, a, b, c, d, e, f, g, h, i, j, k, l, m)
-    QUEEN_TIE(14, a, b, c, d, e, f, g, h, i, j, k, l, m, n)
-    QUEEN_TIE(15, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o)
-    QUEEN_TIE(16, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p)
-    QUEEN_TIE(17, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q)
-    QUEEN_TIE(18, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r)
-    QUEEN_TIE(19, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s)
-    QUEEN_TIE(20, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t)
-    QUEEN_TIE(21, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t, u)
-    QUEEN_TIE(22, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t, u, v)
-    QUEEN_TIE(23, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t, u, v, w)
-    QUEEN_TIE(24, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t, u, v, w, x)
+/// Calls `visit(field...)`. The struct has no base class and up to 24 fields.
+template <class T, class Visit>
+auto visit_fields(const T& value, Visit visit) {
+    constexpr std::size_t kCount = detail::field_count<T>();
+    QUEEN_VISIT(1, a)
+    QUEEN_VISIT(2, a, b)
+    QUEEN_VISIT(3, a, b, c)
+    QUEEN_VISIT(4, a, b, c, d)
+    QUEEN_VISIT(5, a, b, c, d, e)
+    QUEEN_VISIT(6, a, b, c, d, e, f)
+    QUEEN_VISIT(7, a, b, c, d, e, f, g)
+    QUEEN_VISIT(8, a, b, c, d, e, f, g, h)
+    QUEEN_VISIT(9, a, b, c, d, e, f, g, h, i)
+    QUEEN_VISIT(10, a, b, c, d, e, f, g, h, i, j)
+    QUEEN_VISIT(11, a, b, c, d, e, f, g, h, i, j, k)
+    QUEEN_VISIT(12, a, b, c, d, e, f, g, h, i, j, k, l)
+    QUEEN_VISIT(13, a, b, c, d, e, f, g, h, i, j, k, l, m)
+    QUEEN_VISIT(14, a, b, c, d, e, f, g, h, i, j, k, l, m, n)
+    QUEEN_VISIT(15, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o)
+    QUEEN_VISIT(16, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p)
+    QUEEN_VISIT(17, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q)
+    QUEEN_VISIT(18, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r)
+    QUEEN_VISIT(19, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s)
+    QUEEN_VISIT(20, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t)
+    QUEEN_VISIT(21, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t, u)
+    QUEEN_VISIT(22, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t, u, v)
+    QUEEN_VISIT(23, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t, u, v, w)
+    QUEEN_VISIT(24, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t, u, v, w, x)
 }
 
-#undef QUEEN_TIE
+#undef QUEEN_VISIT
 
 /// Calls `visit(std::type_identity<Field>()...)` with the types of a struct's fields.
 template <class T, class Visit>
 auto with_field_types(Visit visit) {
-    using Fields = decltype(fields_of(std::declval<T>()));
-    return [&]<class... Field>(std::tuple<const Field&...>*) {
-        return visit(std::type_identity<Field>()...);
-    }(static_cast<Fields*>(nullptr));
+    return decltype(visit_fields(std::declval<T>(), detail::ListTypes()))::pass_to(visit);
 }
 
 /// The same for the fields of a QUEEN_SQL_ROW.
 template <SqlRow T, class Visit>
 void with_row_types(Visit visit) {
-    using Fields = decltype(std::declval<const T&>().sql_fields());
-    [&]<class... Field>(std::tuple<const Field&...>*) {
-        visit(std::type_identity<Field>()...);
-    }(static_cast<Fields*>(nullptr));
+    decltype(std::declval<const T&>().visit_sql_fields(detail::ListTypes()))::pass_to(visit);
 }
 
 } // namespace queen::store

@@ -51,6 +51,24 @@ public:
         column_ = 0;
         return next<Row>();
     }
+    /// Reads the whole result. Unless R is a vector or an optional, there must be a row.
+    template <class R>
+    R read_all() {
+        if constexpr (kIsVector<R>) {
+            R all;
+            all.reserve(static_cast<std::size_t>(rows_.count()));
+            for (int i = 0; i < rows_.count(); ++i) {
+                all.push_back(read<typename R::value_type>(i));
+            }
+            return all;
+        } else if constexpr (kIsOptional<R>) {
+            using Row = typename R::value_type;
+            const bool found = rows_.count() > 0 && (Record<Row> || rows_.value(0, 0));
+            return found ? R(std::in_place, read<Row>(0)) : R();
+        } else {
+            return read<R>(0);
+        }
+    }
     /// @errors internal: a value was NULL where its type does not allow it
     Result<void> status() const;
 
@@ -85,11 +103,9 @@ private:
         } else if constexpr (SqlRow<T>) {
             T row{};
             std::string_view rest = fields(value);
-            std::apply(
-                [&]<class... Field>(Field&... field) {
-                    ((field = this->decode<Field>(next_field(rest))), ...);
-                },
-                row.sql_fields());
+            row.visit_sql_fields([&]<class... Field>(Field&... field) {
+                ((field = this->decode<Field>(next_field(rest))), ...);
+            });
             return row;
         } else if constexpr (std::is_same_v<T, OffsetRanges>) {
             return ranges(value);
@@ -172,27 +188,15 @@ Result<R> read_result(const Result<Rows>& returned) {
         if (auto shape = check_columns(rows, kColumns); !shape) {
             return fail(std::move(shape.error()));
         }
-        RowReader reader(rows);
-        std::optional<R> result;
-        if constexpr (kIsVector<R>) {
-            result.emplace().reserve(static_cast<std::size_t>(rows.count()));
-            for (int i = 0; i < rows.count(); ++i) {
-                result->push_back(reader.read<typename R::value_type>(i));
-            }
-        } else if constexpr (kIsOptional<R>) {
-            result.emplace();
-            if (rows.count() > 0 && (Record<typename R::value_type> || rows.value(0, 0))) {
-                result->emplace(reader.read<typename R::value_type>(0));
-            }
-        } else if (rows.count() == 1) {
-            result.emplace(reader.read<R>(0));
-        } else {
+        if (!kIsVector<R> && !kIsOptional<R> && rows.count() != 1) {
             return fail(Errc::internal, "the query did not return exactly one row");
         }
+        RowReader reader(rows);
+        R result = reader.read_all<R>();
         if (auto status = reader.status(); !status) {
             return fail(std::move(status.error()));
         }
-        return Result<R>(tl::in_place, std::move(*result));
+        return Result<R>(tl::in_place, std::move(result));
     }
 }
 

@@ -10,8 +10,8 @@
 namespace queen::ctl {
 namespace {
 
-tl::unexpected<Error> usage(std::string message) {
-    return fail(Errc::invalid_argument, std::move(message));
+tl::unexpected<Error> usage(std::string_view message) {
+    return fail(Errc::invalid_argument, message);
 }
 
 using FlagsByName = std::map<std::string, Flag, std::less<>>;

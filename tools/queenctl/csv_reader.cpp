@@ -154,7 +154,7 @@ Result<void> CsvReader::read_header() {
 
 Result<std::optional<CsvReader::Row>> CsvReader::read_row() {
     const auto invalid = [this](std::string problem) {
-        return Row{record_line_, fail(Errc::invalid_argument, std::move(problem))};
+        return Row{record_line_, fail(Errc::invalid_argument, problem)};
     };
     const bool first = !std::exchange(has_rows_, true);
     if (fields_.size() < header_.size() || used_size(fields_) > header_.size()) {

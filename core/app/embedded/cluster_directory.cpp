@@ -65,7 +65,7 @@ Result<void> run_initdb(const std::string& bin, const std::string& directory,
     if (anonymous && finished->output.find("libnss_wrapper.so") != std::string::npos) {
         reason += "; install libnss-wrapper, or add user " + uid + " to /etc/passwd";
     }
-    return fail(Errc::unavailable, std::move(reason));
+    return fail(Errc::unavailable, reason);
 }
 
 Result<bool> include_broker_settings(const std::string& cluster, const Account& account) {

@@ -29,7 +29,7 @@ public:
 
     Result<void> read() {
         if (!document()) {
-            return fail(Errc::invalid_argument, std::move(error_));
+            return fail(Errc::invalid_argument, error_);
         }
         return {};
     }

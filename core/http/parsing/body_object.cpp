@@ -115,7 +115,7 @@ void BodyObject::reject(std::string message, Errc code) {
 
 void BodyObject::reject_as(std::string_view reason, std::string message, Errc code) {
     if (ok()) {
-        status_ = fail(code, std::move(message));
+        status_ = fail(code, message);
         reason_ = reason;
     }
 }
