@@ -1,15 +1,21 @@
 # Our plugins are built exactly as a vendor builds one: queen_add_plugin and queen::plugin_api only.
 
-# queen_shipped_plugin(<name> SOURCES ... DEPENDS ...)
-# Builds <name>.so from plugin.cpp and the archive <name>_class. Tests link the archive, because the
-# plugin exports none of its classes.
+# queen_shipped_plugin(<name> [ARCHIVE] SOURCES ... DEPENDS ...)
+# Builds <name>.so from plugin.cpp and the sources. The plugin exports none of its classes, so ARCHIVE
+# puts the sources into <name>_class, which tests link. That makes two units, each of which compiles
+# the SDK's headers, so it does not suit a plugin that consists mostly of the ranked scheduler.
 add_custom_target(shipped_plugins)
 function(queen_shipped_plugin name)
-  cmake_parse_arguments(ARG "" "" "SOURCES;DEPENDS" ${ARGN})
-  add_library(${name}_class STATIC ${ARG_SOURCES})
-  target_link_libraries(${name}_class PUBLIC queen::plugin_api ${ARG_DEPENDS} PRIVATE queen_warnings)
+  cmake_parse_arguments(ARG "ARCHIVE" "" "SOURCES;DEPENDS" ${ARGN})
   queen_add_plugin(${name} plugin.cpp)
-  target_link_libraries(${name} PRIVATE ${name}_class queen_warnings)
+  target_link_libraries(${name} PRIVATE ${ARG_DEPENDS} queen_warnings)
+  if(ARG_ARCHIVE)
+    add_library(${name}_class STATIC ${ARG_SOURCES})
+    target_link_libraries(${name}_class PUBLIC queen::plugin_api ${ARG_DEPENDS} PRIVATE queen_warnings)
+    target_link_libraries(${name} PRIVATE ${name}_class)
+  else()
+    target_sources(${name} PRIVATE ${ARG_SOURCES})
+  endif()
   add_dependencies(shipped_plugins ${name})
   install(TARGETS ${name} LIBRARY DESTINATION lib/queen/plugins)
 endfunction()

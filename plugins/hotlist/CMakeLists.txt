@@ -1,4 +1,4 @@
-queen_shipped_plugin(hotlist
+queen_shipped_plugin(hotlist ARCHIVE
   SOURCES agenda.cpp figures.cpp floor.cpp hotlist.cpp impl.cpp interner.cpp queue_map.cpp report.cpp ring.cpp
     sub_ring.cpp
   DEPENDS queen::shared)

@@ -1,1 +1,1 @@
-queen_shipped_plugin(sqlscan SOURCES sqlscan.cpp DEPENDS queen::shared)
+queen_shipped_plugin(sqlscan ARCHIVE SOURCES sqlscan.cpp DEPENDS queen::shared)

@@ -2,7 +2,10 @@ queen_test(ranked_test
   WHOLE
   LABELS plugin
   SOURCES ranked_test.cpp ranked_broker_test.cpp withholding_test.cpp
-  DEPENDS ranked_class limits_class sticky_class queen::store queen_test_support)
+  DEPENDS queen::store queen_test_support)
+foreach(plugin IN ITEMS ranked limits sticky)
+  target_sources(ranked_test PRIVATE "${PROJECT_SOURCE_DIR}/plugins/${plugin}/${plugin}.cpp")
+endforeach()
 queen_unit(ranked_test withholding withholding_test.cpp)
 target_include_directories(ranked_test PRIVATE "${PROJECT_SOURCE_DIR}/plugins")
 add_dependencies(ranked_test queend ranked limits sticky)
