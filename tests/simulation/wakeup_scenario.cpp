@@ -235,7 +235,12 @@ void WakeupScenario::check() {
     }
     std::erase_if(leases_, [now](const Lease& lease) { return lease.until <= now; });
 
-    const std::string key = cluster_.sql("SELECT public.deliverable('" + queue_.name() + "')");
+    // The oracle is expensive, and only a consumer that waits can be owed a job.
+    const bool awaited = std::ranges::any_of(consumers_, [](const Consumer& consumer) {
+        return static_cast<bool>(consumer.connection);
+    });
+    const std::string key =
+        awaited ? cluster_.sql("SELECT public.deliverable('" + queue_.name() + "')") : "";
     for (Consumer& consumer : consumers_) {
         if (key.empty() || !consumer.connection) {
             consumer.owed_since.reset();

@@ -39,10 +39,13 @@ protected:
     }
     /// The schema as it is made on an empty database.
     static std::string fresh_schema() {
-        const auto name = server().create_database();
-        EXPECT_TRUE(store::Installer(server().conninfo(name)).run());
-        SqlSession session(server().conninfo(name));
-        return schema(session);
+        static const std::string kSchema = [] {
+            const auto name = server().create_database();
+            EXPECT_TRUE(store::Installer(server().conninfo(name)).run());
+            SqlSession session(server().conninfo(name));
+            return schema(session);
+        }();
+        return kSchema;
     }
 
     const std::string database;
