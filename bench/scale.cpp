@@ -1,6 +1,7 @@
 #include "scale.hpp"
 
 #include "harness/api.hpp"
+#include "harness/eventually.hpp"
 #include "harness/sql_session.hpp"
 #include "load/deployment.hpp"
 #include "load/sql_baseline.hpp"
@@ -103,8 +104,9 @@ void timers(Deployment& deployment) {
                convert_to(rpad('"' || md5(i || 'a') || md5(i || 'b') || md5(i || 'c'), 255) || '"', 'UTF8')
         FROM generate_series(0, $1 - 1) i)sql",
               {kTimers, kPartitions});
-    check(poll_until(10s, [&] { return sql.yes("SELECT EXISTS (SELECT FROM queen.queues)"); }),
-          "no timer fired");
+    check(
+        test::eventually([&] { return sql.yes("SELECT EXISTS (SELECT FROM queen.queues)"); }, 10s),
+        "no timer fired");
     const SteadyTime start = now();
     while (sql.integer("SELECT sum(last_offset + 1) FROM queen.log_partitions") < kTimers) {
         check(now() - start < 10min, "the timers did not fire in 10 minutes");

@@ -15,7 +15,7 @@ function(queen_test_program name)
   cmake_parse_arguments(ARG "PATHS" "" "SOURCES;DEPENDS" ${ARGN})
   add_executable(${name} ${ARG_SOURCES})
   target_link_libraries(${name} PRIVATE queen_warnings ${ARG_DEPENDS} queen_test_main GTest::gmock)
-  target_include_directories(${name} PRIVATE "${PROJECT_SOURCE_DIR}/tests")
+  target_include_directories(${name} PRIVATE "${PROJECT_SOURCE_DIR}/tests" "${PROJECT_SOURCE_DIR}/bench")
   if(ARG_PATHS)
     target_compile_definitions(${name} PRIVATE
       QUEEN_SOURCE_DIR="${PROJECT_SOURCE_DIR}" QUEEN_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}"
@@ -25,14 +25,15 @@ function(queen_test_program name)
 endfunction()
 
 # queen_suite(<name> PROGRAM <program> LABELS ... [SOURCES ...] [EACH_SOURCE]
-#             [FIRST_START] [TIMEOUT s] [SLOW <filter>] [ARGUMENTS ...] [ENVIRONMENT ...])
+#             [FIRST_START] [TIMEOUT s] [FILTER <filter>] [SLOW <filter>] [ENVIRONMENT ...])
 # One ctest entry. It adds SOURCES to the program and runs their tests in one process, so that they
 # share a server. Without SOURCES it runs the whole program. EACH_SOURCE makes one entry for each
 # of hotlist and sqlscan, named in QUEEN_TEST_SOURCE. The entry for sqlscan has the label slow.
 # Brokers start on a copy of an installed database, unless the suite tests their FIRST_START.
-# The tests that match the GoogleTest filter SLOW go to an entry <name>.slow, with the label slow.
+# FILTER selects tests as GoogleTest does. Those that match SLOW go to an entry <name>.slow, with the label slow.
 function(queen_suite name)
-  cmake_parse_arguments(ARG "EACH_SOURCE;FIRST_START" "PROGRAM;TIMEOUT;SLOW" "LABELS;SOURCES;ARGUMENTS;ENVIRONMENT" ${ARGN})
+  cmake_parse_arguments(ARG "EACH_SOURCE;FIRST_START" "PROGRAM;TIMEOUT;FILTER;SLOW" "LABELS;SOURCES;ENVIRONMENT" ${ARGN})
+  set(arguments "")
   if(ARG_SOURCES)
     set(files "")
     foreach(source IN LISTS ARG_SOURCES)
@@ -45,7 +46,7 @@ function(queen_suite name)
       list(APPEND files ${source})
     endforeach()
     list(JOIN files "," files)
-    list(APPEND ARG_ARGUMENTS --sources=${files})
+    set(arguments --sources=${files})
   endif()
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 300)
@@ -69,14 +70,18 @@ function(queen_suite name)
         set(labels slow)
       endif()
     endif()
+    set(filter "${ARG_FILTER}")
     if(entry STREQUAL "${name}.slow")
       set(labels slow)
-      list(APPEND environment "GTEST_FILTER=${ARG_SLOW}")
+      set(filter "${ARG_SLOW}")
     elseif(ARG_SLOW AND NOT labels STREQUAL "slow")
-      list(APPEND environment "GTEST_FILTER=-${ARG_SLOW}")
+      string(REGEX REPLACE "^([^-]*)-(.*)-" "\\1-\\2:" filter "${filter}-${ARG_SLOW}") # a filter has one negative part
+    endif()
+    if(filter)
+      list(APPEND environment "GTEST_FILTER=${filter}")
     endif()
     queen_label_program(${ARG_PROGRAM} ${labels})
-    add_test(NAME ${entry} COMMAND ${ARG_PROGRAM} ${ARG_ARGUMENTS})
+    add_test(NAME ${entry} COMMAND ${ARG_PROGRAM} ${arguments})
     # COST starts the suites before the short tests, so that no core is idle at the end.
     set_tests_properties(${entry} PROPERTIES QUEEN_PROGRAM ${ARG_PROGRAM}
       LABELS "${labels}" TIMEOUT ${ARG_TIMEOUT} COST ${ARG_TIMEOUT} ENVIRONMENT "${environment}")

@@ -1,6 +1,6 @@
 #include "chaos/background_traffic.hpp"
 
-#include "pause.hpp"
+#include "harness/eventually.hpp"
 
 namespace queen::bench {
 
@@ -23,20 +23,23 @@ void BackgroundTraffic::run(Traffic& traffic) {
 }
 
 bool BackgroundTraffic::await_progress(Nanoseconds timeout) {
-    return poll_until(timeout, [this, pushed = pushed_.load(), delivered = delivered_.load()] {
-        if (thread_.wait_for(0s) == std::future_status::ready) {
-            thread_.get();
-        }
-        return pushed_ > pushed && delivered_ > delivered;
-    });
+    return test::eventually(
+        [this, pushed = pushed_.load(), delivered = delivered_.load()] {
+            if (thread_.wait_for(0s) == std::future_status::ready) {
+                thread_.get();
+            }
+            return pushed_ > pushed && delivered_ > delivered;
+        },
+        timeout);
 }
 
 bool BackgroundTraffic::await_throttling(Nanoseconds timeout) const {
-    return poll_until(timeout, [this, before = throttled_.load()] { return throttled_ > before; });
+    return test::eventually([this, before = throttled_.load()] { return throttled_ > before; },
+                            timeout);
 }
 
 bool BackgroundTraffic::await_error(Nanoseconds timeout) const {
-    return poll_until(timeout, [this, before = errors_.load()] { return errors_ > before; });
+    return test::eventually([this, before = errors_.load()] { return errors_ > before; }, timeout);
 }
 
 } // namespace queen::bench

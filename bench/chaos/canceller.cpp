@@ -1,5 +1,6 @@
 #include "chaos/canceller.hpp"
 
+#include "harness/eventually.hpp"
 #include "harness/sql_session.hpp"
 #include "pause.hpp"
 
@@ -9,7 +10,7 @@ using namespace std::chrono_literals;
 
 Canceller::Canceller(Testbed& testbed) : testbed_(testbed), requests_(testbed) {
     // Faults may hit every later round, so one cancellation is confirmed before the first of them.
-    const bool ready = poll_until(1min, [this] {
+    const bool ready = test::eventually([this] {
         if (requests_.send("POST", "/api/v1/configure",
                            R"({"options":{"ordering":"none"},"queue":")" + std::string(kQueue) +
                                "\"}")) {

@@ -1,8 +1,8 @@
 #include "chaos/replicated_postgres.hpp"
 
 #include "app/embedded/data_directory.hpp"
+#include "harness/eventually.hpp"
 #include "load/deployment.hpp"
-#include "pause.hpp"
 #include "process_figures.hpp"
 
 #include <fcntl.h>
@@ -100,7 +100,7 @@ void ReplicatedPostgres::crash_backend() {
     const auto recovered = [&] {
         return kill(pid, 0) != 0 && PQping(primary_.server->conninfo().c_str()) == PQPING_OK;
     };
-    if (!poll_until(1min, recovered)) {
+    if (!test::eventually(recovered)) {
         throw std::runtime_error("PostgreSQL did not recover from the crash of a backend");
     }
 }
@@ -122,7 +122,7 @@ void ReplicatedPostgres::free_disk() {
     primary_disk().free_space();
     // A server that failed to write WAL tries to recover, and exits if the disk is still full.
     PGPing state = PQPING_REJECT;
-    if (!poll_until(1min, [&] {
+    if (!test::eventually([&] {
             state = PQping(primary_.server->conninfo().c_str());
             return state != PQPING_REJECT;
         })) {
@@ -142,7 +142,7 @@ void ReplicatedPostgres::fail_over() {
     primary_ = std::move(standby_);
     test::SqlSession sql = connect();
     sql.script("SELECT pg_promote(wait => false)");
-    if (!poll_until(1min, [&] { return !sql.yes("SELECT pg_is_in_recovery()"); })) {
+    if (!test::eventually([&] { return !sql.yes("SELECT pg_is_in_recovery()"); })) {
         throw std::runtime_error("the standby was not promoted");
     }
     clone_standby();

@@ -1,5 +1,6 @@
 #include "chaos/stepper.hpp"
 
+#include "harness/eventually.hpp"
 #include "harness/sql_session.hpp"
 #include "pause.hpp"
 
@@ -33,7 +34,7 @@ json::Value step_named(json::Value steps, std::string_view name) {
 } // namespace
 
 Stepper::Stepper(Testbed& testbed) : testbed_(testbed), requests_(testbed) {
-    const bool ready = poll_until(1min, [this] {
+    const bool ready = test::eventually([this] {
         if (requests_.send("POST", "/api/v1/configure",
                            R"({"options":{"ordering":"none","leaseTime":1,"maxInFlight":4,)"
                            R"("maxRunning":3,"rate":"2000/s","partitionRate":"1000/s"},)" +
@@ -126,18 +127,20 @@ std::int64_t Stepper::finish() {
     auto sql = testbed_.postgres.connect();
     std::int64_t parents = 0;
     std::int64_t children = 0;
-    const bool finished = poll_until(2min, [&] {
-        work();
-        const auto jobs = sql.query(
-            "select count(*) filter (where j.parent_run is null), count(j.parent_run), "
-            "count(*) filter (where j.outcome is distinct from 'completed') from queen.jobs j "
-            "join queen.queues q on q.id = j.queue_id "
-            "where q.name = $1 and queen._shown_job_id(j.job_id) is not null",
-            {kQueue});
-        parents = jobs.integer(0, 0);
-        children = jobs.integer(0, 1);
-        return jobs.integer(0, 2) == 0;
-    });
+    const bool finished = test::eventually(
+        [&] {
+            work();
+            const auto jobs = sql.query(
+                "select count(*) filter (where j.parent_run is null), count(j.parent_run), "
+                "count(*) filter (where j.outcome is distinct from 'completed') from queen.jobs j "
+                "join queen.queues q on q.id = j.queue_id "
+                "where q.name = $1 and queen._shown_job_id(j.job_id) is not null",
+                {kQueue});
+            parents = jobs.integer(0, 0);
+            children = jobs.integer(0, 1);
+            return jobs.integer(0, 2) == 0;
+        },
+        2min);
     if (!finished || children != kChildren * parents) {
         throw std::runtime_error(std::to_string(parents) + " parents have " +
                                  std::to_string(children) + " children" +

@@ -83,6 +83,9 @@ void prepare_data_folder(const BrokerOptions& options) {
     }
     app::Command command{.arguments = {program, options.data_directory},
                          .environment = environment({})};
+    if (options.durable) {
+        command.arguments.insert(command.arguments.begin() + 1, "--durable");
+    }
     command.environment.push_back("QUEEND=" + default_program());
     const auto finished = app::run(command);
     if (!finished || !finished->succeeded()) {

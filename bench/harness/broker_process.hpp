@@ -20,6 +20,7 @@ struct BrokerOptions {
     std::string program{};                  ///< "" is the built queend
     int port = 0;                           ///< 0: any free one
     std::chrono::seconds start_time{60};
+    bool durable = false; ///< keeps fsync in a database that QUEEN_TEST_DATA_FOLDER prepares
 };
 
 /// A broker that ran to its end by itself.

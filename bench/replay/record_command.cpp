@@ -1,8 +1,8 @@
 #include "replay/record_command.hpp"
 
 #include "command_line.hpp"
+#include "harness/eventually.hpp"
 #include "model/names.hpp"
-#include "pause.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/text_table.hpp"
 #include "replay/recorder.hpp"
@@ -40,7 +40,7 @@ void follow(Recorder& recorder, Nanoseconds duration) {
     });
     const SteadyTime end = now() + duration;
     for (bool last = false; !last;) {
-        poll_until(std::min<Nanoseconds>(1s, end - now()), [] { return interrupted != 0; });
+        test::eventually([] { return interrupted != 0; }, std::min<Nanoseconds>(1s, end - now()));
         last = interrupted != 0 || now() >= end;
         if (!recorder.read()) {
             std::cerr << "warning: the recording ends early, at its limit of messages\n";

@@ -1,6 +1,6 @@
 #pragma once
 #include "harness/api.hpp"
-#include "support/eventually.hpp"
+#include "harness/eventually.hpp"
 #include "support/exposition.hpp"
 
 #include <random>

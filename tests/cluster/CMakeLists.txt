@@ -17,6 +17,6 @@ queen_unit(cluster_test deployments tenants_test.cpp timers_race_test.cpp deploy
 queen_suite(cluster_announce_test.meshpg PROGRAM cluster_test LABELS cluster SOURCES announce_test.cpp
   ENVIRONMENT QUEEN_TEST_SOURCE=hotlist QUEEN_TEST_MESH=meshpg)
 queen_suite(cluster_announce_test.slow PROGRAM cluster_test LABELS slow TIMEOUT 600
-  ARGUMENTS --gtest_filter=*K34_APush* ENVIRONMENT QUEEN_TEST_PUSHES=500)
+  FILTER *K34_APush* ENVIRONMENT QUEEN_TEST_PUSHES=500)
 queen_suite(cluster_timers_drain_test.slow PROGRAM cluster_test LABELS slow TIMEOUT 600
   SOURCES timers_drain_test.cpp ENVIRONMENT QUEEN_TEST_TIMERS=100000)

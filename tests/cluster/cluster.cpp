@@ -1,6 +1,6 @@
 #include "cluster/cluster.hpp"
 
-#include "support/eventually.hpp"
+#include "harness/eventually.hpp"
 
 #include <gtest/gtest.h>
 

@@ -3,6 +3,7 @@
 #include "app/embedded/child_process.hpp"
 #include "harness/api.hpp"
 #include "harness/broker_process.hpp"
+#include "harness/eventually.hpp"
 #include "harness/temp_directory.hpp"
 #include "support/exposition.hpp"
 #include "support/postgres.hpp"
@@ -112,13 +113,13 @@ protected:
         return Api(machine.broker->port());
     }
     static void await(const Machine& machine, const std::string& series, double value) {
-        const auto end = std::chrono::steady_clock::now() + std::chrono::minutes(1);
         double is = -1;
-        while (is != value && std::chrono::steady_clock::now() < end) {
+        eventually([&] {
             const auto page = parse_exposition(client(machine).get("/metrics/prometheus").body);
             const auto found = page.by_series.find(series);
             is = found == page.by_series.end() ? -1 : found->second;
-        }
+            return is == value;
+        });
         EXPECT_EQ(is, value) << machine.name << ": " << series;
     }
 

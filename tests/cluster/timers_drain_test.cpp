@@ -1,6 +1,7 @@
 // Many timers that are due at once, with two brokers that fire them. QUEEN_TEST_TIMERS says how
 // many; ctest's slow run takes 100,000.
 #include "cluster/timers_bed.hpp"
+#include "harness/eventually.hpp"
 #include "harness/sql_session.hpp"
 
 #include <algorithm>
@@ -22,9 +23,8 @@ TEST(TimersDrain, AllThatAreDueAtOnceAreStoredOnceEach) {
               "SELECT 'q', n::text, 'p' || n % 50, queen._clock(), n::text, gen_random_uuid(), '1' "
               "FROM generate_series(1, $1::integer) n",
               {count});
-    // However slow the machine is: the test's time-out is the only limit.
-    while (!sql.yes(std::string("SELECT ") + kNoTimer)) {
-    }
+    ASSERT_TRUE(eventually([&] { return sql.yes(std::string("SELECT ") + kNoTimer); },
+                           std::chrono::minutes(10)));
     std::vector<std::int64_t> got;
     for (const auto& id : drained(cluster, "q", {0, 1})) {
         got.push_back(std::stoll(id));

@@ -3,6 +3,7 @@
 #include "harness/api.hpp"
 #include "harness/broker_process.hpp"
 #include "harness/candidate_source.hpp"
+#include "harness/eventually.hpp"
 #include "harness/sql_session.hpp"
 #include "harness/temp_directory.hpp"
 
@@ -97,7 +98,8 @@ protected:
     }
     void start_owner() {
         owner_.emplace(BrokerOptions{.config = "database: {sessions: 8}\n" + serving(GetParam()),
-                                     .data_directory = directory_.path() + "/data"});
+                                     .data_directory = directory_.path() + "/data",
+                                     .durable = true});
         ports_[0] = owner_->port();
     }
     void start_guest() {
@@ -110,17 +112,21 @@ protected:
     /// the other, until it says stop.
     template <class Use>
     void with_brokers(std::size_t first, Use use) {
-        for (std::size_t turn = first;; ++turn) {
+        std::size_t turn = first;
+        bool going = true;
+        const auto take_a_turn = [&] {
             try {
-                Api api(ports_[turn % 2]);
-                for (int i = 0; i < 20; ++i) {
-                    if (!use(api)) {
-                        return;
-                    }
+                Api api(ports_[turn++ % 2]);
+                for (int i = 0; going && i < 20; ++i) {
+                    going = use(api);
                 }
+                return true;
             } catch (const std::runtime_error&) { // broken, refused, or an answer of 500
-                std::this_thread::yield();
+                return false;
             }
+        };
+        while (going) {
+            eventually(take_a_turn);
         }
     }
     void produce(std::size_t number) {

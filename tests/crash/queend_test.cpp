@@ -1,6 +1,7 @@
 // What happens when broker or database die, and what a start that cannot work says.
 #include "harness/api.hpp"
 #include "harness/broker_process.hpp"
+#include "harness/eventually.hpp"
 #include "harness/sql_session.hpp"
 #include "harness/temp_directory.hpp"
 
@@ -30,18 +31,10 @@ protected:
     }
     /// Pushes until one is stored: while the database recovers, items answer `error`.
     static void push_when_up(Api& api, const std::string& queue, const std::string& id) {
-        until([&] {
+        EXPECT_TRUE(eventually([&] {
             const auto status = column(api.push_ids(queue, "p", {id}), "status").at(0);
             return status == "queued" || status == "duplicate";
-        });
-    }
-    /// Repeats what needs the database until it holds, for at most a minute.
-    template <class Holds>
-    static void until(Holds holds) {
-        const auto end = std::chrono::steady_clock::now() + 60s;
-        while (!holds()) {
-            ASSERT_LT(std::chrono::steady_clock::now(), end) << "not within a minute";
-        }
+        }));
     }
     /// A server whose broker was killed may stay a zombie until init reaps it: that is dead, too.
     static bool lives(pid_t pid) {
@@ -89,7 +82,7 @@ TEST_F(QueendTest, AKilledDatabaseComesBackAndParkedPopsAreServed) {
     ASSERT_EQ(kill(postmaster_of(directory_.path() + "/data"), SIGKILL), 0);
     push_when_up(api, "q", "after");
     EXPECT_THAT(Api::read_pop(parked.read()).ids(), ElementsAre("after"));
-    until([&] { return api.http.get("/health").status == 200; });
+    EXPECT_TRUE(eventually([&] { return api.http.get("/health").status == 200; }));
 }
 
 // K03: what is answered while PostgreSQL is away is the truth: either the push failed, or it is

@@ -24,7 +24,9 @@ using testing::Gt;
 class RestartTest : public testing::TestWithParam<const char*> {
 protected:
     BrokerOptions options() const {
-        return {.config = serving(GetParam()), .data_directory = directory_.path() + "/data"};
+        return {.config = serving(GetParam()),
+                .data_directory = directory_.path() + "/data",
+                .durable = true};
     }
     /// Deliveries of one waiting pop, by transaction id.
     static std::map<std::string, std::int64_t> pop(Api& api, const std::string& timeout_ms) {

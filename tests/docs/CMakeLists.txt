@@ -8,10 +8,6 @@ if(NOT QUEEN_SANITIZE)
     add_test(NAME docs.${library}_reference COMMAND "${PROJECT_SOURCE_DIR}/tools/update-reference" --check ${library})
     set_tests_properties(docs.${library}_reference PROPERTIES LABELS unit TIMEOUT 600)
   endforeach()
-  add_test(NAME docs.generated COMMAND /usr/bin/python3 -B -m unittest -v generated_test
-    WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
-  set_tests_properties(docs.generated PROPERTIES LABELS unit TIMEOUT 300)
-  add_test(NAME docs.site COMMAND /usr/bin/python3 -B -m unittest -v site_test
-    WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
-  set_tests_properties(docs.site PROPERTIES LABELS unit TIMEOUT 300 ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/tools")
+  queen_python_test(docs.generated generated_test LABELS unit)
+  queen_python_test(docs.site site_test LABELS unit PATH tools)
 endif()

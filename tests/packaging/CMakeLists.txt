@@ -1,7 +1,6 @@
 # The examples in packaging/, run by the programs that they configure, on the loopback interface.
-queen_suite(proxy_test PROGRAM cluster_test LABELS cluster SOURCES example_file.cpp proxy_test.cpp)
-queen_suite(proxy_test.longest_wait PROGRAM cluster_test LABELS slow TIMEOUT 600 SOURCES proxy_test.cpp
-  ARGUMENTS --gtest_also_run_disabled_tests --gtest_filter=*DISABLED*)
+queen_suite(proxy_test PROGRAM cluster_test LABELS cluster SOURCES example_file.cpp proxy_test.cpp
+  SLOW *.TheLongestWait* TIMEOUT 600)
 queen_suite(container_test PROGRAM cluster_test FIRST_START LABELS crash SOURCES container_test.cpp)
 queen_suite(patroni_test PROGRAM cluster_test LABELS slow TIMEOUT 1200
   SOURCES patroni_test.cpp "${PROJECT_SOURCE_DIR}/bench/chaos/background_traffic.cpp")

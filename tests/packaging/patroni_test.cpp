@@ -1,6 +1,7 @@
 // Two brokers on three PostgreSQL servers that Patroni runs from the example configuration.
 #include "app/embedded/data_directory.hpp"
 #include "chaos/background_traffic.hpp"
+#include "harness/eventually.hpp"
 #include "harness/free_port.hpp"
 #include "packaging/example_file.hpp"
 #include "pause.hpp"
@@ -118,7 +119,7 @@ protected:
             }
             return found != nullptr && found->has_promotable_standby();
         };
-        if (!bench::poll_until(kTimeout, complete)) {
+        if (!eventually(complete, kTimeout)) {
             throw std::runtime_error("the cluster has no primary with two standbys");
         }
         return *found;
@@ -166,12 +167,14 @@ TEST_F(Patroni, ASwitchoverAndACrashUnderLoadLoseNothing) {
         ASSERT_TRUE(load.await_progress(kTimeout)) << one.output();
 
         second.crash();
-        ASSERT_TRUE(bench::poll_until(kTimeout, [&] {
-            bench::pause(500ms);
-            return std::ranges::any_of(nodes, [](const Node& node) {
-                return node.query("select pg_is_in_recovery()") == "f";
-            });
-        }));
+        ASSERT_TRUE(eventually(
+            [&] {
+                bench::pause(500ms);
+                return std::ranges::any_of(nodes, [](const Node& node) {
+                    return node.query("select pg_is_in_recovery()") == "f";
+                });
+            },
+            kTimeout));
         ASSERT_TRUE(load.await_progress(kTimeout)) << one.output();
         second.start();
         EXPECT_NE(&primary(), &second);

@@ -120,8 +120,7 @@ TEST_P(Proxy, KeepsTheMetricsAndTheTenantHeaderFromClients) {
     EXPECT_THAT(Api(broker->port()).pop("q", "wait=true").ids(), ElementsAre("a"));
 }
 
-// Runs under the label `slow`.
-TEST_P(Proxy, DISABLED_TheLongestWaitEndsWithTheBrokersResponse) {
+TEST_P(Proxy, TheLongestWaitEndsWithTheBrokersResponse) {
     ASSERT_NO_FATAL_FAILURE(start(GetParam()));
     EXPECT_EQ(get(Api::pop_target("q", "wait=true&timeout=60000")).status, 204);
 }

@@ -2,8 +2,8 @@
 #pragma once
 #include "harness/api.hpp"
 #include "harness/broker_process.hpp"
+#include "harness/eventually.hpp"
 #include "harness/sql_session.hpp"
-#include "support/eventually.hpp"
 #include "support/postgres.hpp"
 
 #include <gmock/gmock.h>

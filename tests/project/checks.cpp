@@ -271,7 +271,8 @@ Findings clocks(const Tree& tree) {
     static const std::string may_read(
         R"(^(bench/(harness|sweep)|examples|tests/(http|crash|cluster|sdk|support))/.*)");
     // Each with its reason in the source.
-    const std::set<std::string> may_wait{"bench/pause.cpp", "core/app/embedded/data_directory.cpp"};
+    const std::set<std::string> may_wait{"bench/harness/eventually.hpp", "bench/pause.cpp",
+                                         "core/app/embedded/data_directory.cpp"};
     Findings findings;
     for (const std::string& path : files(tree, "", kSources)) {
         if (path == "core/base/clock.cpp") {

@@ -2,10 +2,10 @@
 #include "base/descriptor.hpp"
 #include "cluster/timers_bed.hpp"
 #include "harness/broker_process.hpp"
+#include "harness/eventually.hpp"
 #include "harness/free_port.hpp"
 #include "harness/sql_session.hpp"
 #include "reload/verified_load.hpp"
-#include "support/eventually.hpp"
 #include "support/exposition.hpp"
 #include "support/postgres.hpp"
 

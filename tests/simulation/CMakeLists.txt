@@ -11,20 +11,20 @@ add_dependencies(simulation_test process_mesh shipped_plugins)
 # An ordinary run has the default sources, and one topology of each other source for the scripted
 # cases. The label slow has every combination.
 queen_suite(wakeups.hotlist PROGRAM simulation_test LABELS cluster TIMEOUT 900
-  ARGUMENTS --gtest_filter=Wakeups.*/hotlist_one_broker:Wakeups.*/hotlist_two_with_mesh)
+  FILTER Wakeups.*/hotlist_one_broker:Wakeups.*/hotlist_two_with_mesh)
 queen_suite(wakeups.fairshare PROGRAM simulation_test LABELS cluster TIMEOUT 900
-  ARGUMENTS --gtest_filter=Wakeups.*/fairshare_two_brokers)
+  FILTER Wakeups.*/fairshare_two_brokers)
 queen_suite(wakeups.scripted PROGRAM simulation_test LABELS cluster TIMEOUT 900
-  ARGUMENTS --gtest_filter=Wakeups.*_two_brokers-*.AWaitingPop*:*/fairshare_*)
+  FILTER Wakeups.*_two_brokers-*.AWaitingPop*:*/fairshare_*)
 queen_suite(fairness.default PROGRAM simulation_test LABELS cluster TIMEOUT 900
-  ARGUMENTS --gtest_filter=*/default_*-FairnessUnderLoads.*_two_brokers)
+  FILTER */default_*-FairnessUnderLoads.*_two_brokers)
 
 foreach(source IN ITEMS hotlist sqlscan fairshare ranked limits sticky)
   queen_suite(wakeups.${source}.slow PROGRAM simulation_test LABELS slow TIMEOUT 7200
-    ARGUMENTS --gtest_filter=Wakeups.*/${source}_* ENVIRONMENT QUEEN_TEST_SEEDS=2)
+    FILTER Wakeups.*/${source}_* ENVIRONMENT QUEEN_TEST_SEEDS=2)
 endforeach()
 foreach(brokers IN ITEMS one_broker two_brokers)
   queen_suite(fairness.${brokers} PROGRAM simulation_test LABELS slow TIMEOUT 1800
-    ARGUMENTS --gtest_filter=*_${brokers}-Wakeups.*)
+    FILTER *_${brokers}-Wakeups.*)
 endforeach()
 queen_quick(wakeups.hotlist)

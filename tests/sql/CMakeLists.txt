@@ -15,10 +15,7 @@ foreach(archive IN LISTS archives)
   file(ARCHIVE_EXTRACT INPUT "${archive}" DESTINATION "${dumps}")
 endforeach()
 
-# One entry: all tests share one cluster, and the races want the machine to themselves.
-set(mutation_checks "*.EveryBrokenVariantIsFalsified:*/Broken*.IsCaught/*")
-set(long_runs "ReseedPlan.F5*:Seeds/JobsModel.*/2:Seeds/JobsModel.*/4:Seeds/JobsModel.*/6:Seeds/JobsModel.*/7")
-queen_test(sql_test WHOLE LABELS sql TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=-${mutation_checks}:${long_runs}:*Plan.*"
+queen_test_program(sql_test
   SOURCES
     ack_letters_test.cpp
     ack_test.cpp
@@ -83,10 +80,12 @@ target_compile_definitions(sql_test PRIVATE
 queen_unit(sql_test second ack_test.cpp conflation_property_test.cpp dlq_test.cpp)
 queen_unit(sql_test third groups_property_test.cpp resources_property_test.cpp)
 
-queen_suite(sql_test.plans PROGRAM sql_test LABELS sql TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=*Plan.*-${long_runs}")
-queen_suite(sql_test.slow PROGRAM sql_test LABELS slow TIMEOUT 1500 ENVIRONMENT "GTEST_FILTER=${long_runs}")
-queen_suite(sql_test.mutations_apply PROGRAM sql_test LABELS sql
-  ENVIRONMENT "GTEST_FILTER=${mutation_checks}" QUEEN_ONLY_APPLY_MUTATIONS=1)
+set(mutation_checks "*.EveryBrokenVariantIsFalsified:*/Broken*.IsCaught/*")
+queen_suite(sql_test PROGRAM sql_test LABELS sql TIMEOUT 1500 FILTER "-${mutation_checks}:*Plan.*"
+  SLOW Seeds/JobsModel.*/2:Seeds/JobsModel.*/4:Seeds/JobsModel.*/6:Seeds/JobsModel.*/7)
+queen_suite(sql_test.plans PROGRAM sql_test LABELS sql TIMEOUT 1500 FILTER *Plan.* SLOW ReseedPlan.F5*)
+queen_suite(sql_test.mutations_apply PROGRAM sql_test LABELS sql FILTER "${mutation_checks}"
+  ENVIRONMENT QUEEN_ONLY_APPLY_MUTATIONS=1)
 
 if(QUEEN_BUILD_MUTATIONS)
   queen_label_program(sql_test mutation)
@@ -95,8 +94,8 @@ if(QUEEN_BUILD_MUTATIONS)
 endif()
 
 queen_test_program(sql_schema_test PATHS SOURCES schema/schema_test.cpp DEPENDS queen_sql_test_support)
-queen_suite(sql_schema_test PROGRAM sql_schema_test LABELS sql ARGUMENTS --gtest_filter=-*.PlpgsqlCheck*)
-queen_suite(sql_plpgsql_check PROGRAM sql_schema_test LABELS sql ARGUMENTS --gtest_filter=*.PlpgsqlCheck*)
+queen_suite(sql_schema_test PROGRAM sql_schema_test LABELS sql FILTER -*.PlpgsqlCheck*)
+queen_suite(sql_plpgsql_check PROGRAM sql_schema_test LABELS sql FILTER *.PlpgsqlCheck*)
 queen_quick(sql_schema_test sql_plpgsql_check)
 
 queen_test(sql_scaling_test WHOLE LABELS slow TIMEOUT 300

@@ -1,4 +1,5 @@
 // Settling batches over HTTP: dead letters, budgets, and the two ways an ack can take.
+#include "harness/eventually.hpp"
 #include "http/broker/broker_fixture.hpp"
 
 #include <map>
@@ -84,11 +85,11 @@ TEST_F(AcksTest, K18_FailuresAddUpOverPartialAcksAndDeaths) {
     EXPECT_THAT(settle({{popped.messages.at(0)}}), ElementsAre("1,0,0,0"));
     EXPECT_THAT(settle({{popped.messages.at(1), "failed"}}), ElementsAre("1,1,0,0"));
     EXPECT_EQ(pop("&leaseSeconds=1").status, 200); // and dies
-    const auto end = std::chrono::steady_clock::now() + std::chrono::minutes(1);
     Popped again; // a pop that does not wait asks the store each time
-    while (again.messages.empty() && std::chrono::steady_clock::now() < end) {
+    ASSERT_TRUE(eventually([&] {
         again = pop();
-    }
+        return !again.messages.empty();
+    }));
     EXPECT_THAT(settle({{again.messages.at(0), "failed"}}), ElementsAre("1,1,0,0"));
     popped = pop();
     EXPECT_EQ(popped.ids(), (std::vector<std::string>{"2", "3"}));

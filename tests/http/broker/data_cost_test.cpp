@@ -1,6 +1,7 @@
 // The work of a read or a push does not depend on how much is stored or how it was pushed.
 #include "harness/api.hpp"
 #include "harness/broker_process.hpp"
+#include "harness/eventually.hpp"
 #include "harness/sql_session.hpp"
 #include "model/frame.hpp"
 #include "model/hash.hpp"
@@ -216,10 +217,11 @@ TEST_F(DataCost, WaitingFetchesShareTheirPollsAndReadOnlyWhenThereIsMore) {
     const std::string kPolls = R"(queen_wakes_total{cause="floor"})";
     const auto shared = statements("fetch_bounds");
     const auto first_poll = metric(kPolls);
-    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(25);
-    while (metric(kPolls) < first_poll + 2 * kFetches || statements("fetch") < reads + kFetches) {
-        ASSERT_LT(std::chrono::steady_clock::now(), deadline);
-    }
+    const auto polled = [&] {
+        return metric(kPolls) >= first_poll + 2 * kFetches &&
+               statements("fetch") >= reads + kFetches;
+    };
+    ASSERT_TRUE(eventually(polled, std::chrono::seconds(25)));
     EXPECT_EQ(statements("fetch"), reads + kFetches);
     const auto sent = statements("fetch_bounds") - shared;
     EXPECT_LT(sent, (metric(kPolls) - first_poll) / 4);

@@ -1,8 +1,8 @@
 // queen.enqueue and maxPending on a real broker.
 #include "harness/api.hpp"
 #include "harness/broker_process.hpp"
+#include "harness/eventually.hpp"
 #include "harness/sql_session.hpp"
-#include "support/eventually.hpp"
 #include "support/exposition.hpp"
 #include "support/postgres.hpp"
 

@@ -4,6 +4,7 @@
 #include "harness/api.hpp"
 #include "harness/broker_process.hpp"
 #include "harness/candidate_source.hpp"
+#include "harness/eventually.hpp"
 #include "harness/temp_directory.hpp"
 #include "support/postgres.hpp"
 
@@ -53,12 +54,9 @@ protected:
         const auto before = parked(at);
         auto client = std::make_unique<HttpClient>(at.process.port());
         client->start("GET", path + "?wait=true&timeout=55000&batch=1000" + more);
-        const auto end = std::chrono::steady_clock::now() + std::chrono::minutes(1);
-        bool seen = false; // it may be woken again meanwhile, by what this broker did before
-        while (!seen && std::chrono::steady_clock::now() < end) {
-            seen = parked(at) == before + 1;
-        }
-        EXPECT_TRUE(seen) << "not parked within a minute";
+        // it may be woken again meanwhile, by what this broker did before
+        EXPECT_TRUE(eventually([&] { return parked(at) == before + 1; }))
+            << "not parked within a minute";
         return client;
     }
     static int parked(Broker& at) {
@@ -184,12 +182,10 @@ TEST_F(GroupsOfTwoBrokers, ASeekOnADelayedQueueIsNotDelayed) {
     EXPECT_EQ(a_->api.configure("q", R"({"delayedProcessing":1})").status, 200);
     auto on_a = park(*a_, "&consumerGroup=g");
     // Whatever was stored is older by now; what waits is told by the time of the database.
-    const auto end = std::chrono::steady_clock::now() + std::chrono::minutes(1);
-    std::string ready;
-    while (ready != "20" && std::chrono::steady_clock::now() < end) {
+    EXPECT_TRUE(eventually([&] {
         const auto depth = a_->api.http.get("/api/v1/resources/queues/q/depth?group=nobody").body;
-        ready = json::Document::parse(depth)->root()["ready"].raw_number();
-    }
+        return json::Document::parse(depth)->root()["ready"].raw_number() == "20";
+    }));
     EXPECT_EQ(a_->api.configure("q", R"({"delayedProcessing":3600})").status, 200);
     EXPECT_EQ(a_->api.configure("q", R"({"delayedProcessing":1})").status, 200);
     EXPECT_EQ(seek(*a_, to("2000-01-01"), "g", "p3").status, 200);

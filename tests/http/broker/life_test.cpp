@@ -1,4 +1,5 @@
 // The life of a message over HTTP, as README tells it, and the failures people had with it.
+#include "harness/eventually.hpp"
 #include "http/broker/broker_fixture.hpp"
 
 #include <set>
@@ -18,11 +19,11 @@ protected:
 
     /// The floor of this broker is a minute; a pop that does not wait asks the store each time.
     Popped pop_when_free(const std::string& query) {
-        const auto end = std::chrono::steady_clock::now() + std::chrono::minutes(1);
         Popped popped;
-        while (popped.messages.empty() && std::chrono::steady_clock::now() < end) {
+        eventually([&] {
             popped = api.pop(queue(), query);
-        }
+            return !popped.messages.empty();
+        });
         return popped;
     }
 };

@@ -2,6 +2,7 @@
 #include "harness/api.hpp"
 #include "harness/broker_process.hpp"
 #include "harness/candidate_source.hpp"
+#include "harness/eventually.hpp"
 #include "harness/sql_session.hpp"
 #include "harness/temp_directory.hpp"
 #include "support/exposition.hpp"
@@ -53,14 +54,8 @@ protected:
     }
     /// Scrapes until `wanted` holds: figures of what other threads do come a moment later.
     Exposition await(const std::function<bool(const Exposition&)>& wanted) {
-        const auto end = std::chrono::steady_clock::now() + std::chrono::minutes(1);
-        auto seen = page();
-        bool holds = wanted(seen);
-        while (!holds && std::chrono::steady_clock::now() < end) {
-            seen = page();
-            holds = wanted(seen);
-        }
-        EXPECT_TRUE(holds) << "not within a minute";
+        Exposition seen;
+        EXPECT_TRUE(eventually([&] { return wanted(seen = page()); })) << "not within a minute";
         return seen;
     }
     static void expect(const Exposition& page,

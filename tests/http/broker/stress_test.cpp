@@ -10,6 +10,7 @@
 #include "harness/api.hpp"
 #include "harness/broker_process.hpp"
 #include "harness/candidate_source.hpp"
+#include "harness/eventually.hpp"
 #include "harness/temp_directory.hpp"
 
 #include <gtest/gtest.h>
@@ -443,9 +444,7 @@ TEST_F(StressTest, AStopUnderLoadLosesNothingThatWasAnswered) {
             });
         });
     }
-    while (answered < 400 && !late()) {
-        std::this_thread::yield();
-    }
+    eventually([&] { return answered >= 400 || late(); }, 10min);
     stopping = true;
     EXPECT_EQ(broker_->stop(), 0) << broker_->output();
     join();

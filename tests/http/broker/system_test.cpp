@@ -2,6 +2,7 @@
 #include "harness/api.hpp"
 #include "harness/broker_process.hpp"
 #include "harness/candidate_source.hpp"
+#include "harness/eventually.hpp"
 #include "harness/sql_session.hpp"
 #include "harness/temp_directory.hpp"
 #include "support/exposition.hpp"
@@ -40,15 +41,9 @@ protected:
         EXPECT_EQ(response.status, 200);
         return parse_exposition(response.body);
     }
-    static void await(const std::function<bool()>& holds) {
-        const auto end = std::chrono::steady_clock::now() + std::chrono::minutes(1);
-        while (!holds()) {
-            ASSERT_LT(std::chrono::steady_clock::now(), end) << "not within a minute";
-        }
-    }
     static void await(const BrokerProcess& broker, const std::string& series,
                       const std::string& value) {
-        await([&] { return page(broker).value(series) == value; });
+        EXPECT_TRUE(eventually([&] { return page(broker).value(series) == value; }));
     }
 
     TempDirectory directory_;
@@ -74,10 +69,10 @@ TEST_F(SystemTest, APauseHoldsAtOnceHereSoonElsewhereAndAfterARestart) {
     EXPECT_EQ(api.push_ids("q", "p", {"u"}).status, 201);
 
     Api other(there->port());
-    await([&] {
+    EXPECT_TRUE(eventually([&] {
         return other.http.get("/api/v1/system/shared-state")
                    .body.find(R"("pop_maintenance_mode":true)") != std::string::npos;
-    });
+    }));
     EXPECT_EQ(other.pop("q").status, 204);
 
     here->stop();
@@ -129,10 +124,10 @@ TEST_F(SystemTest, CountsOfAllBrokersOutliveThem) {
 TEST_F(SystemTest, StatisticsAreMadeAndServed) {
     const auto here = broker();
     Api api(here->port());
-    await([&] {
+    EXPECT_TRUE(eventually([&] {
         return api.http.get("/api/v1/resources/overview?stats=cached")
                    .body.find("\"statsAge\": -1") == std::string::npos;
-    });
+    }));
     api.push_ids("q", "p", {"a", "b", "c"});
     const auto popped = api.pop("q", "consumerGroup=g&batch=1&autoAck=true");
     ASSERT_EQ(popped.messages.size(), 1u);
@@ -168,7 +163,8 @@ TEST_F(SystemTest, K30_DashboardsNeverTakeThePool) {
         dashboards.push_back(std::make_unique<HttpClient>(here->port()));
         dashboards.back()->start("GET", kViews[i % 4]);
     }
-    await([&] { return page(*here).value("queen_connections{state=\"in_flight\"}") == "201"; });
+    EXPECT_TRUE(eventually(
+        [&] { return page(*here).value("queen_connections{state=\"in_flight\"}") == "201"; }));
     for (int i = 0; i < 20; ++i) {
         EXPECT_EQ(api.push_ids("q", "p", {"m" + std::to_string(i)}).status, 201);
         EXPECT_EQ(api.pop("q", "consumerGroup=g&autoAck=true").messages.size(), 1u);

@@ -1,5 +1,6 @@
 // What a queue's settings and a group's registration do to deliveries, against the real broker. Its
 // backoff is a minute: whoever is answered sooner was woken.
+#include "harness/eventually.hpp"
 #include "http/broker/broker_fixture.hpp"
 #include "support/exposition.hpp"
 
@@ -150,8 +151,8 @@ TEST_F(VisibilityTest, F7_ADelayedQueueThatIsEmptyCostsNoClaims) {
     api.push_ids(queue(), "p", {"1"});
     const std::string pinned = "/api/v1/pop/queue/" + percent_encode(queue()) +
                                "/partition/p?consumerGroup=g&autoAck=true";
-    while (Api::read_pop(api.http.get(pinned)).messages.empty()) { // behind the source's back
-    }
+    // behind the source's back
+    ASSERT_TRUE(eventually([&] { return !Api::read_pop(api.http.get(pinned)).messages.empty(); }));
     const auto wait = [&](int time) {
         EXPECT_EQ(
             api.pop(queue(), "consumerGroup=g&wait=true&timeout=" + std::to_string(time)).status,

@@ -2,6 +2,7 @@
 
 #include "base/text/text.hpp"
 #include "harness/candidate_source.hpp"
+#include "harness/eventually.hpp"
 #include "support/postgres.hpp"
 
 #include <algorithm>
@@ -266,13 +267,10 @@ Answer ConformanceTest::ack(const Delivery& message, std::string_view status,
 
 Answer ConformanceTest::await(const std::string& target,
                               const std::function<bool(const Answer&)>& holds) {
-    const auto end = std::chrono::steady_clock::now() + kPatience;
-    Answer answer = get(target);
-    while (!holds(answer) && std::chrono::steady_clock::now() < end) {
-        answer = get(target);
-    }
-    EXPECT_TRUE(holds(answer)) << testing::PrintToString(answer);
-    return answer;
+    std::optional<Answer> answer;
+    EXPECT_TRUE(eventually([&] { return holds(answer.emplace(get(target))); }, kPatience))
+        << testing::PrintToString(*answer);
+    return std::move(*answer);
 }
 
 } // namespace queen::test

@@ -1,5 +1,6 @@
 #include "http/routes/api.hpp"
 
+#include "harness/eventually.hpp"
 #include "harness/temp_directory.hpp"
 #include "support/exposition.hpp"
 #include "support/outage.hpp"
@@ -129,10 +130,10 @@ double Api::metric(std::string_view series) const {
 }
 
 void Api::await_parked(int pops) const {
-    const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(1);
-    while (static_cast<int>(metric("queen_parked_pops")) != pops) {
-        ASSERT_LT(std::chrono::steady_clock::now(), deadline) << pops << " pops did not park";
-    }
+    ASSERT_TRUE(test::eventually([&] {
+        return static_cast<int>(metric("queen_parked_pops")) == pops;
+    })) << pops
+        << " pops did not park";
 }
 
 void Api::take_database_down() const {

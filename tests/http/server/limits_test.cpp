@@ -1,4 +1,5 @@
 // Slow, idle, many and greedy clients: every limit is stated, and met on a clock the test moves.
+#include "harness/eventually.hpp"
 #include "http/server/front_fixture.hpp"
 #include "http/server/loop.hpp"
 
@@ -45,14 +46,7 @@ char front_thread_state() {
 /// True as soon as the front's thread sleeps. One that is told of the same event again and again
 /// never does.
 bool comes_to_rest() {
-    const auto give_up = SystemClock::instance().now() + 10s;
-    while (front_thread_state() != 'S') {
-        if (SystemClock::instance().now() > give_up) {
-            return false;
-        }
-        std::this_thread::yield();
-    }
-    return true;
+    return test::eventually([] { return front_thread_state() == 'S'; }, 10s);
 }
 
 /// True while the connection neither ended nor got bytes.

@@ -1,4 +1,5 @@
 // What the front says of itself, against what was done to it.
+#include "harness/eventually.hpp"
 #include "http/server/front_fixture.hpp"
 #include "http/server/mailbox.hpp"
 
@@ -15,14 +16,13 @@ class FrontStatisticsTest : public FrontTest {
 protected:
     /// A client may have read its answer before the loop has changed the connection's state.
     http::FrontStatistics await(const std::function<bool(const http::FrontStatistics&)>& wanted) {
-        const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(30);
         auto seen = front_->statistics();
-        bool holds = wanted(seen);
-        while (!holds && std::chrono::steady_clock::now() < end) {
+        const auto holds_after_a_turn = [&] {
             one_turn();
-            seen = front_->statistics();
-            holds = wanted(seen);
-        }
+            return wanted(seen = front_->statistics());
+        };
+        const bool holds =
+            wanted(seen) || test::eventually(holds_after_a_turn, std::chrono::seconds(30));
         EXPECT_TRUE(holds) << "reading=" << seen.reading << " in_flight=" << seen.in_flight
                            << " answering=" << seen.answering << " bodies=" << seen.body_bytes;
         return seen;

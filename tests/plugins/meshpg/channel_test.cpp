@@ -1,4 +1,5 @@
 // Brokers over one real database. Time is moved by hand; turns are made until something is so.
+#include "harness/eventually.hpp"
 #include "harness/sql_session.hpp"
 #include "meshpg/channel.hpp"
 #include "meshpg/meshpg.hpp"
@@ -386,7 +387,7 @@ TEST_F(ChannelTest, ANameServiceThatHangsHoldsNeitherTurnsNorTheStopUp) {
     EXPECT_EQ(lines.size(), 1u);
     EXPECT_NE(lines.at(0).find("any user of this database can read the channel"),
               std::string::npos);
-    ASSERT_TRUE(plugin::eventually([&] { return *hanging.calls == 2; }))
+    ASSERT_TRUE(test::eventually([&] { return *hanging.calls == 2; }))
         << "one attempt waits at a time";
     mesh.stop();
     over.set_value();

@@ -2,6 +2,7 @@
 // fresh one, and its data is still what it was.
 #include "harness/api.hpp"
 #include "harness/broker_process.hpp"
+#include "harness/eventually.hpp"
 #include "harness/temp_directory.hpp"
 #include "sql/upgrade/restored_dump.hpp"
 #include "store/schema/installer.hpp"
@@ -92,12 +93,14 @@ TEST_F(Upgrade, K35FourBrokersBringItUpAtOnceWhileClientsWork) {
     std::size_t pushed = 0, consumed = 0;
     std::thread client([&] {
         std::optional<Api> api;
-        while (!api && !over) {
+        const auto connect = [&] {
             const std::lock_guard lock(mutex);
             if (!ready.empty()) {
                 api.emplace(ready.front()->port());
             }
-        }
+            return api || over;
+        };
+        ASSERT_TRUE(eventually(connect, std::chrono::minutes(10)));
         for (bool last = false; api && !last;) {
             last = over; // at least once with all of them there
             const auto answer = api->push_ids("during", "p", {"d" + std::to_string(pushed)});

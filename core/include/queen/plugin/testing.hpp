@@ -140,14 +140,14 @@ inline constexpr std::chrono::seconds kPatience{20};
 
 /// Polls until the condition is true. @return false on timeout
 inline bool eventually(const std::function<bool()>& holds) {
-    std::atomic<bool> given_up = false;
-    auto asked = std::async(std::launch::async, [&] {
-        while (!given_up && !holds()) {
-            std::this_thread::yield();
+    std::promise<void> give_up;
+    auto asked = std::async(std::launch::async, [&holds, given_up = give_up.get_future()] {
+        constexpr std::chrono::milliseconds kPause{1};
+        while (!holds() && given_up.wait_for(kPause) == std::future_status::timeout) {
         }
     });
     const bool held = asked.wait_for(kPatience) == std::future_status::ready;
-    given_up = true;
+    give_up.set_value();
     return held;
 }
 

@@ -1,5 +1,6 @@
 #include "core/store/pool/fake_session.hpp"
 #include "core/store/pool/submit_int.hpp"
+#include "harness/eventually.hpp"
 #include "support/manual_clock.hpp"
 
 #include <gmock/gmock.h>
@@ -400,9 +401,8 @@ TEST_F(ExecutorTest, AJobWaitsWhileTheDatabaseIsFullAndThePoolGrowsLater) {
     blocker.started.wait();
     database.full = true;
     auto waiting = ask(*executor, Lane::pop, one);
-    while (database.connects < 2 || executor->statistics().in_use > 1) {
-        std::this_thread::yield();
-    }
+    ASSERT_TRUE(queen::test::eventually(
+        [&] { return database.connects >= 2 && executor->statistics().in_use <= 1; }));
     EXPECT_EQ(executor->statistics().lanes[at(Lane::pop)].waiting, 1u);
     EXPECT_FALSE(executor->statistics().outage);
 

@@ -1,5 +1,6 @@
 // The executor on real sessions: what becomes of requests when the database ails.
 #include "core/store/pool/submit_int.hpp"
+#include "harness/eventually.hpp"
 #include "store/pool/conninfo.hpp"
 #include "store/pool/pg_session.hpp"
 #include "support/manual_clock.hpp"
@@ -173,16 +174,14 @@ TEST_F(PgExecutor, F29_PermitsComeBackFromStatementsThatDie) {
     ASSERT_TRUE(holder.script("select pg_advisory_lock(4712)", 10s));
 
     auto killed = submit(*executor, kTakeLock);
-    while (lock_waiters() != "1") {
-    }
+    ASSERT_TRUE(queen::test::eventually([&] { return lock_waiters() == "1"; }));
     server.execute("postgres", "select pg_terminate_backend(pid) from pg_locks where locktype = "
                                "'advisory' and objid = 4712 and not granted");
     EXPECT_EQ(killed.get().error().code, Errc::transient);
     EXPECT_EQ(executor->statistics().broken, 1u);
 
     auto cancelled = submit(*executor, kTakeLock);
-    while (lock_waiters() != "1") {
-    }
+    ASSERT_TRUE(queen::test::eventually([&] { return lock_waiters() == "1"; }));
     server.execute("postgres", "select pg_cancel_backend(pid) from pg_locks where locktype = "
                                "'advisory' and objid = 4712 and not granted");
     EXPECT_EQ(cancelled.get().error().code, Errc::timeout);
@@ -208,8 +207,7 @@ TEST_F(PgExecutor, StopCutsOffWhatRunsInTheServer) {
     ASSERT_TRUE(holder.connect());
     ASSERT_TRUE(holder.script("select pg_advisory_lock(4712)", 10s));
     auto stuck = submit(*executor, kTakeLock);
-    while (lock_waiters() != "1") {
-    }
+    ASSERT_TRUE(queen::test::eventually([&] { return lock_waiters() == "1"; }));
     executor->stop(0ms);
     EXPECT_EQ(stuck.get().error().code, Errc::shutting_down);
     expect_all_permits_back(*executor);

@@ -1,5 +1,6 @@
 #include "base/log_throttle.hpp"
 #include "core/store/pool/relay.hpp"
+#include "harness/eventually.hpp"
 #include "store/pool/conninfo.hpp"
 #include "store/pool/pg_session.hpp"
 #include "store/results.hpp"
@@ -67,8 +68,8 @@ protected:
     void await_lock_wait(int pid) {
         Parameters parameters;
         add_argument(parameters, pid);
-        while (!read_result<bool>(other.run(kWaits, parameters)).value()) {
-        }
+        ASSERT_TRUE(queen::test::eventually(
+            [&] { return read_result<bool>(other.run(kWaits, parameters)).value(); }));
     }
     void expect_works(PgSession& session) {
         const auto rows = session.run(kPid, {});
@@ -265,8 +266,7 @@ TEST_F(PgSessionTest, AReloadCanStrengthenSynchronousCommitButNotTurnItOff) {
     const auto reload = [&](const std::string& value) {
         server.execute("postgres", "alter system set synchronous_commit = " + value);
         server.execute("postgres", "select pg_reload_conf()");
-        while (read(kConfigured) != value) {
-        }
+        ASSERT_TRUE(queen::test::eventually([&] { return read(kConfigured) == value; }));
     };
     reload("off");
     EXPECT_EQ(read(kShow), "on");

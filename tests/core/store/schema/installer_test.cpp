@@ -1,3 +1,4 @@
+#include "harness/eventually.hpp"
 #include "store/pool/conninfo.hpp"
 #include "store/schema/installer.hpp"
 #include "support/postgres.hpp"
@@ -196,12 +197,12 @@ TEST_F(InstallerTest, AStatementThatHadToWaitSucceedsOnALaterAttempt) {
     patient.locks.attempts = 1000;
     auto installing = std::async(std::launch::async, [&] { return install(patient); });
     // the first attempt is on: its end is the only way on, since the lock is held until then
-    while (ask("select count(*) > 0 from pg_locks where relation = 'queen.busy'::regclass and not "
-               "granted") != "t") {
-    }
-    while (ask("select count(*) > 0 from pg_locks where relation = 'queen.busy'::regclass and not "
-               "granted") == "t") {
-    }
+    const auto waits = [&] {
+        return ask("select count(*) > 0 from pg_locks where relation = 'queen.busy'::regclass and "
+                   "not granted") == "t";
+    };
+    EXPECT_TRUE(queen::test::eventually(waits));
+    EXPECT_TRUE(queen::test::eventually(std::not_fn(waits)));
     ASSERT_TRUE(blocker.script("commit", 10s));
     const auto report = installing.get();
     ASSERT_TRUE(report) << report.error().message;
@@ -306,9 +307,10 @@ TEST_F(InstallerTest, InterruptEndsTheWaitForATurn) {
     ASSERT_TRUE(holder.script("select pg_advisory_lock(" + std::to_string(kSchemaLock) + ")", 10s));
     Installer installer(conninfo);
     auto running = std::async(std::launch::async, [&] { return installer.run(); });
-    while (ask("select count(*) from pg_stat_activity where datname = current_database() and "
-               "application_name = 'queend' and query like '%pg_try_advisory%'") == "0") {
-    }
+    EXPECT_TRUE(queen::test::eventually([&] {
+        return ask("select count(*) from pg_stat_activity where datname = current_database() and "
+                   "application_name = 'queend' and query like '%pg_try_advisory%'") != "0";
+    }));
     installer.interrupt();
     EXPECT_EQ(running.get().error().code, Errc::shutting_down);
 }
