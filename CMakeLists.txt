@@ -18,6 +18,9 @@ include(QueenPlugin)
 include(QueenDependencies)
 include(QueenPrecompiled)
 
+# An installation waits for the build that the first ./run leaves in the background.
+install(CODE "execute_process(COMMAND flock [[${CMAKE_BINARY_DIR}]] true)")
+
 add_subdirectory(console)
 add_subdirectory(core)
 add_subdirectory(plugins)

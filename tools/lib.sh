@@ -15,8 +15,8 @@ QUEEN_MANUAL_PACKAGES=(mkdocs mkdocs-material python3-markdown-it python3-mdit-p
 QUEEN_TEST_PACKAGES=(
     libgtest-dev libgmock-dev librapidcheck-dev
     clang libclang-rt-dev clang-tidy
-    chromium "${QUEEN_MANUAL_PACKAGES[@]}"
-    curl git jq libfaketime openssl pgbouncer procps
+    chromium chromium-headless-shell "${QUEEN_MANUAL_PACKAGES[@]}"
+    curl git jq libfaketime openssl pgbouncer procps time
     flake8 mypy shellcheck python3-griffe
     python3-psycopg python3-aiohttp python3-django python3-psycopg2 python3-pydantic gunicorn
     python3-gevent tini haproxy nginx libnss-wrapper
@@ -33,7 +33,9 @@ declare -A QUEEN_SERVICES=(
     [redis-server]=redis-server [prometheus]=prometheus
 )
 
-# The targets needed to start and operate a broker, and all targets except the tests.
+# The targets that the built-in configuration needs, those needed to configure and operate a broker,
+# and all targets except the tests.
+QUEEN_START_TARGETS=(queend hotlist sqlscan fairshare timers)
 QUEEN_RUN_TARGETS=(queend queenctl shipped_plugins)
 QUEEN_PRODUCT_TARGETS=({core,plugins,tools,examples,bench}/all)
 
@@ -179,9 +181,23 @@ print_times() {
     say "time: ${list}total $(minutes "$SECONDS")"
 }
 
+# exclusively PRESET COMMAND... : runs the command when no other script is building in build/PRESET.
+# The first ./run leaves a build in the background.
+exclusively() {
+    local folder=$QUEEN_ROOT/build/$1
+    shift
+    mkdir -p "$folder"
+    {
+        flock --nonblock 9 || { say "waiting for another build in $folder" && flock 9; }
+        "$@"
+    } 9<"$folder"
+}
+
 # configure PRESET TESTS(ON|OFF) : makes build/PRESET unless it is there, and brings it up to date
 # with changed CMake files.
-configure() {
+configure() { exclusively "$1" run_cmake "$@"; }
+
+run_cmake() {
     local preset=$1 tests=$2 cache=$QUEEN_ROOT/build/$1/CMakeCache.txt
     if [[ -f $QUEEN_ROOT/build/$preset/build.ninja ]] &&
         { [[ $tests == OFF ]] || grep -q '^QUEEN_BUILD_TESTS:BOOL=ON' "$cache"; } &&
@@ -202,17 +218,19 @@ configure() {
 }
 
 # label_targets LABEL... : prints what the tests with these labels need built, one target on each line.
-# Unit and property tests need only their own programs. The others also run the broker and its plugins.
+# Unit, property and mutation tests need only their own programs. The others also run the broker.
 label_targets() {
     local label
     for label in "$@"; do
         echo "tests_$label"
-        [[ $label == unit || $label == property ]] || printf '%s\n' "${QUEEN_PRODUCT_TARGETS[@]}"
+        [[ $label =~ ^(unit|property|mutation)$ ]] || printf '%s\n' "${QUEEN_PRODUCT_TARGETS[@]}"
     done
 }
 
 # build PRESET TARGET... : silent when nothing is to do.
-build() {
+build() { exclusively "$1" run_ninja "$@"; }
+
+run_ninja() {
     local preset=$1 status=0
     shift
     # grep ends with 1 when it has nothing to pass on; only ninja's own status counts.

@@ -8,7 +8,7 @@ cmake -S "$root" -B "$build" -G Ninja -DQUEEN_BUILD_TESTS=OFF >"$build.log" 2>&1
     exit 1
 }
 source "$root/tools/lib.sh"
-targets=("${QUEEN_RUN_TARGETS[@]}" "${QUEEN_PRODUCT_TARGETS[@]}")
+targets=("${QUEEN_START_TARGETS[@]}" "${QUEEN_RUN_TARGETS[@]}" "${QUEEN_PRODUCT_TARGETS[@]}")
 [[ ${#targets[@]} -gt 3 ]] || { echo "only ${#targets[@]} targets"; exit 1; }
 ninja -C "$build" -n "${targets[@]}" >/dev/null
 echo "known: ${targets[*]}"

@@ -73,5 +73,6 @@ target_link_libraries(queen_ctl PRIVATE queen::version)
 
 add_executable(queenctl main.cpp)
 target_link_libraries(queenctl PRIVATE queen::ctl queen_warnings Poco::Foundation)
+add_dependencies(queenctl shipped_plugins) # it loads them to check a configuration
 queen_optimize_less(queen_ctl queenctl)
 install(TARGETS queenctl RUNTIME DESTINATION bin)
