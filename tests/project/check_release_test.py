@@ -187,6 +187,17 @@ class CheckRelease(unittest.TestCase):
         self.commit({"tools/release_checks/checks.toml": CHECKS.replace("ctest -L", "false")})
         self.check("tests/a", "--accept-older", status=1, ran=[])
 
+    def test_a_command_that_fails_after_its_tests_is_not_a_pass(self):
+        self.commit({"tools/release_checks/checks.toml": CHECKS.replace("ctest -L", "sh run.sh -L"),
+                     "run.sh": 'ctest "$@" && test ! -s build/ran -o -e build/repaired'})
+        self.check(status=1, ran=ALL)
+        self.assertIn("tests: 3 failed", self.check("--status", status=1))
+        (self.root / "build/repaired").touch()
+        self.check(ran=["a", "b", "c", "fixture"])
+
+    def test_a_check_without_separate_tests_takes_no_pattern(self):
+        self.assertIn("no separate tests", self.check("whole/a", status=2, ran=[]))
+
     def test_no_result_is_recorded_for_files_that_are_not_committed(self):
         self.scripts(whole="touch stray")
         self.assertIn("stray", self.check("whole", status=1, ran=["whole"]))

@@ -1,7 +1,7 @@
 """Decides what the recorded results mean for the checked-out commit."""
 
 import hashlib
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum
 from pathlib import Path
 
@@ -56,6 +56,15 @@ class Results:
         self._logs.mkdir(parents=True, exist_ok=True)
         self._log(outcome.name).write_text(outcome.log)
         record.write(self._file, self._entries)
+
+    def record_failure(self, names: set[str], log: str) -> None:
+        """A command has failed. Unless one of its tests did, none of them counts as passed."""
+        if all(self.entry(name).status != "failed" for name in names):
+            for name in names:
+                self._entries[name] = replace(self.entry(name), status="failed")
+                self._logs.mkdir(parents=True, exist_ok=True)
+                self._log(name).write_text(log)
+            record.write(self._file, self._entries)
 
     def get(self, name: str) -> Result:
         entry = self.entry(name)
