@@ -140,6 +140,11 @@ Result<pid_t> spawn(const Command& command) {
     for (const std::string& variable : command.environment) {
         envp.push_back(const_cast<char*>(variable.c_str()));
     }
+    for (char** inherited = environ; *inherited != nullptr; ++inherited) {
+        if (std::string_view(*inherited).starts_with("GLIBC_TUNABLES=")) {
+            envp.push_back(*inherited);
+        }
+    }
     envp.push_back(nullptr);
 
     std::array<int, 2> ends{};

@@ -59,7 +59,8 @@ struct Command {
 
 /// Starts `command` in a session of its own (a terminal's Ctrl-C does not reach it), in `/`, with
 /// default signal handling, no inherited descriptor and an environment of LC_ALL=C, TZ=UTC, PATH
-/// and what the command names: a PGDATA or PGOPTIONS of the caller cannot leak in.
+/// and what the command names: a PGDATA or PGOPTIONS of the caller cannot leak in. Only
+/// GLIBC_TUNABLES, which configures the C library's allocator, is inherited.
 /// @errors internal: fork failed, the user cannot be changed to, the file cannot be executed
 /// @thread any
 Result<pid_t> spawn(const Command& command);

@@ -57,6 +57,13 @@ TEST(ChildProcess, TheEnvironmentOfTheCallerDoesNotLeakIn) {
     EXPECT_THAT(finished->output, HasSubstr("QUEEN_EXTRA=here\n"));
 }
 
+TEST(ChildProcess, InheritsTheSettingsOfTheAllocator) {
+    setenv("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1", 1);
+    const auto finished = run({.arguments = {"/usr/bin/env"}});
+    ASSERT_TRUE(finished);
+    EXPECT_THAT(finished->output, HasSubstr("GLIBC_TUNABLES=glibc.malloc.hugetlb=1\n"));
+}
+
 TEST(ChildProcess, NoDescriptorOfTheCallerLeaksIn) {
     const UniqueFd leak(dup(0)); // without close-on-exec
     ASSERT_TRUE(leak);
