@@ -153,6 +153,7 @@ class Capture {
     this.enqueued.length = 0;
     this.#notices.clear();
     this.#failed.clear();
+    this.#groups.clear();
     this.#timers.clear();
   }
 

@@ -96,6 +96,7 @@ export class Attempt implements RunningJob, BatchJob {
   readonly queue: string;
   readonly task?: string;
   readonly partition: string;
+  readonly offset?: number;
   readonly payload: unknown;
   readonly headers: Readonly<Record<string, unknown>>;
   /** The time of `enqueuedAt`, which few handlers need to have parsed. */
@@ -150,6 +151,7 @@ export class Attempt implements RunningJob, BatchJob {
     this.queue = data.queue;
     this.task = data.task;
     this.partition = data.partition;
+    this.offset = data.offset;
     this.payload = data.payload;
     this.headers = data.headers;
     this.enqueued = data.enqueued;

@@ -30,6 +30,11 @@ export interface Job<Payload = unknown> extends JobSteps {
   /** The task's name, unless a consumer handles the message. */
   readonly task?: string;
   readonly partition: string;
+  /**
+   * The position of the message in its partition, from 0. `Group.seekPartition` takes it. Every job that a handler
+   * receives has one.
+   */
+  readonly offset?: number;
   readonly payload: Payload;
   readonly headers: Readonly<Record<string, unknown>>;
   /** When the job was enqueued. For an occurrence of a schedule or a plain message, when it entered the queue. */

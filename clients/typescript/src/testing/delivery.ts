@@ -115,7 +115,8 @@ export class CapturedDelivery {
     const { id: transactionId, jobId, partition = 'Default', payload, headers } = captured;
     const { origin, isEmpty } = this.#capture.steps.get(captured)!;
     const data = JSON.parse(JSON.stringify(payload)) as unknown; // each attempt gets its own copy
-    const position = { partition, partitionId: partition, offset: 0, createdAt: new Date().toISOString() };
+    const offset = this.#capture.groups.offsetOf(captured);
+    const position = { partition, partitionId: partition, offset, createdAt: new Date().toISOString() };
     const history = { failures, deliveryAttempt: failures + 1, hasSteps: !isEmpty || undefined } as const;
     const message = { id: origin, transactionId, jobId, data, headers, ...position, ...history };
     const admission = admit(this.#subscription, message, this.#capture.settings, link);

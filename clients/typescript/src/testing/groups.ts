@@ -15,11 +15,31 @@ export interface Standing {
   afterBatch?: CapturedJob['state'];
 }
 
+const keyOf = ({ queue, partition = 'Default' }: CapturedJob) => `${queue}\n${partition}`;
+
 export class CapturedGroups {
-  readonly #jobs = new WeakMap<CapturedJob, { at: Date; groups: Map<string, Standing> }>();
+  readonly #jobs = new WeakMap<CapturedJob, { at: Date; offset?: number; groups: Map<string, Standing> }>();
+  /** By queue and partition. */
+  readonly #nextOffsets = new Map<string, number>();
 
   add(job: CapturedJob): void {
     this.#jobs.set(job, { at: new Date(), groups: new Map() });
+    if (job.delayMs === 0 && job.debounceKey === undefined) this.offsetOf(job);
+  }
+
+  clear(): void {
+    this.#nextOffsets.clear();
+  }
+
+  /** A job that is delayed or debounced enters its partition with the first call. */
+  offsetOf(job: CapturedJob): number {
+    const stored = this.#jobs.get(job)!;
+    if (stored.offset === undefined) {
+      const key = keyOf(job);
+      stored.offset = this.#nextOffsets.get(key) ?? 0;
+      this.#nextOffsets.set(key, stored.offset + 1);
+    }
+    return stored.offset;
   }
 
   of(job: CapturedJob, group = ''): Standing {

@@ -87,6 +87,8 @@ class Job:
     """The broker's `transactionId`. The test mode has none."""
     _origin: str | None = field(default=None, repr=False)
     """The broker's id of the job's first message."""
+    offset: int = 0
+    """The position of the message in its partition, from 0. `Group.seek_partition` takes it."""
     _resets: Resets = field(default=Resets(), init=False, repr=False)
     interruption: Interruption | None = field(default=None, init=False)
     """Why the handler should stop."""

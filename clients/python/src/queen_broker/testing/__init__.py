@@ -77,6 +77,8 @@ class Recorder:
         self._producer = app._producer
         self._jobs: list[RecordedJob] = []
         self._ids: set[str] = set()
+        self._next_offsets = Counter[tuple[str, str]]()
+        """By queue and partition."""
         self._lock = RLock()  # a handler may run steps in several threads
         self._now = 0  # the milliseconds that have been skipped
         self._timers = RecordedTimers(
@@ -93,6 +95,7 @@ class Recorder:
     def clear(self) -> None:
         """Forgets the recorded jobs and schedules."""
         self._jobs.clear()
+        self._next_offsets.clear()
         self._timers.clear()
 
     def skip(self, duration: Duration) -> None:
@@ -198,6 +201,14 @@ class Recorder:
         self._jobs.append(job)
         self._ids |= {job.id, job.job_id or job.id}
         return job
+
+    def _assign_offsets(self, jobs: list[RecordedJob]) -> None:
+        """An enqueue cannot do this, because its job may be delayed, replaced or rolled back."""
+        for job in jobs:
+            if job._offset is None and job.state != "scheduled":
+                partition = job.queue, job.partition or "Default"
+                job._offset = self._next_offsets[partition]
+                self._next_offsets[partition] += 1
 
     def _settings(self, job: RecordedJob, handler: Handler | None = None) -> QueueSettings:
         options = self._registry.queue(job.queue.removesuffix(SUFFIX)).merged
@@ -358,6 +369,7 @@ class Recorder:
         while True:
             self._wake()
             jobs = self.enqueued
+            self._assign_offsets(jobs)
             notices = filter(None, [job._due_notice() for job in jobs])
             due = [job for job in [*notices, *(() if self._error else self._with_copies(jobs))]
                    if job.state in DUE and job not in skipped]
@@ -454,7 +466,7 @@ class Recorder:
         delivery = job._delivery = Job(
             job.id, job.queue, job.partition or "Default", payload, job.headers, job.attempts,
             job.job_id, handler.task,
-            has_steps=not job._steps.is_empty, _origin=job._origin,
+            has_steps=not job._steps.is_empty, _origin=job._origin, offset=job._original._offset or 0,
             _settings=self._settings(job, handler), _created_at=job._created_at)
         delivery._count(handler, job.failures, job.attempts)
         return delivery

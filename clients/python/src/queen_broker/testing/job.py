@@ -76,6 +76,8 @@ class RecordedJob:
         self._copies: dict[str, RecordedJob] = {}
         """What has become of the message in each named group."""
         self._original = self
+        self._offset: int | None = None
+        """Of the original, once it has entered its partition."""
         self._group: str | None = None
         self._max_batch: int | None = None
         """The size of its next call, after a larger one has failed."""
