@@ -1,4 +1,18 @@
-// Lists the workers that have reported a queue to the broker.
+// The reports of workers: what one says about a subscription, and the list of those that name a queue.
+
+export interface GroupReport {
+  /** `null` in queue mode. */
+  readonly name: string | null;
+  /** Why the worker leaves jobs waiting. */
+  readonly waitsFor: 'batch' | 'endpoint' | 'slots' | null;
+  /** The batch's configured wait. */
+  readonly waitMs?: number;
+}
+
+/** An older broker would log a warning about the unknown field. */
+export function takesGroups(features: readonly string[]): boolean {
+  return features.includes('workerGroups');
+}
 
 const MAX_PAGE = 1000; // the broker's limit
 

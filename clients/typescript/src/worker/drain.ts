@@ -20,12 +20,13 @@ export class Drain {
   /** Makes a pop for `pool`. It returns `undefined` if there was no job. */
   async observe<Popped>(pool: Pool, pop: () => Promise<Popped | undefined>): Promise<Popped | undefined> {
     const empty = this.#empty;
-    const idle = !pool.hasBacklog && this.#pools.every((each) => each.idle && !each.isolating);
+    const { pauses } = pool;
+    const idle = !pool.hasBacklog && this.#pools.every((each) => each.idle && !each.isolating && !each.paused);
     if (idle) await this.#shared.keeper.channel.call('flush');
     const popped = await pop();
     if (this.finished) return popped;
     if (popped) this.#empty = new Set();
-    else if (idle) empty.add(pool);
+    else if (idle && pool.pauses === pauses) empty.add(pool); // a pause may have cancelled the pop
     return popped;
   }
 }

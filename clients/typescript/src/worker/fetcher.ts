@@ -41,7 +41,7 @@ export class Fetcher {
     const pool = this.#pool;
     const drain = this.#drain;
     for (;;) {
-      await state.until(() => state.stopped || pool.demand > 0);
+      await state.until(() => state.stopped || drain?.finished || pool.demand > 0);
       if (state.stopped || drain?.finished) break;
       const batch = Math.min(Math.max(pool.demand, 1), this.#maxBatch);
       const pop = () => this.#pop(batch);
@@ -60,6 +60,7 @@ export class Fetcher {
       else if (drain) pool.batches.flush();
       pool.noteBacklog(jobs >= batch);
     }
+    state.notify(); // the fetcher of a paused pool learns that the worker has drained
     await state.until(() => pool.refilling === 0);
   }
 

@@ -12,6 +12,7 @@ import type { Handler, Interruption, Policy, Subscription } from '../jobs/job.js
 import { isFailure, RELEASED, stillRunning, timedOut, type Outcome } from '../jobs/outcome.js';
 import type { Features } from '../protocol/compat.js';
 import { IMPLICIT_QUEUE } from '../protocol/queues.js';
+import { takesGroups, type GroupReport } from '../protocol/workers.js';
 import { Plan, type Call } from './batch-plan.js';
 import { Batches } from './batches.js';
 import { admit, type Admission, type Runner } from './execution.js';
@@ -27,6 +28,8 @@ import type { Turns } from './turns.js';
 const YIELD_AFTER_MS = 10;
 /** How long shared slots are kept for a queue whose requests do not get through. A guess. */
 const MAX_RESERVATION_MS = 5000;
+/** The jobs in the response to a cancelled pop stay leased, so a pop that is not waiting gets time to end. A guess. */
+const POP_LINGER_MS = 500;
 
 /** What the pools and fetchers of a worker share. */
 export interface Shared {
@@ -67,6 +70,8 @@ export class Pool {
   /** Returns the means to pop a job with an ack. The fetcher sets it. */
   refill?: () => Refill;
   failedInARow = 0;
+  /** How often the pool has been paused. */
+  pauses = 0;
   /** Whether a pop will probably find jobs, so that shared slots are kept for it. */
   hasBacklog: boolean;
   readonly batches: Batches;
@@ -80,6 +85,8 @@ export class Pool {
   #waitingJobs = 0;
   /** The holds of the whole queue that the broker has not confirmed. */
   #queueHolds = 0;
+  #paused?: 'endpoint';
+  #linger?: NodeJS.Timeout;
   #isRequesting = false;
   #dispatching = false;
   #yieldedAt = 0;
@@ -93,6 +100,7 @@ export class Pool {
     this.#shared = shared;
     this.hasBacklog = shared.turns.isShared;
     shared.turns.line.add(this);
+    shared.keeper.consumers.push(this);
     this.#failures = new FailureLog(shared.state.log);
     this.batches = new Batches(shared.keeper, this, () => {
       this.dispatch();
@@ -106,7 +114,7 @@ export class Pool {
   /** How many jobs to pop now. The prefetched jobs are refilled when half of them have started. */
   get demand(): number {
     const target = this.limited ? 0 : this.#prefetch.target(this.concurrency);
-    if (this.isolating || this.#queueHolds > 0 || this.#waitingJobs > target / 2) return 0;
+    if (!this.#acceptsJobs || this.#waitingJobs > target / 2) return 0;
     const { turns } = this.#shared;
     const room = Math.min(this.#freeSlots, Math.max(turns.freeFor(this) - this.refilling, 0));
     let slots = room > 0 || this.taken > 0 ? room + target - this.#waitingJobs : 0;
@@ -126,10 +134,7 @@ export class Pool {
 
   get wanted(): number {
     const mayPop =
-      this.hasBacklog &&
-      !this.isolating &&
-      this.#queueHolds === 0 &&
-      (!this.subscription.hasBatches || this.batches.demand(1) > 0);
+      this.hasBacklog && this.#acceptsJobs && (!this.subscription.hasBatches || this.batches.demand(1) > 0);
     return Math.max(
       Math.min(mayPop ? Infinity : this.#waiting.length + Number(this.batches.isDue), this.#freeSlots),
       0,
@@ -144,8 +149,34 @@ export class Pool {
     return true;
   }
 
+  get paused(): 'endpoint' | undefined {
+    return this.#paused;
+  }
+
+  /** Missing if the broker does not take it. */
+  get report(): GroupReport | undefined {
+    if (!takesGroups(this.features)) return undefined;
+    return { name: this.subscription.group || null, waitsFor: this.#paused ?? null };
+  }
+
+  /** Stops the pops and releases the jobs that have not started, or resumes. Running jobs keep their leases. */
+  setPaused(reason: 'endpoint' | undefined): void {
+    if (reason === this.#paused) return;
+    const { keeper, turns, state } = this.#shared;
+    const { queue, group } = this.subscription;
+    this.#paused = reason;
+    clearTimeout(this.#linger);
+    if (reason) {
+      this.pauses++;
+      this.releaseWaiting();
+      this.#linger = setTimeout(() => keeper.channel.notify('cancelPop', { queue, group }), POP_LINGER_MS).unref();
+    }
+    turns.offer();
+    state.notify();
+  }
+
   add(sequences: Sequence[]): void {
-    if (this.#queueHolds > 0) return this.#shared.keeper.release(sequences.flat());
+    if (this.#queueHolds > 0 || this.#paused) return this.#shared.keeper.release(sequences.flat());
     for (const sequence of this.subscription.hasBatches ? this.batches.add(sequences) : sequences) {
       this.#waiting.push(sequence);
       this.#waitingJobs += sequence.length;
@@ -256,6 +287,10 @@ export class Pool {
   /** Releases the running jobs without waiting for their handlers. */
   releaseRunning(): void {
     for (const execution of this.#running) this.#end(execution, RELEASED);
+  }
+
+  get #acceptsJobs(): boolean {
+    return !this.isolating && this.#queueHolds === 0 && !this.#paused;
   }
 
   get #freeSlots(): number {
@@ -377,12 +412,12 @@ export class Pool {
   #endJob({ delivery, rest, job, policy, held }: Execution, outcome: Outcome, durationMs: number): void {
     const { state, keeper, turns } = this.#shared;
     const freesSlot = rest.length === 0 && this.#freeSlots > this.#waitingJobs && !this.subscription.hasBatches;
-    const isHeld = this.#queueHolds > 0 || outcome.hold === 'queue';
-    const refills = this.limited && freesSlot && !isHeld && !this.isolating && !state.stopped && !turns.isShared;
+    const isHeld = !this.#acceptsJobs || outcome.hold === 'queue';
+    const refills = this.limited && freesSlot && !isHeld && !state.stopped && !turns.isShared;
     if (keeper.finish(delivery, outcome, rest, durationMs, refills ? this.refill : undefined)) {
       this.#afterAck(job, outcome);
       if (outcome.status === 'completed' && rest.length > 0) {
-        if (this.isolating || state.stopped || held) keeper.release(rest);
+        if (this.isolating || this.#paused || state.stopped || held) keeper.release(rest);
         else if (this.batches.handlerOf(rest[0]!)) this.batches.add([rest]);
         else this.#continuing.push(rest);
       }
@@ -418,7 +453,7 @@ export class Pool {
   }
 
   #continueBatch(plan: Plan): void {
-    if (this.isolating || this.#shared.state.stopped || this.#queueHolds > 0) plan.release();
+    if (!this.#acceptsJobs || this.#shared.state.stopped) plan.release();
     else if (plan.parts.length > 0) this.batches.resume(plan);
     else if (plan.tails.length > 0) this.add(plan.tails);
   }

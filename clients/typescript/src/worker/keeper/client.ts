@@ -5,6 +5,7 @@ import type { PoppedMessage } from '../../jobs/attempt.js';
 import type { Policy } from '../../jobs/job.js';
 import { RELEASED, type Outcome } from '../../jobs/outcome.js';
 import type { StepLink } from '../../protocol/steps.js';
+import type { GroupReport } from '../../protocol/workers.js';
 import { Channel } from '../channel.js';
 import type { WorkerState } from '../state.js';
 import {
@@ -13,6 +14,7 @@ import {
   HELD,
   REVOKED,
   WAITING,
+  type ClientApi,
   type HostApi,
   type KeeperApi,
   type KeeperOptions,
@@ -76,6 +78,8 @@ export interface Refill {
 /** Starts the keeper's thread, and is the host's way to it. */
 export class KeeperClient {
   readonly channel: Channel<KeeperApi>;
+  /** The pools, which add themselves for the worker's reports. */
+  readonly consumers: { readonly subscription: { readonly queue: string }; readonly report?: GroupReport }[] = [];
   readonly #state: WorkerState;
   readonly #thread: Thread;
   readonly #policyIds = new Map<Policy, number>();
@@ -87,7 +91,8 @@ export class KeeperClient {
     // The application's loaders and instrumentation have no business in this thread.
     const env = { ...process.env, NODE_OPTIONS: '' };
     const thread = (this.#thread = new Thread(SOURCE, { eval: true, workerData: options, execArgv: [], env }));
-    this.channel = new Channel((envelope) => thread.postMessage(envelope), host);
+    const api: ClientApi = { ...host, groups: () => this.#groups() };
+    this.channel = new Channel((envelope) => thread.postMessage(envelope), api);
     thread.on('message', (messages: unknown[]) => messages.forEach((message) => this.channel.receive(message)));
     thread.on('error', (cause) => state.fail(new QueenError('the thread that renews leases has failed', { cause })));
     thread.on('exit', () => {
@@ -200,6 +205,14 @@ export class KeeperClient {
       this.#closing = true;
       await this.#thread.terminate();
     }
+  }
+
+  #groups(): Map<string, GroupReport[]> {
+    const groups = new Map<string, GroupReport[]>();
+    for (const { subscription, report } of this.consumers) {
+      if (report) groups.set(subscription.queue, [...(groups.get(subscription.queue) ?? []), report]);
+    }
+    return groups;
   }
 
   #idOf(policy: Policy): number {

@@ -16,7 +16,7 @@ import {
   REVOKED,
   WAITING,
   WITHDRAWN,
-  type HostApi,
+  type ClientApi,
   type PopBody,
   type PopRequest,
   type PopResult,
@@ -39,7 +39,7 @@ export interface Position {
 
 /** What leases and acks need from the keeper. */
 export interface Context {
-  readonly host: Channel<HostApi>;
+  readonly host: Channel<ClientApi>;
   readonly state: WorkerState;
   readonly transport: Transport;
   readonly steps: StepRequests;

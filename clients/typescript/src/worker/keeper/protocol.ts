@@ -7,6 +7,7 @@ import type { Outcome } from '../../jobs/outcome.js';
 import type { Description } from '../../protocol/compat.js';
 import type { TransportSettings } from '../../protocol/http/settings.js';
 import type { StepRequest, StepResponse } from '../../protocol/steps.js';
+import type { GroupReport } from '../../protocol/workers.js';
 import type { Summary } from './summary.js';
 
 // Each job of a pop has a cell in shared memory, which the threads change by compare-and-exchange. Starting and
@@ -101,6 +102,8 @@ export interface KeeperApi {
   step(leaseId: string, index: number, ...request: StepRequest): Promise<StepResponse>;
   /** Resolves when the acks so far, or those of one subscription, have been confirmed or given up. */
   flush(only?: Pick<PopRequest, 'queue' | 'group'>): Promise<void>;
+  /** Makes the open pop of one subscription return no jobs. */
+  cancelPop(of: Pick<PopRequest, 'queue' | 'group'>): void;
   abortPops(): void;
   setUnhealthy(): void;
   /** Sends the last acks, for a limited time. */
@@ -120,4 +123,10 @@ export interface HostApi {
   /** A lease whose jobs may be in batches has ended. */
   lost(leaseId: string): void;
   ping(): void;
+}
+
+/** What the keeper's client adds to that. */
+export interface ClientApi extends HostApi {
+  /** The subscriptions of each queue, for the next report. */
+  groups(): Map<string, GroupReport[]>;
 }

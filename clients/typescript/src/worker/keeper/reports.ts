@@ -1,9 +1,10 @@
 // Reports the worker to the broker, for operators. A failed report never affects the work.
 import { hostname } from 'node:os';
 import { describe } from '../../base/errors.js';
-import { now, pause } from '../../base/time.js';
+import { now, pause, within } from '../../base/time.js';
 import { supportedActivity, type Description } from '../../protocol/compat.js';
 import { objectWith } from '../../protocol/http/shapes.js';
+import type { GroupReport } from '../../protocol/workers.js';
 import { VERSION } from '../../version.js';
 import type { Context, Lease } from './lease.js';
 
@@ -13,6 +14,8 @@ const MAX_JOBS = 10;
 /** The share of a report's 64 KiB that the queues and their tasks may take. */
 const MAX_QUEUE_BYTES = 48_000;
 const MIN_INTERVAL_MS = 1000;
+/** If a handler blocks the host for longer, the report repeats the groups of the last one. A guess. */
+const HOST_TIMEOUT_MS = 500;
 
 export class Reports {
   readonly #context: Context;
@@ -20,6 +23,7 @@ export class Reports {
   readonly #startedAt = new Date();
   readonly #ended = new AbortController();
   #description?: Description;
+  #groups = new Map<string, GroupReport[]>();
   #loop?: Promise<void>;
   #intervalMs = 8000;
   #failing = false;
@@ -49,6 +53,8 @@ export class Reports {
   async #run(): Promise<void> {
     const { signal } = this.#ended;
     while (!signal.aborted) {
+      const updated = this.#context.host.call('groups').then((groups) => (this.#groups = groups));
+      await within(HOST_TIMEOUT_MS, updated);
       await this.#send(false);
       await pause(this.#intervalMs, signal);
     }
@@ -70,7 +76,11 @@ export class Reports {
         return { ...job, turn };
       });
     const longest = ranked.sort((a, b) => a.turn - b.turn).slice(0, MAX_JOBS);
-    const queues = (this.#description?.queues ?? []).map((each) => ({ ...each, running: counts.get(each.name) ?? 0 }));
+    const queues = (this.#description?.queues ?? []).map((each) => ({
+      ...each,
+      running: counts.get(each.name) ?? 0,
+      groups: this.#groups.get(each.name),
+    }));
     const jobs = longest.map(({ lease, index, at }) => {
       const { jobId, partitionId, offset } = lease.messages[index]!;
       const run = { startedAt: new Date(at), timeoutMs: lease.timeoutOf(index) };

@@ -19,7 +19,7 @@ import { Acks } from './acks.js';
 import { reportHealth } from './health.js';
 import { Lease, type Context, type Pop, type Position } from './lease.js';
 import { isProgress, Progress } from './progress.js';
-import type { HostApi, KeeperApi, KeeperOptions, PopBody, PopRequest, PopResult } from './protocol.js';
+import type { ClientApi, KeeperApi, KeeperOptions, PopBody, PopRequest, PopResult } from './protocol.js';
 import { Reports } from './reports.js';
 import { StepRequests } from './steps.js';
 import { summarize, type Summary } from './summary.js';
@@ -46,8 +46,12 @@ function post(envelope: object): void {
   if (unposted.push(envelope) === 1) process.nextTick(() => parentPort!.postMessage(unposted.splice(0)));
 }
 
+function keyOf({ queue, group }: Pick<PopRequest, 'queue' | 'group'>): string {
+  return JSON.stringify([queue, group]);
+}
+
 class Keeper implements KeeperApi, Context {
-  readonly host = new Channel<HostApi>(post, this);
+  readonly host = new Channel<ClientApi>(post, this);
   readonly state: WorkerState;
   readonly transport: Transport;
   readonly steps: StepRequests = new StepRequests(this);
@@ -62,6 +66,8 @@ class Keeper implements KeeperApi, Context {
   readonly #leases = new Map<string, Lease>();
   readonly #reports: Reports = new Reports(this, this.#leases);
   readonly #acks = new Map<string, Acks>();
+  /** The open pop of each subscription. */
+  readonly #pops = new Map<string, AbortController>();
   /** The pops that wait for their summary, by ticket. */
   readonly #unparsed = new Map<number, Pop>();
   #nextTicket = 0;
@@ -92,6 +98,20 @@ class Keeper implements KeeperApi, Context {
   }
 
   async pop(request: PopRequest): Promise<PopResult | undefined> {
+    this.state.stopping.signal.throwIfAborted();
+    const open = new AbortController();
+    this.#pops.set(keyOf(request), open);
+    try {
+      return await this.#pop(request, open.signal);
+    } catch (error) {
+      if (open.signal.aborted && !this.state.stopped) return undefined;
+      throw error;
+    } finally {
+      this.#pops.delete(keyOf(request));
+    }
+  }
+
+  async #pop(request: PopRequest, signal: AbortSignal): Promise<PopResult | undefined> {
     const { queue, group, batch, partitions, leaseSeconds, waitMs } = request;
     const { state } = this;
     const acks = this.#acksOf(request);
@@ -113,7 +133,7 @@ class Keeper implements KeeperApi, Context {
       expect: (body) => body === undefined || hasMessages(body),
       unparsed: (text) => text.length > LONG_POP && text.startsWith('{"success":true,"queue":') && text.endsWith('}'),
       waitMs,
-      signal: state.stopping.signal,
+      signal,
       onHeaders: () => (grantedAt = now()),
       mustWait: () => this.hasStepsToSave(queue),
     });
@@ -193,8 +213,13 @@ class Keeper implements KeeperApi, Context {
     return this.state.until(() => [...this.#acks.values()].every((acks) => acks.pending === 0));
   }
 
+  cancelPop(of: Pick<PopRequest, 'queue' | 'group'>): void {
+    this.#pops.get(keyOf(of))?.abort();
+  }
+
   abortPops(): void {
     this.state.stop();
+    for (const open of this.#pops.values()) open.abort();
   }
 
   setUnhealthy(): void {
@@ -226,7 +251,7 @@ class Keeper implements KeeperApi, Context {
   }
 
   #acksOf({ queue, group }: Pick<PopRequest, 'queue' | 'group'>): Acks {
-    const key = JSON.stringify([queue, group]);
+    const key = keyOf({ queue, group });
     if (!this.#acks.has(key)) this.#acks.set(key, new Acks(this, queue, group));
     return this.#acks.get(key)!;
   }
