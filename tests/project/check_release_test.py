@@ -195,6 +195,13 @@ class CheckRelease(unittest.TestCase):
         (self.root / "build/repaired").touch()
         self.check(ran=["a", "b", "c", "fixture"])
 
+    def test_a_mistake_in_a_pattern_or_a_name_is_not_a_pass(self):
+        self.assertIn("no test matches tests/typo", self.check("tests/a", "tests/typo", status=1))
+        self.commit({"CTestTestfile.cmake": "add_test(a false)" + TESTS})
+        self.assertIn("several tests have the name tests/a", self.check("tests", status=1, ran=[]))
+        self.commit({"tools/release_checks/inputs.toml": '[[unread]]\npaths = []\nresults = "a*"'})
+        self.assertIn("must be a list", self.check(status=1))
+
     def test_a_check_without_separate_tests_takes_no_pattern(self):
         self.assertIn("no separate tests", self.check("whole/a", status=2, ran=[]))
 

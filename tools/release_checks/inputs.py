@@ -24,7 +24,7 @@ class Inputs:
         """A hash of the path, mode and object id of each file that this result depends on."""
         paths = [path for row in self._rows if matches(result, row["results"])
                  for path in row["paths"]]
-        unread = tuple(f"{path}/" for path in (self._record, *paths))
+        unread = tuple(f"{Path(path)}/" for path in (self._record, *paths))
         if unread not in self._keys:
             read = [entry for entry in self._files
                     if not (entry.partition("\t")[2] + "/").startswith(unread)]
@@ -32,7 +32,7 @@ class Inputs:
         return self._keys[unread]
 
     def uncommitted(self) -> str:
-        return self._without_record("status", "--porcelain")
+        return self._without_record("status", "--porcelain", "--untracked-files=normal")
 
     def committed_since(self) -> str:
         """The files that later commits have changed."""

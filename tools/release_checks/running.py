@@ -6,7 +6,7 @@ import shlex
 import signal
 import subprocess
 import time
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Generator, Iterator
 from contextlib import closing, suppress
 from dataclasses import dataclass
@@ -60,6 +60,8 @@ class Check:
         tests = {found[1]: f"{self.name}/{found[2]}" for found in map(LISTED.match, lines) if found}
         if not tests:
             raise CommandFailed(f"{self.name}: `{self.command}` has no tests; see {self.log}")
+        if (most := Counter(tests.values()).most_common(1)[0])[1] > 1:
+            raise CommandFailed(f"several tests have the name {most[0]}")
         return tests
 
     def run_tests(self, tests: dict[str, str], wanted: set[str]) -> Iterator[Outcome]:

@@ -34,4 +34,6 @@ class AcceptedSkips:
 
 
 def matches(text: str, patterns: list[str]) -> bool:
+    if not isinstance(patterns, list):  # one of a string's characters could match everything
+        raise SystemExit(f"{patterns!r} must be a list of patterns")
     return any(fnmatchcase(text, pattern) for pattern in patterns)
