@@ -335,6 +335,48 @@ class Adoption(Declared):
             self.assertEqual("retryLimit: 3 -> 9" in broker.ctl("configure", self.queue.name).stderr, retries == 3)
 
 
+class Streams(Declared):
+    def as_worker(self, **options: object) -> None:
+        self.assertEqual(self.declare(options, defaults={"ackMode": "individual"}), "current")
+        self.assertEqual((self.detail, self.warnings), ("", []))
+
+    def as_producer(self, **options: object) -> None:
+        broker.post("/configure", queue=self.queue.name, mode="declare", defaults={"weights": {}}, options=options)
+
+    def test_the_default_lease_is_that_of_a_queue_that_a_push_creates(self) -> None:
+        for create in self.as_worker, self.as_producer, lambda: self.queue.push(1):
+            self.setUp()
+            create()
+            self.assert_options(leaseTime=60)
+            self.as_producer()
+            self.as_worker(leaseTime=9)
+            self.assert_options(leaseTime=9)
+            self.as_worker(retryLimit=2)
+            self.assert_options(leaseTime=60)
+            self.assert_has(self.replace(leaseTime=5)["optionSources"]["leaseTime"], resetsTo=60)
+
+    def test_a_deleted_stream_returns_with_that_lease(self) -> None:
+        self.as_worker(retryLimit=2)
+        broker.native("DELETE", self.queue.path)
+        self.queue.push(1)
+        self.assert_options(leaseTime=60, retryLimit=2)
+
+    def test_an_existing_queue_keeps_its_lease_without_a_warning(self) -> None:
+        self.replace(retryLimit=1)
+        self.as_worker(maxDeliveries=5)
+        self.as_producer(maxDeliveries=6)
+        self.assert_options(leaseTime=300)
+
+    def test_tasks_that_come_later_bring_their_own_default(self) -> None:
+        for create in self.as_worker, self.as_producer:
+            self.setUp()
+            create()
+            self.declare(None)
+            self.assertIn("leaseTime is 60 instead of 30", self.detail)
+            self.replace()
+            self.assert_options(leaseTime=30)
+
+
 class Roles(Declared):
     def test_a_worker_without_the_role_blocks_no_deploy(self) -> None:
         for owner in "other", "shop":

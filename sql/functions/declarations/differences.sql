@@ -31,7 +31,8 @@ DECLARE
     v_declared queen.queue_declarations := queen._declaration(v.tenant_id, v.queue);
     v_layer    jsonb := coalesce(v_declared.options, '{}');
     v_operator jsonb := queen._operator_layer(v_queue, v_declared);
-    v_wanted   jsonb := queen._resulting_values(p_defaults || p_options);
+    v_wanted   jsonb := queen._resulting_values(queen._stream_defaults(v_queue, v_declared) || p_defaults
+                                                || p_options);
 BEGIN
     RETURN QUERY
     SELECT s.key, s.value, v_wanted -> s.key,

@@ -17,6 +17,7 @@ DECLARE
     c_encrypted CONSTANT jsonb := '{"encryptionEnabled": true}';
     v_queue     queen.queues;
     v_declared  queen.queue_declarations;
+    v_stream    jsonb;
     v_operator  jsonb;
     v_before    jsonb;
     v_changes   jsonb;
@@ -25,16 +26,19 @@ BEGIN
     PERFORM pg_advisory_xact_lock(queen._queue_lock(p_tenant, p_name));
     v_queue := queen._queue(p_tenant, p_name);
     v_declared := queen._declaration(p_tenant, p_name);
+    v_stream := queen._stream_defaults(v_queue, v_declared);
     v_before := coalesce(v_declared.options, '{}');
     p_options := queen._only_options(v_before, c_newer) - queen._option_names(p_defaults)
                  || queen._only_options(v_declared.live, queen._structural_options())
                  || queen._only_options(v_before, '{encryptionEnabled}')
                  || coalesce(p_options, v_before)
                  || CASE WHEN v_declared.live @> c_encrypted THEN c_encrypted ELSE '{}' END;
-    IF v_declared.overrides IS NOT NULL AND v_declared.defaults <> '{}' THEN
+    IF v_declared.overrides IS NOT NULL AND v_declared.defaults NOT IN ('{}', v_stream) THEN
         p_defaults := v_declared.defaults || CASE WHEN v_declared.forget_at IS NULL THEN '{}'
                                                   ELSE queen._only_options(p_defaults, '{encryptionEnabled}') END;
     END IF;
+    v_stream := v_stream - queen._option_names(p_defaults);
+    p_defaults := v_stream || p_defaults;
     IF v_queue.id IS NULL THEN
         v_changes := p_defaults || p_options;
     ELSE
@@ -46,6 +50,9 @@ BEGIN
     IF v_result ? 'error' THEN
         RETURN v_result;
     END IF;
+    -- If tasks bring other defaults later, the stream's values must not look like an operator's.
+    INSERT INTO queen.queue_configurations
+    SELECT (v_result ->> 'queueId')::uuid, '{}', false WHERE v_queue.id IS NULL AND v_stream <> '{}';
     INSERT INTO queen.queue_declarations AS d VALUES (p_tenant, p_name, p_defaults, p_options)
     ON CONFLICT (tenant_id, name) DO UPDATE SET defaults = excluded.defaults, options = excluded.options,
         overrides = CASE WHEN d.live IS NULL THEN d.overrides - queen._option_names(v_changes) ELSE d.overrides END,

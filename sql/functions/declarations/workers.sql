@@ -156,6 +156,7 @@ DECLARE
     v_unused     boolean := v_queue.id IS NULL OR v_queue.implicit AND NOT queen._was_consumed(v_queue.id);
     v_owned      text[] := queen._option_names((SELECT o.owns FROM queen._versions_like(v) o WHERE o.owns IS NOT NULL));
     v_earlier    jsonb := queen._earlier_values(v_queue, v_declared);
+    v_stream     jsonb := queen._stream_defaults(v_queue, v_declared);
     v_dropped    text[] := v_owned;
     v_deliberate text[];
     v_needed     jsonb := '{}';
@@ -186,7 +187,7 @@ BEGIN
     END IF;
 
     IF v_unused THEN
-        v_needed := queen._first_defaults(v_queue, p_defaults);
+        v_needed := v_stream || queen._first_defaults(v_queue, p_defaults);
         v_declared.defaults := v_needed;
     ELSE
         IF p_may_change AND p_options IS NOT NULL AND p_defaults <> '{}' THEN
@@ -194,7 +195,7 @@ BEGIN
             v_declared.defaults := v_declared.defaults - ARRAY(SELECT unnest(v_dropped)
                                                                INTERSECT SELECT unnest(v_deliberate));
         END IF;
-        v_declared.defaults := queen._later_defaults(v_queue, v_declared, p_defaults, p_may_change);
+        v_declared.defaults := v_stream || queen._later_defaults(v_queue, v_declared, p_defaults, p_may_change);
         IF p_may_change THEN
             v_needed := queen._untouched_defaults(v_queue, v_declared, p_defaults);
             v_untouched := queen._option_names(v_needed - queen._option_names(p_options));

@@ -307,7 +307,8 @@ export class Queues {
     } catch (error) {
       const cause = obstacleToDeclaring(error);
       const actual = await readQueue(this.#transport, queuePath(queue), request, error);
-      if (!actual) return (await configure({ queue, mode: 'create', options: { ...defaults, ...options } })).options;
+      const initial = { leaseTime: IMPLICIT_QUEUE.leaseTime, ...defaults, ...options };
+      if (!actual) return (await configure({ queue, mode: 'create', options: initial })).options;
       const stored = (name: string): unknown => Reflect.get(actual, name);
       const different = Object.keys(options ?? {}).filter((name) => !isDeepStrictEqual(stored(name), options![name]));
       if (different.length === 0) return actual;

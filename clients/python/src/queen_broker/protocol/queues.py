@@ -142,7 +142,8 @@ async def load_settings(
                 raise
             obstacle = str(error)
     # This changes nothing if the queue has been created meanwhile.
-    options = options or await configure(mode="create", options={**defaults, **(wanted or {})})
+    options = options or await configure(mode="create", options={
+        "leaseTime": QueueSettings.lease_seconds, **defaults, **(wanted or {})})
     if apply and obstacle:
         _check_unapplied(declared, {**declared.implied, **(wanted or keyed)}, options, obstacle)
     return _to_settings(options, is_current, found)
