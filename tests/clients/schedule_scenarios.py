@@ -6,6 +6,22 @@ from typing import Any
 from harness.programs import DAY, HOUR
 from harness.scenario import Scenario
 
+VALID_TIMES: list[dict[str, Any]] = [
+    *({"cron": each} for each in (
+        " */20,59  9-17/4\t28/2 Jan,NOV-dec fri-sun ", "@Daily", "0 0 L 2 ?", "0 0 ? * 7",
+        "0 0 30 2 mon", "0 0 29 2 *", "*/60 */24 */31 */12 */8", "0 0 31 2/3 *", "0 05 9 * * 0")),
+    *({"cron": "@daily", "timezone": each} for each in ("europe/rome", "Etc/GMT-14", "UTC")),
+    {"everyMs": 60_000}]
+INVALID_TIMES: list[dict[str, Any]] = [
+    *({"cron": each} for each in (
+        "", "daily", "@reboot", "* * * *", "60 * * * *", "* 24 * * *", "* * 0 * *", "* * * 13 *",
+        "* * * * 8", "5-1 * * * *", "-1 * * * *", "1, * * * *", "*/0 * * * *", "*/61 * * * *",
+        "* * */32 * *", "*/ * * * *", "*-5 * * * *", "1/2/3 * * * *", "jan * * * *", "? * * * *",
+        "* * * L *", "* * * * monday", "* * * * 5#3", "1e1 * * * *", "0 0 30 2 ?",
+        "0 0 31 4,6 */2", "1," * 256 + "1 * * * *")),
+    *({"cron": "@daily", "timezone": each} for each in ("CET", "UTC+3", "Europe/Rom")),
+    {"everyMs": 999}, {"everyMs": HOUR, "timezone": "UTC"}]
+
 
 class WithTasks(Scenario):
     def setUp(self) -> None:
@@ -61,6 +77,26 @@ class CapturedSchedules(Schedules):
 
     def work(self) -> None:
         self.client.capture("run")
+
+
+class TimesInTheTestMode(WithTasks):
+    def test_it_rejects_what_the_broker_rejects_for_the_same_reason(self) -> None:
+        real, captured = self.client, self.driver(**self.app, capture=True)
+        for times in VALID_TIMES + INVALID_TIMES:
+            with self.subTest(times):
+                expected, actual = (
+                    each.call(schedules="digest", method="set", args=["a", {"n": 1}], **times)
+                    for each in (real, captured))
+                failure = (None, None) if times in VALID_TIMES else ("BrokerError", 400)
+                for outcome in (expected, actual):
+                    self.assertEqual((outcome.get("error"), outcome.get("status")), failure)
+                self.assertIn(actual.get("text", ""), expected.get("text", ""))
+        self.assertTrue(self.call("remove", "a"))
+
+    def test_it_warns_of_a_declared_schedule_that_a_broker_would_reject(self) -> None:
+        self.driver(**self.app, capture=True,
+                    schedules=[{"task": "digest", "args": {"n": 1}, "cron": "0 24 * * *"}])
+        self.events.wait_for_log("would reject schedule digest: cron: '24' is not a valid hour")
 
 
 class Timers(WithTasks):

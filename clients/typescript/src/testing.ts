@@ -24,6 +24,7 @@ import { CapturedDelivery, type DeliveryAccess } from './testing/delivery.js';
 import { CapturedGroups } from './testing/groups.js';
 import type { CapturedJob } from './testing/job.js';
 import { CapturedQueue } from './testing/queue.js';
+import { recurrenceError } from './testing/recurrence.js';
 import { CapturedSteps, countChildren, isFinished, type Item } from './testing/steps.js';
 import { CapturedStops } from './testing/stops.js';
 import { CapturedTimers } from './testing/timers.js';
@@ -47,6 +48,10 @@ export function capture(app: App<boolean>, options: CaptureOptions = {}): Captur
   const internals = internalsOf(app);
   if (!internals) throw new TypeError('capture needs an App');
   const { eager = false } = checkOptions('capture', options, CAPTURE, internals.producer.warn);
+  for (const schedule of internals.registry.schedules) {
+    const error = recurrenceError(schedule);
+    if (error) internals.registry.warn(`a broker would reject schedule ${schedule.name}: ${error}`);
+  }
   return new Capture(internals, eager);
 }
 

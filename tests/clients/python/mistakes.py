@@ -10,6 +10,7 @@ from datetime import date, datetime, timedelta, timezone
 from email.utils import format_datetime
 from functools import partial
 from typing import Any
+from unittest import mock
 from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
 
@@ -43,6 +44,28 @@ def declare(app: App, annotation: object = Any, **options: Any) -> Any:
 
     mail.__annotations__ = {"value": annotation}
     return app.task(**{"name": uuid4().hex, **options})(mail)
+
+
+class ScheduleOptions(unittest.TestCase):
+    def test_an_option_without_effect_warns_even_in_strict_mode(self) -> None:
+        ignored = {"connection": mock.Mock(), "at": datetime.now(timezone.utc), "delay": 5,
+                   "debounce": Debounce("a", 1), "id": 0, "reuse": False}
+        for name, value in ignored.items():
+            app = App(NOWHERE, strict=True)
+            declared, task = (declare(app).options(**{name: value}) for _ in range(2))
+            with capture(app), self.assertLogs("queen_broker", "WARNING") as logs:
+                declared.schedule(every=60)
+                task.schedules.set("a", every=60)
+                task.schedules.run("a")
+                self.assertTrue(task.schedules.remove("a"))
+            self.assertEqual(re.findall(r"ignores the option (\w+)", str(logs.output)),
+                             [name] * (4 if name == "connection" else 2))
+
+    def test_other_options_and_the_delay_of_the_task_do_not_warn(self) -> None:
+        app = App(NOWHERE)
+        task = declare(app, delay=5).options(priority=1, partition="a", connection=None, expires=9)
+        with capture(app), self.assertNoLogs("queen_broker", "WARNING"):
+            task.schedules.set("a", every=60)
 
 
 class Warnings(unittest.TestCase):

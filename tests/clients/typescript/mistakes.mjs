@@ -32,6 +32,8 @@ const MISTAKES = [
   [/no option attempts; set retries with app.task/, enqueue({}, { attempts: 3 })],
   [/no option maxWait; did you mean maxWaitMs/, enqueue({}, { debounce: { key: 1, delayMs: 5, maxWait: 9 } })],
   [/no option tz; did you mean timezone/, (app) => app.task('t', {}).schedule({}, { cron: '0 0 * * *', tz: 'CET' })],
+  [/no option connection/, (app) => app.task('t', {}).schedules.set('a', {}, { everyMs: 5000, connection: {} })],
+  [/no option at/, (app) => app.task('t', {}).schedules.set('a', {}, { everyMs: 5000, at: new Date() })],
   [/no option limit; set limit with app.queue/, (app) => app.task('t', { limit: { running: 1 } })],
   [/no option max_retries; did you mean retries/, (app) => app.workflow('t', { max_retries: 1 })],
   [/options of onFailure must be an object/, (app) => [fail].forEach(app.onFailure, app)],

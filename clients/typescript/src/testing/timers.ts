@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { BrokerError } from '../base/errors.js';
 import type { Operation } from '../protocol/schedules.js';
+import { recurrenceError } from './recurrence.js';
 import type { Item } from './steps.js';
 
 const compare = (a: string, b: string) => Buffer.compare(Buffer.from(a), Buffer.from(b));
@@ -32,6 +33,8 @@ export class CapturedTimers {
   #apply(timer: Operation): boolean {
     const key = JSON.stringify([timer.queue, timer.timerKey]);
     if (timer.op === 'cancel') return this.#timers.delete(key);
+    const error = recurrenceError(timer);
+    if (error) throw new BrokerError(`${error} (status 400)`, 400, 'timers_bad_request');
     this.#timers.set(key, timer);
     return true;
   }

@@ -85,7 +85,8 @@ class Task(Generic[P, R, E]):
     @property
     def schedules(self) -> Schedules:
         """Sets and removes recurring jobs at run time, such as one for each user."""
-        own = Schedules(self._producer, self.queue, self.name, self._schedule)
+        own = Schedules(self._producer, self.queue, self.name, self._schedule,
+                        self._options.get("connection") is not None)
         return cast(Schedules, vars(self).get("schedules", own))
 
     @schedules.setter
@@ -216,6 +217,7 @@ class Task(Generic[P, R, E]):
         job_id: str | None = None,
     ) -> Schedule:
         given, arguments = self._options, self._arguments((), args or {})
+        self._warn_of_unscheduled_options()
         partition = self._partition(arguments)
         payload: dict[str, object] = {"task": self.name, "args": arguments}
         if (expires := given.get("expires")) is not None:
@@ -230,6 +232,16 @@ class Task(Generic[P, R, E]):
             priority or given.get("priority", 0), job_id or given.get("job_id"),
             self._handler.stores_result, None if partition is None else str(partition),
             json.loads(to_json(given.get("headers") or None)))
+
+    def _warn_of_unscheduled_options(self) -> None:
+        """Strict mode allows them, because one copy of a task may both enqueue and schedule."""
+        defaults = {"connection": None, "at": None, "delay": 0, "debounce": None, "id": None,
+                    "reuse": True}
+        for option, default in defaults.items():
+            if self._options.get(option, default) != default:
+                effect = ", so a rollback does not undo it" if option == "connection" else ""
+                self._mistakes.warn(
+                    f"a schedule of task {self.name} ignores the option {option}{effect}")
 
     def _with(self, options: Mapping[str, Any]) -> "Task[P, R, E]":
         check_priority(options.get("priority", 0))

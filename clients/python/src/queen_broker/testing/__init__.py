@@ -40,6 +40,7 @@ from . import loop as testing_loop
 from .calls import call_as_job
 from .job import DUE, UNFINISHED, RecordedJob, count_children
 from .queue import RecordedQueue
+from .recurrence import recurrence_error
 from .timers import RecordedTimers
 
 __all__ = ["RecordedJob", "Recorder", "capture"]
@@ -83,6 +84,10 @@ class Recorder:
         self._now = 0  # the milliseconds that have been skipped
         self._timers = RecordedTimers(
             lambda item: self._is_duplicate(item) or self._add(item, item["taskName"], None))
+        for schedule in self._registry.schedules.values():
+            if error := recurrence_error(schedule.to_timer(schedule.name)):
+                self._registry.mistakes.warn(
+                    f"a broker would reject schedule {schedule.name}: {error}")
 
     @property
     def enqueued(self) -> list[RecordedJob]:
@@ -465,8 +470,8 @@ class Recorder:
     def _delivery(self, job: RecordedJob, handler: Handler, payload: Any) -> Job:
         delivery = job._delivery = Job(
             job.id, job.queue, job.partition or "Default", payload, job.headers, job.attempts,
-            job.job_id, handler.task,
-            has_steps=not job._steps.is_empty, _origin=job._origin, offset=job._original._offset or 0,
+            job.job_id, handler.task, offset=job._original._offset or 0,
+            has_steps=not job._steps.is_empty, _origin=job._origin,
             _settings=self._settings(job, handler), _created_at=job._created_at)
         delivery._count(handler, job.failures, job.attempts)
         return delivery

@@ -7,6 +7,7 @@ from urllib.parse import parse_qsl, unquote
 from uuid import uuid4
 
 from ..errors import BrokerError
+from .recurrence import recurrence_error
 
 
 class RecordedTimers:
@@ -34,6 +35,8 @@ class RecordedTimers:
     def _apply(self, timer: Any) -> bool:
         if timer["op"] == "cancel":
             return bool(self._timers.pop((timer["queue"], timer["timerKey"]), None))
+        if error := recurrence_error(timer):
+            raise BrokerError(f"{error} (status 400)", 400, "timers_bad_request")
         zone = {"timezone": "UTC"} if "cron" in timer else {}
         self._timers[timer["queue"], timer["timerKey"]] = zone | timer
         return True
