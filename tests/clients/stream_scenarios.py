@@ -1,4 +1,5 @@
 """Consumers: their retries, their start, their groups and the messages that they emit."""
+import functools
 import itertools
 from datetime import datetime, timedelta, timezone
 from urllib.parse import quote
@@ -135,6 +136,68 @@ class Groups(StreamScenario):
     def test_the_test_mode_has_groups(self):
         driver = self.driver(capture=True, consumers=self.consumers())
         self.check_groups(driver, lambda: driver.capture("run"))
+
+
+class Seeking(StreamScenario):
+    def call(self, driver, method="seekPartition", **options):
+        return driver.call(queueObject=self.queue, group="g", method=method, **options)
+
+    def check_offsets(self, driver, run):
+        def seek(offset, partition="a/é ?"):
+            return self.call(driver, partition=partition, offset=offset)
+
+        for n, partition in enumerate(["7", *["a/é ?"] * 3]):
+            driver.send([{"queue": self.queue, "payload": {"n": n}, "partition": partition}])
+        self.assertEqual([seek(2)["value"], seek(1, 7)["value"]], [2, 1])
+        self.assertEqual([seek(4)["status"], seek(0, "missing")["status"]], [400, 404])
+        for offset in (-1, 0.5, True, None):
+            self.assertIn("offset", (outcome := seek(offset))["text"])
+            self.assertNotEqual(outcome["error"], "BrokerError")
+        run()
+        self.assertEqual(seek(1)["value"], 1)
+        run()
+        self.assertEqual([each["n"] for each in self.events.wait("start", 3)], [3, 2, 3])
+
+    def test_one_partition_moves_to_an_offset(self):
+        consume = functools.cache(self.consume)
+        self.check_offsets(self.driver(), lambda: (consume(), self.wait_for_group()))
+
+    def test_the_test_mode_moves_to_an_offset(self):
+        driver = self.driver(capture=True, consumers=[{"queue": self.queue, "group": "g"}],
+                             **{"async": True})
+        self.check_offsets(driver, lambda: driver.capture("run"))
+
+    def test_an_older_broker_is_not_asked_for_an_offset(self):
+        proxy = self.proxy()
+        proxy.inject("capabilities", itertools.repeat((200, {}, {"features": ["groups"]})))
+        self.assertIn("the broker is too old for seeking to an offset",
+                      self.call(self.driver(via=proxy), partition="a", offset=0)["text"])
+
+    def test_a_start_does_not_skip_a_partition_that_is_newer_than_a_seek(self):
+        self.broker.push(self.queue, [{"n": 0}], "old")
+        self.assertNotIn("error", self.call(self.driver(), "seek", to="new"))
+        self.broker.push(self.queue, [{"n": 1}], "new")
+        self.assertEqual(self.consume(start="new", work={"drain": True}).exit_status(), 0)
+        self.assertEqual([each["n"] for each in self.events.wait("end")], [1])
+
+    def test_a_seek_in_a_declared_queue_without_partitions_warns(self):
+        driver = self.driver(queues={self.queue: {"maxDeliveries": 10}})
+        self.assertNotIn("error", self.call(driver, "seek", to="new"))
+        self.events.wait_for_log("the seek of group g has no effect")
+
+
+class Declaring(StreamScenario):
+    def test_a_new_stream_has_the_lease_of_one_that_a_push_creates(self):
+        proxy = self.proxy()
+        proxy.inject("configure", [(403, {}, {"error": "forbidden", "code": "forbidden"})])
+        consumed, pushed, restricted = names = [f"{self.queue} {n}" for n in range(3)]
+        options = {"retentionEnabled": True, "retentionSeconds": 3600}
+        self.worker(consumers=[{"queue": consumed, "group": "g"}], queues={consumed: options},
+                    work={"drain": True}).exit_status()
+        for name, via in ((pushed, None), (restricted, proxy)):
+            self.driver(queues={name: options}, via=via).send([{"queue": name, "payload": 1}])
+        self.assertEqual([(each["leaseTime"], each["retentionSeconds"])
+                          for each in map(self.broker.options, names)], [(60, 3600)] * 3)
 
 
 class Emitting(StreamScenario):

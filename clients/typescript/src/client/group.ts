@@ -3,6 +3,7 @@ import { toTime, type Time } from '../base/durations.js';
 import { checkInteger } from '../base/errors.js';
 import type { Warn } from '../base/logger.js';
 import { checkOptions } from '../base/options.js';
+import { toName } from '../protocol/message.js';
 
 /** `'all'` is the oldest stored message, `'new'` the next one to arrive, and a time the first at or after it. */
 export type Position = Time;
@@ -41,6 +42,7 @@ export interface GroupBackend {
   retryFailed(to?: string): Eventually<number>;
   clearFailed(): Eventually<number>;
   seek(time?: Date): Eventually<void>;
+  seekPartition(partition: string, offset: number): Eventually<number>;
 }
 
 /** Returns `undefined` for `new`. */
@@ -93,5 +95,18 @@ export class Group {
   /** Moves the group to `all`, `new` or a time. Its running jobs lose their leases. */
   async seek(to: Position): Promise<void> {
     await this.#backend().seek(timeOf('the position of seek', to));
+  }
+
+  /**
+   * Makes the message at `offset` the next one that the group receives from a partition, whose running jobs lose their
+   * leases. Returns the offset that it has reached, which is the oldest stored one if retention has removed that
+   * message. It rejects with a `BrokerError` for an offset beyond the next one to be written.
+   */
+  async seekPartition(to: { partition: string | number; offset: number }): Promise<number> {
+    if (typeof to !== 'object') throw new TypeError('seekPartition takes an object with partition and offset');
+    const partition = toName('partition', to.partition);
+    if (partition === '') throw new RangeError('partition must not be empty');
+    checkInteger('offset', to.offset, 0, Number.MAX_SAFE_INTEGER);
+    return this.#backend().seekPartition(partition, to.offset);
   }
 }

@@ -88,7 +88,7 @@ export class QueueRequests implements QueueBackend {
 
   group(name: string): GroupBackend {
     const filter = { queue: this.#name, consumerGroup: name };
-    const seekPath = `consumer-groups/${encodeURIComponent(name)}/queues/${encodeURIComponent(this.#name)}/seek`;
+    const path = `consumer-groups/${encodeURIComponent(name)}/queues/${encodeURIComponent(this.#name)}`;
     return {
       counts: () => this.#countsOf(name),
       deadLetters: (limit) => this.#deadLetters(new URLSearchParams(filter), limit),
@@ -97,7 +97,16 @@ export class QueueRequests implements QueueBackend {
         return this.#changeAll('dlq/replay', 'replayed', { ...filter, toGroup: to ?? true });
       },
       clearFailed: () => this.#changeAll('dlq/delete', 'deleted', filter),
-      seek: (timestamp) => this.#request(seekPath, 'success', timestamp ? { timestamp } : { toEnd: true }),
+      seek: async (timestamp) => {
+        const response = await this.#request(`${path}/seek`, 'success', timestamp ? { timestamp } : { toEnd: true });
+        if (response === UNUSED)
+          this.#log.warn(`queue ${this.#name} has no partition, so the seek of group ${name} has no effect`);
+      },
+      seekPartition: async (partition, offset) => {
+        await this.#require('seekToOffset', 'seeking to an offset');
+        const target = `${path}/partitions/${encodeURIComponent(partition)}/seek`;
+        return (await this.#send<{ targetOffset: number }>(target, 'targetOffset', { offset })).targetOffset;
+      },
     };
   }
 

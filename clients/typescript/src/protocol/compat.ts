@@ -25,6 +25,7 @@ const FEATURES = {
   refunds: [],
   replayToGroup: [],
   sagas: [],
+  seekToOffset: [],
   slidingWindows: ['rateWindow', 'partitionRateWindow'],
   stoppedChildren: [],
   weights: ['weights'],

@@ -1,4 +1,5 @@
 // What has become of each captured job in each consumer group. Queue mode is the group without a name.
+import { BrokerError } from '../base/errors.js';
 import type { GroupBackend } from '../client/group.js';
 import type { Outcome } from '../jobs/outcome.js';
 import type { CapturedJob } from './job.js';
@@ -15,7 +16,7 @@ export interface Standing {
   afterBatch?: CapturedJob['state'];
 }
 
-const keyOf = ({ queue, partition = 'Default' }: CapturedJob) => `${queue}\n${partition}`;
+const keyOf = ({ queue, partition = 'Default' }: Pick<CapturedJob, 'queue' | 'partition'>) => `${queue}\n${partition}`;
 
 export class CapturedGroups {
   readonly #jobs = new WeakMap<CapturedJob, { at: Date; offset?: number; groups: Map<string, Standing> }>();
@@ -54,7 +55,7 @@ export class CapturedGroups {
     for (const [name, { state }] of groups) if (state === 'dead') groups.delete(name);
   }
 
-  backend(group: string, jobs: CapturedJob[]): GroupBackend {
+  backend(queue: string, group: string, jobs: CapturedJob[]): GroupBackend {
     const inState = (state: Standing['state']) => jobs.filter((job) => this.of(job, group).state === state);
     const move = (moved: CapturedJob[], state?: 'completed', to = group) => {
       for (const job of moved) {
@@ -81,6 +82,19 @@ export class CapturedGroups {
       seek: (time) => {
         move(unfinished, 'completed');
         move(jobs.filter((job) => time && this.#jobs.get(job)!.at >= time));
+      },
+      seekPartition: (partition, offset) => {
+        const key = keyOf({ queue, partition });
+        const end = this.#nextOffsets.get(key);
+        if (end === undefined) throw new BrokerError('Partition not found (status 404)', 404, 'not_found');
+        if (offset > end) {
+          const reason = `offset must be at most ${end}, the end of the partition`;
+          throw new BrokerError(`${reason} (status 400)`, 400, 'bad_request');
+        }
+        const isStored = (job: CapturedJob) => keyOf(job) === key && this.#jobs.get(job)!.offset !== undefined;
+        move(unfinished.filter(isStored), 'completed');
+        move(jobs.filter((job) => isStored(job) && this.offsetOf(job) >= offset));
+        return offset;
       },
     };
   }

@@ -39,7 +39,7 @@ export class CapturedQueue implements QueueBackend {
 
   group(name: string): GroupBackend {
     const stored = this.#select().filter(({ state }) => state !== 'cancelled' && state !== 'removed');
-    return this.#capture.groups.backend(name, stored);
+    return this.#capture.groups.backend(this.#name, name, stored);
   }
 
   setPaused(paused: boolean): void {

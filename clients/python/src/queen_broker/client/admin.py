@@ -7,8 +7,8 @@ from typing import TypeVar
 from ..base.background import complete, wait_for
 from ..base.options import checked
 from ..jobs.registry import Registry
-from ..protocol.message import check_name
-from .groups import DeadLetter, GroupCounts, Position, time_of
+from ..protocol.message import Id, check_name
+from .groups import DeadLetter, GroupCounts, Position, time_of, to_target
 from .producer import Producer
 from .queue_requests import QueueRequests
 from .queue_state import (
@@ -237,6 +237,21 @@ class Group:
     async def seek_async(self, to: Position) -> None:
         time = time_of("to", to)
         await self._queue._run_async(lambda queue: queue.group(self.name).seek(time))
+
+    def seek_partition(self, partition: Id, offset: int) -> int:
+        """Makes the message at `offset` the next one that the group receives from a partition.
+
+        Returns the offset that it has reached, which is the oldest stored one if retention has
+        removed that message. Raises BrokerError for an offset beyond the next one to be written.
+        The partition's running jobs lose their leases.
+        """
+        target = to_target(partition, offset)
+        return self._queue._run(lambda queue: queue.group(self.name).seek_partition(*target))
+
+    async def seek_partition_async(self, partition: Id, offset: int) -> int:
+        target = to_target(partition, offset)
+        return await self._queue._run_async(
+            lambda queue: queue.group(self.name).seek_partition(*target))
 
 
 class Queues:

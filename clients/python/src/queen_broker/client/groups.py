@@ -3,8 +3,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from typing import Any, Literal, Protocol
+from uuid import UUID
 
 from ..base.durations import Time, is_time, to_time
+from ..protocol.message import Id
 
 Position = Literal["all", "new"] | Time
 """The oldest stored message, the next one to arrive, or the first at or after a time."""
@@ -45,6 +47,7 @@ class GroupBackend(Protocol):
     async def retry_failed(self, to: str | None) -> int: ...
     async def clear_failed(self) -> int: ...
     async def seek(self, time: datetime | None) -> None: ...
+    async def seek_partition(self, partition: str, offset: int) -> int: ...
 
 
 def time_of(name: str, position: Position) -> datetime | None:
@@ -54,6 +57,19 @@ def time_of(name: str, position: Position) -> datetime | None:
     if position not in ("all", "new"):
         raise ValueError(f'{name} must be "all", "new" or a time, not {position!r}')
     return datetime.fromtimestamp(0, timezone.utc) if position == "all" else None
+
+
+def to_target(partition: Id, offset: int) -> tuple[str, int]:
+    """Checks the arguments of `seek_partition`."""
+    if isinstance(partition, bool) or not isinstance(partition, (str, int, UUID)):
+        raise TypeError(f"partition must be a string, an integer or a UUID, not {partition!r}")
+    if partition == "":
+        raise ValueError("partition must not be empty")
+    if isinstance(offset, bool) or not isinstance(offset, int):
+        raise TypeError(f"offset must be an integer, not {offset!r}")
+    if offset < 0:
+        raise ValueError(f"offset must not be negative, but is {offset}")
+    return str(partition), offset
 
 
 def to_subscription(group: str | None, start: Position | None) -> dict[str, str]:

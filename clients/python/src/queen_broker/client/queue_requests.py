@@ -173,6 +173,7 @@ class GroupRequests:
         self._queue = queue
         self._name = name
         self._filter = {"queue": queue._name, "consumerGroup": name}
+        self._path = f"consumer-groups/{quote(name, safe='')}/queues/{quote(queue._name, safe='')}"
 
     async def counts(self) -> GroupCounts:
         await self._queue._require("groups", "the counts of a group")
@@ -205,9 +206,17 @@ class GroupRequests:
         return await self._queue._change_all("dlq/delete", "deleted", **self._filter)
 
     async def seek(self, time: datetime | None) -> None:
-        group, queue = quote(self._name, safe=""), quote(self._queue._name, safe="")
         body = to_json({"timestamp": time.isoformat()}) if time else to_json({"toEnd": True})
-        await self._queue._request(f"consumer-groups/{group}/queues/{queue}/seek", "success", body)
+        if await self._queue._request(f"{self._path}/seek", "success", body) is _UNUSED:
+            log.warning("queue %s has no partition, so the seek of group %s has no effect",
+                        self._queue._name, self._name)
+
+    async def seek_partition(self, partition: str, offset: int) -> int:
+        await self._queue._require("seekToOffset", "seeking to an offset")
+        response = await self._queue._transport.request(
+            f"{self._path}/partitions/{quote(partition, safe='')}/seek",
+            to_json({"offset": offset}), expect="targetOffset", deadline=self._queue._deadline())
+        return int(response["targetOffset"])
 
 
 def _to_listed(job: Any) -> ListedJob:

@@ -37,6 +37,7 @@ ALL_FEATURES: Features = frozenset([
     "refunds",
     "replayToGroup",
     "sagas",
+    "seekToOffset",
     "slidingWindows",
     "stoppedChildren",
     "weights",

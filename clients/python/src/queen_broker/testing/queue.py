@@ -19,6 +19,7 @@ from ..client.queue_state import (
     WorkerInfo,
     to_counts,
 )
+from ..errors import BrokerError
 from .job import DUE, UNFINISHED, RecordedJob
 
 if TYPE_CHECKING:
@@ -31,7 +32,7 @@ class RecordedQueue:
         self._name = name
 
     def group(self, name: str) -> "RecordedGroup":
-        return RecordedGroup(self._recorder, name, [
+        return RecordedGroup(self._recorder, self._name, name, [
             job for job in self._select() if job.state not in ("cancelled", "removed")])
 
     async def pause(self) -> None:
@@ -117,8 +118,11 @@ class RecordedQueue:
 
 
 class RecordedGroup:
-    def __init__(self, recorder: "Recorder", name: str, jobs: list[RecordedJob]) -> None:
+    def __init__(
+        self, recorder: "Recorder", queue: str, name: str, jobs: list[RecordedJob]
+    ) -> None:
         self._recorder = recorder
+        self._queue = queue
         self._jobs = [job._in_group(name) for job in jobs]
         self._dead = [job for job in self._jobs if job.state == "dead"]
 
@@ -147,6 +151,22 @@ class RecordedGroup:
                 self._move([job], "waiting")
             elif job.state != "dead":
                 self._move([job], "completed")
+
+    async def seek_partition(self, partition: str, offset: int) -> int:
+        self._recorder._assign_offsets(self._recorder.enqueued)
+        if not (end := self._recorder._next_offsets[self._queue, partition]):
+            raise BrokerError("Partition not found (status 404)", 404, "not_found")
+        if offset > end:
+            raise BrokerError(f"offset must be at most {end}, the end of the partition "
+                              "(status 400)", 400, "bad_request")
+        for job in self._jobs:
+            if (job.partition or "Default") != partition or job._original._offset is None:
+                continue
+            if job._original._offset >= offset:
+                self._move([job], "waiting")
+            elif job.state != "dead":
+                self._move([job], "completed")
+        return offset
 
     def _move(self, jobs: list[RecordedJob], state: JobState) -> int:
         for job in jobs:
