@@ -1,6 +1,7 @@
 import { App } from 'queen-broker';
 
 const app = new App({ strict: true });
+app.queue('orders', { maxDeliveries: 10 });
 
 app.consumer('orders', { group: 'billing', retries: 9 }, (job) => {
   console.log('billing:', job.partition, job.payload.event);

@@ -4,6 +4,7 @@ from queen_broker import App, Job
 
 logging.basicConfig(level=logging.INFO)
 app = App(strict=True)
+app.queue("orders", max_deliveries=10)
 
 
 @app.consumer("orders", group="billing", retries=9)
