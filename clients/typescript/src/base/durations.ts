@@ -6,6 +6,13 @@ const DURATION = /^(\d+(?:\.\d+)?) ?(ms|s|m|h|d)$/;
 const ISO_TIME = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/;
 /** HTTP's asctime form and ISO text may name no zone. In a header, they are in GMT. */
 const WITHOUT_ZONE = /[T ]\d\d?:\d\d(:[\d.]+)?( \d{4})?$/;
+/** `Date.parse` skips unknown words and guesses missing parts: to it, `invoice 4711` is a year. */
+const MONTH =
+  '(jan(uary)?|feb(ruary)?|mar(ch)?|apr(il)?|may|june?|july?|aug(ust)?|sep(tember)?|oct(ober)?|(nov|dec)(ember)?)';
+const WEEKDAY = '(mon|tues?|wed(nes)?|thu(rs)?|fri|sat(ur)?|sun)(day)?,? *';
+const CLOCK = String.raw`\d\d?:\d\d(:[\d.]+)?( [ap]m)?( ?(z|utc?|gmt|[ecmp][sd]t))?( ?[+-]\d\d(:?\d\d)?)?`;
+const DAY = String.raw`\d{4}[-/]\d\d[-/]\d\d|(\d\d?[ -]${MONTH}|${MONTH} +\d\d?,?( ${CLOCK})?)[ -](\d\d){1,2}`;
+const WHOLE_DATE = new RegExp(String.raw`^(${WEEKDAY})?(${DAY})([t ]${CLOCK}( \([^)]*\))?)?$`, 'i');
 
 /** A number in the option's own unit, or text such as `30s` and `5m`. */
 export type Duration = number | `${number}${keyof typeof UNIT_MS}`;
@@ -29,15 +36,19 @@ export function toTime(name: string, time: Time): number {
   throw new TypeError(`${name} must be a valid Date, or ISO text with a time zone`);
 }
 
-function withZone(time: Time): Time {
-  if (typeof time !== 'string' || !WITHOUT_ZONE.test(time)) return time;
-  return ISO_TIME.test(`${time}Z`) ? `${time}Z` : `${time} GMT`;
+/** Returns milliseconds since the epoch, or `NaN` unless the whole text is a date. */
+function parseDate(time: Time): number {
+  if (typeof time !== 'string') return new Date(time).getTime();
+  const text = time.trim();
+  if (!WHOLE_DATE.test(text)) return NaN;
+  if (!WITHOUT_ZONE.test(text)) return Date.parse(text);
+  return Date.parse(ISO_TIME.test(`${text}Z`) ? `${text}Z` : `${text} GMT`);
 }
 
 /** Returns the milliseconds that a Retry-After header asks for, or `undefined` if it is not valid. */
 export function parseRetryAfter(header?: string | number | Date | null): number | undefined {
   if (header == null) return undefined;
   if (typeof header === 'number' || isNumericText(header)) return +header >= 0 ? +header * 1000 : undefined;
-  const ms = parseDuration(header) ?? new Date(withZone(header)).getTime() - Date.now();
+  const ms = parseDuration(header) ?? parseDate(header) - Date.now();
   return Number.isNaN(ms) ? undefined : Math.max(ms, 0);
 }

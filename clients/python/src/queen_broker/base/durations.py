@@ -25,6 +25,11 @@ LONGEST_WAIT = 3660 * 24 * 3600
 """The longest time for which the broker suspends a job."""
 _MAX_RETRIES = 1_000_000  # the broker's limit
 _DURATION = re.compile(r"\s*(\d+(?:\.\d+)?) ?(ms|s|m|h|d)?\s*")
+_HTTP_DATE = re.compile(r"""\s* ((mon|tues?|wed(nes)?|thu(rs)?|fri|sat(ur)?|sun)(day)?,?\s*)?
+    (\d\d?[ -][a-z]+ | [a-z]+\ +\d\d?,?) ([ -]\d{2,4})? \ \d\d?:\d\d(:\d\d)?
+    (\ (z|utc?|gmt|[aecmp][sd]t))? (\ ?[+-]\d\d:?\d\d)? (\ \d{4})? (\ \([^)]*\))? \s*""",
+                        re.IGNORECASE | re.VERBOSE)
+"""`parsedate_to_datetime` skips a word before a date, and any text after it."""
 _UNIT_MS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 
 
@@ -101,8 +106,10 @@ def zone_name(zone: str | tzinfo | None) -> str | None:
 def retry_after(header: Duration | datetime | None) -> float | None:
     """Returns the seconds that a Retry-After header asks for, or None if it is not valid."""
     with suppress(ValueError):
-        if isinstance(header, str) and not _DURATION.fullmatch(header):
-            header = parse_time(header) if is_time(header) else parsedate_to_datetime(header)
+        if isinstance(header, str) and _HTTP_DATE.fullmatch(header):
+            header = parsedate_to_datetime(header)
+        elif isinstance(header, str) and is_time(header):
+            header = parse_time(header)
         if isinstance(header, datetime):
             due = header if header.tzinfo else header.replace(tzinfo=timezone.utc)
             return max((due - datetime.now(timezone.utc)).total_seconds(), 0)
