@@ -2,15 +2,19 @@
 import json
 import os
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
 import threading
+from datetime import datetime, timedelta, timezone
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
+from urllib.request import urlopen
 
 from harness.scenario import WORK, Scenario
+from queen_broker import Throttled
 from support.broker import reserve_port
 from support.runner import slow
 from support.waiting import eventually
@@ -35,7 +39,7 @@ class Foreign(Scenario):
     def spawn(self, *command: object, **env: str) -> subprocess.Popen:
         with self.log.open("a") as log:
             process = self.enterContext(subprocess.Popen(
-                command, stderr=log, cwd=self.folder,
+                command, stderr=log, cwd=self.folder, process_group=0,
                 env={**os.environ, "QUEEN_URL": self.broker.url, **env}))
         self.addCleanup(process.kill)
         return process
@@ -47,6 +51,15 @@ class Foreign(Scenario):
     def push(self, name: str, **args: object) -> None:
         self.broker.call("push", {"items": [{"queue": self.queue, "jobId": name, "partition": name,
                                              "payload": {"task": "resize", "args": args}}]})
+
+    def logged(self, text: str) -> None:
+        eventually(lambda: text in self.log.read_text())
+
+    def lines(self, name: str, count: int) -> list[str]:
+        """Waits for the lines that commands write to a file."""
+        (file := self.folder / name).touch()
+        eventually(lambda: file.read_text().count("\n") >= count)
+        return file.read_text().splitlines()
 
     def ended(self, name: str, state: str, attempts: int = 1) -> Any:
         """Returns the result or the last error."""
@@ -60,6 +73,15 @@ class Foreign(Scenario):
                                   ("hopeless", hopeless, "it said no")]:
             self.push(name, status=status, out=out)
         self.push("long", status=done, out="x", times=5_000_000)
+        self.push("cut", status=done, out="😀x", times=20_000)
+        unstorable = {"surrogate": '["\\ud83d"]', "deep": "[" * 510 + "]" * 510}
+        for name, out in unstorable.items():
+            self.push(name, status=done, out=out)
+        self.push("nested", status=done, out="[" * 509 + "]" * 509)
+        for name, out in unstorable.items():
+            self.assertEqual(self.ended(name, "completed"), out)
+        self.assertIsInstance(self.ended("nested", "completed"), list)
+        self.assertEqual(self.ended("cut", "completed")["end"], "x" + "😀x" * 666)
         self.assertEqual(self.ended("json", "completed"), {"a": 1})
         self.assertEqual(self.ended("text", "completed"), "$(id) é")
         self.assertEqual(self.ended("long", "completed"), {"truncated": True, "end": "x" * 2000})
@@ -95,9 +117,110 @@ class Commands(Foreign):
             worker.terminate()
             self.assertEqual(worker.wait(), 0)
 
+    def test_the_process_groups_end_with_a_killed_worker(self) -> None:
+        worker = self.work("--exec", "sh", "--", "-c",
+                           "read job; trap '' TERM; sleep 600 & trap 'echo >>warned' TERM; "
+                           "echo $$ $! >>pids; wait; wait")
+        self.push("a")
+        self.push("b")
+        pids = " ".join(self.lines("pids", 2)).split()
+        os.killpg(worker.pid, signal.SIGKILL)
+        eventually(lambda: not any(Path("/proc", pid, "cwd").exists() for pid in pids))
+        self.lines("warned", 2)
+
+    def test_status_0_after_an_interruption_completes_with_a_warning(self) -> None:
+        worker = self.work("--exec", "sh", "--grace", "0", "--", "-c",
+                           "trap 'exit 0' TERM; echo >>ready; sleep 600 & wait")
+        self.push("j")
+        self.lines("ready", 1)
+        worker.terminate()
+        self.ended("j", "completed")
+        self.logged(f"job j of queue {self.queue}: sh exited with status 0 after SIGTERM")
+
+    def test_numbers_are_exact(self) -> None:
+        numbers = (f'[1234567890123456789,-9007199254740993,1{"0" * 30},0.{"1" * 30},1e400,1e-400,'
+                   r'"\"1234567890123456789\\",9007199254740993,1.5]')
+        self.create_queue(maxRunning=1)  # the second job arrives with the ack of the first
+        for name in "ab":
+            item = {"queue": self.queue, "jobId": name, "headers": {"n": 2**63 - 1},
+                    "payload": {"task": "resize", "args": {"n": "NUMBERS", "width": 800.0}}}
+            self.broker.call("push", json.dumps({"items": [item]})
+                             .replace('"NUMBERS"', numbers).encode())
+        self.work("--exec", "tee", "--concurrency", "1", "--", "-a", "input")
+        for line in self.lines("input", 2):
+            self.assertIn(f'"args":{{"n":{numbers},"width":800}}', line)
+            self.assertEqual(json.loads(line)["headers"], {"n": 2**63 - 1})
+
+    def test_standard_error_is_logged_as_text_while_the_command_runs(self) -> None:
+        os.mkfifo(self.folder / "gate")
+        self.work("--exec", "sh", "--", "-c",
+                  r"printf '\033[31mred\033[0m \033[2J\302\233\r\nhalf \303' >&2; "
+                  r"cat gate; printf '\251' >&2")
+        self.push("j")
+        self.logged("red")
+        (self.folder / "gate").write_text("")
+        self.assertIsNone(self.ended("j", "completed"))
+        self.assertRegex(self.log.read_bytes().decode(), r"(?m)^red \\x1b\[2J\\x9b\nhalf é\n\Z")
+
+    def test_an_error_has_the_end_of_both_outputs(self) -> None:
+        self.work("--exec", "sh", "--log-jobs", "--", "-c",
+                  r"seq 30000 >&2; echo warning >&2; seq 2000; printf 'fatal\007'; exit 65")
+        self.push("j")
+        self.assertRegex(self.ended("j", "dead"), r"(?s)warning\nstandard output: .*fatal\\x07")
+        self.logged(f"job j of queue {self.queue}: warning\n")
+
+    def test_a_line_of_progress_is_not_a_delay(self) -> None:
+        self.work("--exec", "sh", "--", "-c", "echo sending invoice 4711; exit 75")
+        self.push("j")
+        due = datetime.fromisoformat(eventually(lambda: self.broker.job(self.queue, "j")["runAt"]))
+        self.assertLessEqual(due, datetime.now(timezone.utc) + timedelta(seconds=10))
+
+    def test_both_libraries_take_only_a_whole_number_or_date_as_a_delay(self) -> None:
+        date = "Wed, 21 Oct 2099 07:28:00 GMT"
+        dates = [date, f" {date} ", "Sunday, 21-Oct-46 07:28:00 GMT", "Thu Oct  1 07:28:00 2099",
+                 "Wed Oct 21 07:28:00 UTC 2099", "21 Oct 2099 07:28 +0200", "2099-10-21T07:28:00Z"]
+        others = ["invoice 4711", "step 1", "3/4", "May 4711", "1\n2", "30 rows", f"{date} done",
+                  f"due {date}", "sent, 21 Oct 2099 07:28:00", f"21 Oct {'9' * 30} 07:28:00"]
+        delays = {"30": 30, "5m": 300} | dict.fromkeys(dates, 604_800) | dict.fromkeys(others, 10)
+        program = ("process.argv.slice(1).map((each) => require('./dist/cjs/base/errors.js')"
+                   ".Throttled.fromRetryAfter(each).delayMs / 1000).join(' ')")
+        output = subprocess.check_output(["node", "-p", program, *delays], cwd=WORK / "typescript")
+        self.assertEqual(dict(zip(delays, map(float, output.split()))), delays)
+        self.assertEqual({each: Throttled.from_retry_after(each).delay for each in delays}, delays)
+
+    def test_a_script_that_cannot_start_is_named_before_the_first_job(self) -> None:
+        (script := self.folder / "script").touch(0o755)
+        for line, problem in [("/usr/bin/env absent", "needs the interpreter absent"),
+                              ("/bin/sh\r", "has Windows line endings")]:
+            script.write_text(f"#!{line}\n")
+            self.work("--exec", "./script")
+            self.logged(f"./script {problem}")
+        script.write_text("#!/bin/absent\n")
+        self.push("j")
+        self.assertIn("needs the interpreter /bin/absent", self.ended("j", "dead", 2))
+
+    def test_groups_consume_a_stream_and_change_no_option(self) -> None:
+        self.queue += " stream"
+        self.broker.push(self.queue, ["old"])
+        options = self.broker.options(self.queue)
+        starts = {"first": [], "dated": ["--start", "2020-01-01T00:00Z"], "new": ["--start", "new"]}
+        for group, start in starts.items():
+            self.work("--exec", "sh", "--group", group, *start, "--", "-c", f"cat >>{group}")
+        self.work("--exec", "sh", "--start", "all", "--", "-c", "cat >>unnamed")
+        eventually(lambda: any((each["name"], each["queueName"]) == ("new", self.queue)
+                               for each in self.broker.call("consumer-groups")))
+        self.broker.push(self.queue, [{"task": "resize", "args": {}}])
+        for group in [*starts, "unnamed"]:
+            expected = [(0, None, "old"), (1, "resize", {})][group == "new":]
+            jobs = map(json.loads, self.lines(group, len(expected)))
+            self.assertEqual([(job["offset"], job["task"], job["args"]) for job in jobs], expected)
+        self.assertEqual(self.broker.options(self.queue), options)
+
     def test_mistakes_are_rejected_before_the_first_job(self) -> None:
         for options in (["--exec", "sh -c true"], ["--http", "localhost:80"],
-                        ["--http", self.url, "--secret-file", "missing"]):
+                        ["--http", self.url, "--secret-file", "missing"],
+                        ["--exec", "cat", "--start", "new"], ["--exec", "cat", "--group", ""],
+                        ["--exec", "cat", "--group", "g", "--start", "today"]):
             self.assertEqual(self.work(*options).wait(), 2)
 
 
@@ -105,6 +228,8 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         args = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["args"]
         self.server.requests.append((self.path, self.headers["Authorization"]))
+        if args.get("waits"):
+            self.server.gate.wait()
         if "status" in args:
             self.send_response_only(args["status"])
             self.send_header("Retry-After", "600")
@@ -118,7 +243,8 @@ class Handler(BaseHTTPRequestHandler):
 class Endpoints(Foreign):
     def serve(self) -> ThreadingHTTPServer:
         server = self.enterContext(ThreadingHTTPServer(("127.0.0.1", self.port), Handler))
-        server.requests = []
+        server.requests, server.gate = [], threading.Event()
+        self.addCleanup(server.gate.set)
         threading.Thread(target=server.serve_forever, args=[0.05]).start()
         self.addCleanup(server.shutdown)
         return server
@@ -148,11 +274,41 @@ class Endpoints(Foreign):
         server.server_close()
         self.push("j", status=204)
         eventually(lambda: "taking no jobs" in self.log.read_text())
-        self.assertEqual(self.broker.depth(self.queue), (1, 0))
+        eventually(lambda: self.broker.depth(self.queue) == (1, 0))
         self.serve()
         self.ended("j", "completed")
         worker.terminate()
         self.assertEqual(worker.wait(), 0)
+
+    def test_running_jobs_continue_while_the_endpoint_restarts(self) -> None:
+        old = self.serve()
+        health = self.enterContext(reserve_port()).getsockname()[1]
+        self.work("--http", self.url, "--grace", "0", "--health-port", str(health))
+        self.push("long", status=204, waits=True)
+        eventually(lambda: old.requests)
+        old.shutdown()
+        old.socket.close()
+        self.push("short", status=204)
+        self.logged("taking no jobs")
+        urlopen(f"http://127.0.0.1:{health}").close()
+        new = self.serve()
+        self.ended("short", "completed")
+        self.assertEqual(len(new.requests), 1)
+        old.gate.set()
+        self.ended("long", "completed")
+
+    def test_a_worker_without_its_endpoint_is_listed_and_takes_no_job(self) -> None:
+        self.push("j", status=204)
+        stopped, draining = (self.work("--http", self.url, "--log-jobs", *drain)
+                             for drain in ([], ["--drain"]))
+        path = f"workers?queue={self.escaped_queue}"
+        eventually(lambda: len(self.broker.call(path)["workers"]) == 2)
+        stopped.terminate()
+        self.assertEqual(stopped.wait(), 0)
+        self.assertNotIn("started attempt", self.log.read_text())
+        self.serve()
+        self.assertEqual(draining.wait(), 0)
+        self.ended("j", "completed")
 
 
 @slow

@@ -6,6 +6,7 @@ import { parseArgs } from 'node:util';
 import type { App } from './app.js';
 import { parseDuration } from './base/durations.js';
 import { describe, report } from './base/errors.js';
+import type { Checked } from './base/options.js';
 import { internalsOf } from './client/internals.js';
 import { UsageError, workWith, type ForeignHandler } from './command/foreign.js';
 import { VERSION } from './version.js';
@@ -36,6 +37,8 @@ each job as JSON to a command's standard input, or in a POST request.
 With --exec or --http:
   --timeout SECONDS    how long a job may run (3600)
   --retries N          how often a failed job is retried (the queue's limit)
+  --group NAME         consumes a stream in this consumer group, and changes no option of the queue
+  --start POSITION     where a new group begins: all, new, or an ISO time with a zone
   --secret-file PATH   requests carry its content as a bearer token (QUEEN_HANDLER_SECRET)
 
 The exit status is 0 after a signal or a drain, 1 after a failure, and 2 for invalid arguments.`;
@@ -47,7 +50,7 @@ function parseLabel(text: string): [string, string] {
 }
 
 /** Returns the worker to run, or the text to print instead. */
-function parse(): { target: string | ForeignHandler; options: WorkOptions } | string {
+function parse(): { target: string | ForeignHandler; options: Checked<WorkOptions> } | string {
   const text = { type: 'string' } as const;
   const { values, positionals } = parseArgs({
     allowPositionals: true,
@@ -59,6 +62,8 @@ function parse(): { target: string | ForeignHandler; options: WorkOptions } | st
       http: text,
       timeout: text,
       retries: text,
+      group: text,
+      start: text,
       'secret-file': text,
       queue: { type: 'string', multiple: true },
       label: { type: 'string', multiple: true },
@@ -78,7 +83,7 @@ function parse(): { target: string | ForeignHandler; options: WorkOptions } | st
   if (values.help) return USAGE;
   if (values.version) return `queen-broker ${VERSION}`;
   const [command, ...args] = positionals;
-  const { exec, http, timeout, retries, 'secret-file': secretFile } = values;
+  const { exec, http, timeout, retries, group, start, 'secret-file': secretFile } = values;
   if (command !== 'worker' || !(exec || http || (args[0] && args.length === 1)))
     throw new UsageError('expected: worker MODULE');
   const number = (name: keyof typeof values, form = /^[1-9]\d*$/, factor = 1) => {
@@ -105,10 +110,10 @@ function parse(): { target: string | ForeignHandler; options: WorkOptions } | st
   };
   if (exec || http) {
     const policy = { timeoutMs: duration('timeout'), retries: number('retries', /^\d+$/) };
-    return { target: { exec, args, http, secretFile, policy }, options };
+    return { target: { exec, args, http, secretFile, policy, group, start }, options };
   }
-  if (timeout ?? retries ?? secretFile)
-    throw new UsageError('--timeout, --retries and --secret-file need --exec or --http');
+  if (timeout ?? retries ?? group ?? start ?? secretFile)
+    throw new UsageError('--timeout, --retries, --group, --start and --secret-file need --exec or --http');
   return { target: args[0]!, options };
 }
 
@@ -124,7 +129,7 @@ async function load(target: string): Promise<App> {
   return [...apps][0] as App;
 }
 
-async function work(target: string | ForeignHandler, options: WorkOptions): Promise<App> {
+async function work(target: string | ForeignHandler, options: Checked<WorkOptions>): Promise<App> {
   if (typeof target !== 'string') return workWith(target, options);
   const app = await load(target);
   await app.work(options);

@@ -4,8 +4,10 @@ import http, { type ClientRequest, type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import type { Socket } from 'node:net';
 import { finished } from 'node:stream/promises';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { PermanentError, Postpone, Throttled, type App, type RunningJob, type WorkOptions } from '../index.js';
+import { describe } from '../base/errors.js';
+import { defaultLogger } from '../base/logger.js';
+import { pause } from '../base/time.js';
+import { PermanentError, Postpone, Throttled, type RunningJob } from '../index.js';
 import { Output, toInput } from './exchange.js';
 
 const GIVE_UP = 422;
@@ -28,15 +30,14 @@ export class Endpoint {
     this.#headers = { 'content-type': 'application/json', ...(secret && { authorization: `Bearer ${secret}` }) };
   }
 
-  /** Runs a worker whenever the endpoint takes connections, until `stop` is aborted or the worker has drained. */
-  async work(app: App, options: WorkOptions, stop: AbortSignal): Promise<void> {
-    while (await this.#becomesReachable(stop)) {
-      const paused = new AbortController();
-      const pause = (this.#onUnreachable = () => paused.abort());
-      stop.addEventListener('abort', pause);
-      await app.work({ ...options, signal: paused.signal });
-      stop.removeEventListener('abort', pause);
-      if (!paused.signal.aborted) return;
+  /** Reports each time that the endpoint is found to be down or up, until `stop` is aborted. At first it counts as down. */
+  async watch(report: (isUp: boolean) => void, stop: AbortSignal): Promise<void> {
+    stop.addEventListener('abort', () => this.#onUnreachable?.());
+    while (!stop.aborted) {
+      report(false);
+      if (!(await this.#becomesReachable(stop))) return;
+      report(true);
+      await new Promise<void>((resolve) => (this.#onUnreachable = resolve));
     }
   }
 
@@ -51,18 +52,20 @@ export class Endpoint {
     const { statusCode = 0, headers } = response;
     if (statusCode >= 200 && statusCode < 300) return output.result;
     if (statusCode === THROTTLED) throw Throttled.fromRetryAfter(headers['retry-after']);
-    throw new (statusCode === GIVE_UP ? PermanentError : EndpointError)(`status ${statusCode}: ${output.excerpt}`);
+    throw new (statusCode === GIVE_UP ? PermanentError : EndpointError)(`status ${statusCode}: ${output.excerpt()}`);
   }
 
   async #becomesReachable(stop: AbortSignal): Promise<boolean> {
+    const { host } = this.#url;
     for (let isLogged = false; !stop.aborted; isLogged = true) {
       try {
         (await this.#connect(stop)).destroy();
+        if (isLogged) defaultLogger.warn(`${host} is reachable, so the worker takes jobs`);
         return !stop.aborted;
       } catch (error) {
-        if (!isLogged)
-          console.error(`queen-broker: taking no jobs until ${this.#url.host} is reachable: ${String(error)}`);
-        await sleep(PROBE_INTERVAL_MS);
+        if (stop.aborted) break;
+        if (!isLogged) defaultLogger.warn(`taking no jobs until ${host} is reachable: ${describe(error)}`);
+        await pause(PROBE_INTERVAL_MS, stop);
       }
     }
     return false;

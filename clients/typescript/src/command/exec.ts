@@ -1,72 +1,70 @@
 // Runs a command for each job.
-import { spawn, type ChildProcess } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { accessSync, constants, statSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
+import { describe } from '../base/errors.js';
+import { defaultLogger } from '../base/logger.js';
 import { PermanentError, Throttled, type RunningJob } from '../index.js';
 import { Output, toInput } from './exchange.js';
+import { problemOfScript } from './executable.js';
+import { copyToLog, printable } from './log.js';
+import { ProcessGroups } from './process-groups.js';
 
 // EX_DATAERR and EX_TEMPFAIL of sysexits.h
 const GIVE_UP = 65;
 const THROTTLED = 75;
-/** Between SIGTERM and SIGKILL. A stopping worker waits a little longer for its handlers. */
-const KILL_AFTER_MS = 2000;
+/** Two of these and a stack fit into the error that the broker keeps. */
+const SHARED_EXCERPT_LENGTH = 1500;
 
 class CommandError extends Error {
   override name = 'CommandError';
 }
 
-/** A misspelled command would otherwise use up the retries of every job. */
-export function isExecutable(command: string): boolean {
-  const folders = command.includes('/') ? [''] : (process.env.PATH ?? '').split(delimiter);
-  return folders.some((folder) => {
-    try {
-      accessSync(join(folder, command), constants.X_OK);
-      return statSync(join(folder, command)).isFile();
-    } catch {
-      return false;
-    }
-  });
-}
+export class Command {
+  readonly #name: string;
+  readonly #args: string[];
+  readonly #namesJobs: boolean;
+  readonly #groups = new ProcessGroups();
 
-export async function runCommand(command: string, args: string[], job: RunningJob): Promise<unknown> {
-  const child = spawn(command, args, { detached: true }); // it leads a process group
-  await once(child, 'spawn');
-  const [output, errors] = [new Output(child.stdout), new Output(child.stderr)];
-  child.stdin.on('error', () => undefined).end(toInput(job)); // a command need not read its input
-  await supervise(child, job.signal);
-  const { exitCode, signalCode } = child;
-  if (exitCode === 0) return output.result;
-  job.signal.throwIfAborted();
-  if (exitCode === THROTTLED) throw Throttled.fromRetryAfter(output.text);
-  const message = `${command} ended with ${signalCode ?? `status ${exitCode}`}: ${errors.excerpt || output.excerpt}`;
-  throw new (exitCode === GIVE_UP ? PermanentError : CommandError)(message);
-}
-
-/** Resolves when the command has exited. No process of its group outlives that. */
-async function supervise(child: ChildProcess, signal: AbortSignal): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  const interrupt = () => {
-    signalGroup(child, 'SIGTERM');
-    timer = setTimeout(signalGroup, KILL_AFTER_MS, child, 'SIGKILL');
-  };
-  const closed = once(child, 'close');
-  if (signal.aborted) interrupt();
-  else signal.addEventListener('abort', interrupt);
-  await once(child, 'exit');
-  signal.removeEventListener('abort', interrupt);
-  clearTimeout(timer);
-  signalGroup(child, 'SIGKILL');
-  // A process that has left the group may keep the pipes open.
-  timer = setTimeout(() => child.stdio.forEach((pipe) => pipe?.destroy()), KILL_AFTER_MS);
-  await closed;
-  clearTimeout(timer);
-}
-
-function signalGroup({ pid }: ChildProcess, signal: NodeJS.Signals): void {
-  try {
-    process.kill(-pid!, signal);
-  } catch {
-    // The group has ended.
+  /** With `namesJobs`, each line that the command logs begins with its job. */
+  constructor(name: string, args: string[], namesJobs: boolean) {
+    this.#name = name;
+    this.#args = args;
+    this.#namesJobs = namesJobs;
+    process.stderr.on('error', () => undefined); // the worker outlives the reader of its log
+    const problem = problemOfScript(name);
+    if (problem) defaultLogger.warn(problem);
   }
+
+  async call(job: RunningJob): Promise<unknown> {
+    const name = this.#name;
+    const subject = printable(`job ${job.jobId ?? job.id} of queue ${job.queue}`);
+    const child = spawn(name, this.#args, { detached: true }); // it leads a process group
+    await once(child, 'spawn').catch((cause: unknown) => {
+      const problem = problemOfScript(name);
+      throw problem ? new CommandError(problem, { cause }) : cause;
+    });
+    const ended = this.#groups.supervise(child, job.signal); // before the command has its job
+    const [output, errors] = [new Output(child.stdout), new Output(child.stderr)];
+    copyToLog(child, this.#namesJobs ? `${subject}: ` : '');
+    child.stdin.on('error', () => undefined).end(toInput(job)); // a command need not read its input
+    const wasInterrupted = await ended;
+    const { exitCode, signalCode } = child;
+    if (exitCode === 0 && wasInterrupted) {
+      defaultLogger.warn(
+        `${subject}: ${name} exited with status 0 after SIGTERM (${describe(job.signal.reason)}), ` +
+          'which means that its work is done; if it is not, the command must exit with another status',
+      );
+    }
+    if (exitCode === 0) return output.result;
+    job.signal.throwIfAborted();
+    if (exitCode === THROTTLED) throw Throttled.fromRetryAfter(output.text);
+    const message = `${name} ended with ${signalCode ?? `status ${exitCode}`}: ${excerptOf(errors, output)}`;
+    throw new (exitCode === GIVE_UP ? PermanentError : CommandError)(message);
+  }
+}
+
+/** Either stream may have the cause. PHP, for example, prints its fatal errors to standard output. */
+function excerptOf(errors: Output, output: Output): string {
+  if (!errors.text || !output.text) return errors.excerpt() || output.excerpt();
+  return `${errors.excerpt(SHARED_EXCERPT_LENGTH)}\nstandard output: ${output.excerpt(SHARED_EXCERPT_LENGTH)}`;
 }

@@ -1,9 +1,15 @@
-// A worker whose handler is a command or an HTTP endpoint. It uses the public API.
+// A worker whose handler is a command or an HTTP endpoint.
 import { readFileSync } from 'node:fs';
-import { App, type HandlerOptions, type WorkOptions } from '../index.js';
+import { toTime } from '../base/durations.js';
+import type { Checked } from '../base/options.js';
+import { internalsOf } from '../client/internals.js';
+import { App, type HandlerOptions, type RunningJob, type WorkOptions } from '../index.js';
 import { onStopRequest } from '../worker/signals.js';
+import { Worker } from '../worker/worker.js';
 import { Endpoint } from './endpoint.js';
-import { isExecutable, runCommand } from './exec.js';
+import { NUMBER_TAG } from './exchange.js';
+import { Command } from './exec.js';
+import { findExecutable } from './executable.js';
 
 export class UsageError extends Error {}
 
@@ -14,24 +20,54 @@ export interface ForeignHandler {
   http?: string;
   secretFile?: string;
   policy: HandlerOptions;
+  /** With either of these, the handler is a stream's consumer, and declares nothing. */
+  group?: string;
+  start?: string;
 }
 
-export async function workWith(handler: ForeignHandler, options: WorkOptions): Promise<App> {
-  const { exec = '', args, http, secretFile, policy } = handler;
+export async function workWith(given: ForeignHandler, options: Checked<WorkOptions>): Promise<App> {
+  const { policy, group, start } = given;
   if (!options.queues) throw new UsageError('--exec and --http need --queue');
   if (options.processes) throw new UsageError('--exec and --http take --slots instead of --processes');
-  if (http && (exec || args.length > 0)) throw new UsageError('--http takes no command');
-  if (!http && secretFile) throw new UsageError('--secret-file needs --http');
-  if (!http && !isExecutable(exec)) throw new UsageError(`${exec} is not an executable file; its arguments follow --`);
-  const endpoint = http ? new Endpoint(toUrl(http), readSecret(secretFile)) : undefined;
+  checkGroup(given);
+  const handler = toHandler(given, options);
+  const call = (job: RunningJob) => handler.call(job);
   const app = new App({ guessRaces: false });
   for (const queue of new Set(options.queues)) {
-    app.fallback(queue, policy, (job) => (endpoint ? endpoint.call(job) : runCommand(exec, args, job)));
+    if (group ?? start) app.consumer(queue, { ...policy, group, start }, call);
+    else app.fallback(queue, policy, call);
   }
+  const worker = new Worker(internalsOf(app)!, options, NUMBER_TAG);
   const stop = new AbortController();
   onStopRequest(undefined, () => stop.abort());
-  await (endpoint ? endpoint.work(app, options, stop.signal) : app.work({ ...options, signal: stop.signal }));
+  await Promise.all([
+    handler instanceof Endpoint &&
+      handler.watch((isUp) => worker.setPaused(isUp ? undefined : 'endpoint'), stop.signal),
+    worker.run(stop.signal).finally(() => stop.abort()),
+  ]);
   return app;
+}
+
+function toHandler(
+  { exec = '', args, http, secretFile }: ForeignHandler,
+  { logJobs }: WorkOptions,
+): Command | Endpoint {
+  if (http && (exec || args.length > 0)) throw new UsageError('--http takes no command');
+  if (http) return new Endpoint(toUrl(http), readSecret(secretFile));
+  if (secretFile) throw new UsageError('--secret-file needs --http');
+  if (!findExecutable(exec)) throw new UsageError(`${exec} is not an executable file; its arguments follow --`);
+  return new Command(exec, args, logJobs ?? process.stderr.isTTY);
+}
+
+function checkGroup({ group, start = 'all' }: ForeignHandler): void {
+  if (group === '') throw new UsageError('--group needs a name');
+  if (start === 'all') return;
+  try {
+    if (start !== 'new') toTime('--start', start);
+  } catch {
+    throw new UsageError(`--start must be all, new or a time such as 2030-01-31T09:00Z, not ${start}`);
+  }
+  if (!group) throw new UsageError(`--start ${start} needs --group`);
 }
 
 function toUrl(text: string): URL {

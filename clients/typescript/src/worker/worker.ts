@@ -87,7 +87,8 @@ export class Worker {
   #features: Features = [];
   #declarations?: Declarations;
 
-  constructor(app: Internals, options: Checked<WorkOptions>) {
+  /** With `numberTag`, handlers receive the numbers that JavaScript would round as tagged strings. */
+  constructor(app: Internals, options: Checked<WorkOptions>, numberTag?: string) {
     const { processes, maxMemoryMb, concurrency = options.slots ?? processes ?? 10, graceMs = 20_000 } = options;
     const { healthFile, healthPort, healthHost } = options;
     if (processes !== undefined) checkInteger('processes', processes, 1);
@@ -107,7 +108,7 @@ export class Worker {
     const state = new WorkerState(log);
     const runner = processes ? new Supervisor(state, processes, maxMemoryMb, () => turns.offer()) : localRunner(app);
     const holdMs = runner.kills ? Infinity : graceMs;
-    const transport = producer.transport.settings;
+    const transport = { ...producer.transport.settings, numberTag };
     const consumerId = `${hostname()}:${process.pid}${++created > 1 ? `:${created}` : ''}`;
     const health = { healthFile, healthPort, healthHost };
     const keeper = new KeeperClient({ transport, holdMs, consumerId, consumerLabels, ...health }, this.#host(), state);
@@ -136,6 +137,11 @@ export class Worker {
     }
     this.#shared.state.notify();
     this.#describe();
+  }
+
+  /** Pauses the pops, or resumes them. Running jobs continue. */
+  setPaused(reason: 'endpoint' | undefined): void {
+    for (const pool of this.#pools) pool.setPaused(reason);
   }
 
   /** Resolves only if the worker was asked to stop, or has drained. */

@@ -36,6 +36,8 @@ export interface TransportSettings {
   readonly brokers: readonly Broker[];
   readonly headers: Readonly<Record<string, string>>;
   readonly tls: TransportOptions['tls'];
+  /** If set, successful responses pass through `tagNumbers`. */
+  readonly numberTag?: string;
 }
 
 export function toSettings(urls: string | readonly string[] | undefined, options: TransportOptions): TransportSettings {

@@ -1,6 +1,7 @@
 // Sends requests to the brokers. Every request of this library is safe to repeat, so a network error, a temporary
 // status or a response that is not a broker's leads to another attempt, on the next broker if there are several.
 import { BrokerError, describe, lacksKey, QueenError, UnavailableError } from '../../base/errors.js';
+import { tagNumbers } from '../../base/exact-json.js';
 import { warnOnce, type Logger, type Warn } from '../../base/logger.js';
 import { now, pause } from '../../base/time.js';
 import { Link, type Response } from './link.js';
@@ -82,7 +83,7 @@ export class Transport {
       const broker = this.#current;
       const link = this.#links[broker]!;
       try {
-        const response = await this.#send(link, path, request);
+        const response = this.#withExactNumbers(await this.#send(link, path, request));
         const unparsed = response.status === 200 && request.unparsed?.(response.text);
         const body = (unparsed ? undefined : parse(response, request.expect)) as T;
         this.#noteSuccess(link, response);
@@ -135,6 +136,11 @@ export class Transport {
     if (response.status !== 401 || !request.token) return response;
     const token = await this.tokens.replace(request.token);
     return token === request.token ? response : link.send({ ...request, token });
+  }
+
+  #withExactNumbers(response: Response): Response {
+    const { numberTag } = this.settings;
+    return numberTag && response.status < 300 ? { ...response, text: tagNumbers(response.text, numberTag) } : response;
   }
 
   #noteSuccess({ url }: Link, { headers }: Response): void {

@@ -1,0 +1,33 @@
+// Carries JSON through JavaScript without rounding its numbers. Node.js 18 has no access to their source text.
+
+/** An escape, a quote or a number. A pattern for whole strings would overflow the stack on a long one. */
+const TOKEN = /\\.|"|-?\d[\d.eE+-]*/g;
+/** A double keeps 15 digits, and any exponent of two. */
+const MAY_BE_ROUNDED = /[\d.]{16}|[eE][+-]?\d{3}/;
+
+function isRounded(number: string): boolean {
+  return MAY_BE_ROUNDED.test(number) && String(Number(number)) !== number.replace(/\.0+$/, '');
+}
+
+/** Turns each number that `JSON.parse` may change into a string that begins with `tag`, which is a random UUID. */
+export function tagNumbers(json: string, tag: string): string {
+  let isInString = false;
+  return json.replace(TOKEN, (token) => {
+    if (token === '"') isInString = !isInString;
+    return !isInString && isRounded(token) ? `"${tag}${token}"` : token;
+  });
+}
+
+/** Serializes a value, and turns the strings of `tagNumbers` into numbers again. */
+export function stringifyTagged(value: unknown, tag: string): string {
+  return JSON.stringify(value).replace(new RegExp(`"${tag}([^"]+)"`, 'g'), '$1');
+}
+
+/** A result that is serialized already. */
+export class RawJson {
+  constructor(readonly text: string) {}
+
+  toJSON(): unknown {
+    return JSON.parse(this.text);
+  }
+}
