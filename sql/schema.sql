@@ -921,6 +921,14 @@ CREATE TABLE group_progress (
 ) WITH (toast_tuple_target=8160,
         vacuum_truncate=false);
 
+CREATE TABLE group_seeks (
+    queue_id uuid NOT NULL,
+    consumer_group text NOT NULL,
+    at timestamp with time zone NOT NULL,
+    FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
+    PRIMARY KEY (queue_id, consumer_group)
+);
+
 CREATE TABLE group_stats (
     queue_id uuid NOT NULL,
     consumer_group text NOT NULL,
@@ -1173,6 +1181,7 @@ CREATE TABLE log_consumers (
     limited_until timestamp with time zone,
     served_at timestamp with time zone,
     charges charge[],
+    expiries integer,
     claims integer NOT NULL DEFAULT 0,
     CHECK (
 CASE

@@ -180,7 +180,9 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The leases of the task {{ $labels.task }} keep expiring in {{ $labels.queue }}.
+          summary: >-
+            The leases of {{ with $labels.task }}the task {{ . }}{{ else }}a message{{ end }}
+            keep expiring in {{ $labels.queue }}.
           description: >-
             Its jobs crash or block their workers. Read the workers' logs, and check for out-of-memory kills.
             Run `queenctl why{{ with $labels.tenant }} --tenant {{ . }}{{ end }}

@@ -118,6 +118,21 @@ class Conditions(Case):
             self.assertTrue(queue.lags())
 
 
+class Seeks(Case):
+    def test_a_partition_moves_to_an_offset_within_a_segment(self):
+        for options in {}, {"ordering": "partition"}, {"ordering": "partition", "ackMode": "individual"}:
+            queue = Queue(broker, **options)
+            broker.post("/push", items=[queue.item(None)] * 5)
+            path = f"/consumer-groups/g/queues/{queue.name}/partitions/Default/seek"
+            for offset in 3, 1, 5:
+                self.assert_has(broker.post(path, offset=offset), targetOffset=offset, seekToEnd=False)
+                self.assertEqual(column(queue.pop(consumerGroup="g", batch=9), "offset"), [*range(offset, 5)])
+        self.assertEqual([broker.status("POST", path, offset=offset) for offset in (6, -1, 0.5, "1")], [400] * 4)
+        self.assertEqual(queue.seek(offset=0)[0], 400)
+        queue.expire()
+        self.assertIn("to offset 5", broker.ctl("seek", "g", queue.name, "--partition=Default", "--offset=0").stdout)
+
+
 class Schedules(Case):
     def setUp(self):
         self.queue = Queue(broker)
@@ -145,6 +160,21 @@ class Schedules(Case):
         self.occur()
         self.assert_has(self.schedule(), skipped=1)
         self.assertIn(self.schedule()["lastAt"], broker.ctl("schedules").stdout)
+
+    def test_pages_continue_after_their_last_schedule(self):
+        keys = [f"é:{number:04}" for number in range(1200)]
+        for start in range(0, len(keys), 200):
+            broker.native("POST", "/timers", [
+                {"op": "schedule", "queue": self.queue.name, "timerKey": key, "everyMs": DAY, "txn": key,
+                 "payload": "MQ=="} for key in keys[start:start + 200]])
+        first = broker.get("/schedules", queue=self.queue.name, limit=1000)
+        last = broker.get("/schedules", queue=self.queue.name, limit=201, after=first["next"])
+        self.assert_has(last, total=1201, next=None)
+        self.assertEqual(column(first["schedules"] + last["schedules"], "timerKey"), ["a/b", *keys])
+        listed = broker.ctl("schedules", self.queue.name).stdout.splitlines()
+        self.assertEqual([line.split()[1] for line in listed[2:]], keys)
+        for cursor in "x", "1:9:q", "1:1:q%FF":
+            self.assertEqual(broker.call("GET", f"/schedules?after={cursor}")[0], 400)
 
     def test_a_pause_survives_a_deploy(self):
         broker.ctl("schedules", "pause", self.queue.name, "a/b")

@@ -93,7 +93,54 @@ class Progress(Case):
         eventually(lambda: line in broker.http("GET", "/metrics/prometheus")[1].splitlines())
 
 
+class Crashing(Progress):
+    def test_a_message_whose_lease_keeps_expiring_is_named_until_it_completes(self) -> None:
+        for mode in {}, {"ordering": "partition"}, {"ordering": "partition", "ackMode": "individual"}:
+            crashing, retried = self.queue(**mode), self.queue(**mode)
+            crashing.work(2, key="p")
+            crashing.configure(leaseTime=90)
+            for queue in crashing, retried:
+                queue.add(1, None, "p")
+            for _ in minutes(6, 2):
+                self.assertNotIn("crashing", crashing.reasons())
+                crashing.run(1, "p")
+                end(retried.run(1, "p"), "retry")
+            jobs = crashing.run(1, "p")
+            retried.run(1, "p")
+            wait(1)
+            self.assertEqual(crashing.conditions()["crashing"]["evidence"], {"partition": "p", "offset": 2})
+            self.assertNotIn("crashing", retried.reasons())
+            end(jobs)
+            crashing.add(1, None, "p")
+            crashing.run(1, "p")
+            wait(1)
+            self.assertNotIn("crashing", crashing.reasons())
+
+
 class Stalled(Progress):
+    def test_a_worker_that_says_why_it_waits_is_a_consumer(self) -> None:
+        queues = {cause: self.queue() for cause in ("batch", "endpoint", "slots")}
+        for queue in queues.values():
+            queue.add(1)
+            broker.post(f"/consumer-groups/g/queues/{queue.name}/seek", timestamp="2000-01-01T00:00:00Z")
+
+        def keep_reporting(count: int) -> None:
+            for _ in range(count):
+                clock.advance(2 * MINUTE)
+                broker.post("/workers", id="waiting", queues=[
+                    {"name": queue.name, "groups": [{"name": "g", "waitsFor": cause, "waitMs": 9 * MINUTE}]}
+                    for cause, queue in queues.items()])
+                eventually(lambda: broker.get("/workers", queue=queue.name)["counts"]["live"])
+                refresh_after(0)
+
+        keep_reporting(4)
+        self.assertEqual(queues["batch"].reasons(), set())
+        for cause in "endpoint", "slots":
+            self.assertIn(cause, self.assert_found(queues[cause], "stalled", None, cause="idle")["nextStep"])
+        self.assertIn(queue.name, broker.ctl("workers").stdout)
+        keep_reporting(3)
+        self.assert_found(queues["batch"], "stalled", None, cause="idle")
+
     def test_hung_jobs_are_named_with_their_worker_until_one_finishes(self) -> None:
         queues = [self.queue(**limit) for limit in ({}, {"maxRunning": 4}, {"maxInFlight": 4})]
         for queue in queues:

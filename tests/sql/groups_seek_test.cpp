@@ -95,6 +95,21 @@ TEST_F(Seek, PlacesAGroupBeforeItsFirstPop) {
     EXPECT_NE(wildcard({.group = "early", .mode = "new"}), "");
 }
 
+TEST_F(Seek, CoversPartitionsThatAppearBeforeTheFirstPop) {
+    push("q", "p", {"old"});
+    clock(1);
+    for (const char* group : {"wild", "pinned", "deleted"}) {
+        EXPECT_EQ(seek_end(group), "moved 1");
+    }
+    clock(2);
+    push("q", "r", {"new"});
+    clock(3);
+    sql.script("select queen.log_delete_consumer_group_v1('deleted')");
+    EXPECT_EQ(wildcard({.group = "wild", .mode = "new"}), "r:0+0*1");
+    EXPECT_EQ(pop({.partition = "r", .group = "pinned", .mode = "new"}), "0+0*1");
+    EXPECT_EQ(wildcard({.group = "deleted", .mode = "new"}), "");
+}
+
 TEST_F(Seek, CreatesTheCursorsThatAreMissing) {
     history();
     pop({.partition = "r", .budget = 1, .auto_ack = true});

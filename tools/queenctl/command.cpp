@@ -130,9 +130,9 @@ std::span<const Command> commands() {
                 kDeleteGroupFlags, delete_group},
         Command{"lagging", "", "List the partitions in which a consumer group lags.", "",
                 kLaggingFlags, lagging},
-        Command{"seek", "GROUP QUEUE", "Move a consumer group to a time or to the end.",
+        Command{"seek", "GROUP QUEUE", "Move a consumer group to a time, an offset or the end.",
                 "Revokes the group's leases, resets its retry counts and wakes waiting consumers.\n"
-                "Specify either --to-end or --time TIME, for example 2026-11-03T09:15:27Z.",
+                "Specify --to-end, --offset N or --time TIME, for example 2026-11-03T09:15:27Z.",
                 kSeekFlags, seek},
         Command{"subscription",
                 "GROUP TIME",

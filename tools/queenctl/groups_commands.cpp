@@ -21,6 +21,7 @@ constexpr std::array kSeek{
     Flag{"partition", "NAME", "Move this partition only."},
     Flag{"to-end", "", "Skip all stored messages."},
     Flag{"time", "TIME", "Resume from the first message stored at or after TIME."},
+    Flag{"offset", "N", "Resume from this message. It needs --partition."},
 };
 
 constexpr std::array kGroupDeleteFlags{
@@ -213,18 +214,21 @@ Result<Exit> lagging(Session& session) {
 Result<Exit> seek(Session& session) {
     const Arguments& arguments = session.arguments;
     const auto words = arguments.expect(2, 2, "GROUP QUEUE");
-    const auto one = arguments.exclusive({"to-end", "time"});
-    if (const Error* error = first_error(words, one)) {
+    const auto one = arguments.exclusive({"to-end", "time", "offset"});
+    const auto offset = arguments.whole("offset", 0, 0, INT64_MAX);
+    if (const Error* error = first_error(words, one, offset)) {
         return fail(*error);
     }
-    if (!arguments.has("to-end") && !arguments.has("time")) {
-        return fail(Errc::invalid_argument, "specify --to-end or --time TIME");
+    if (!arguments.has("to-end") && !arguments.has("time") && !arguments.has("offset")) {
+        return fail(Errc::invalid_argument, "specify --to-end, --time TIME or --offset N");
     }
     std::string body;
     json::Writer writer(body);
     writer.begin_object();
     if (arguments.has("to-end")) {
         writer.key("toEnd").boolean(true);
+    } else if (arguments.has("offset")) {
+        writer.key("offset").integer(*offset);
     } else {
         writer.key("timestamp").string(arguments.text("time"));
     }
@@ -234,7 +238,9 @@ Result<Exit> seek(Session& session) {
         path += "/partitions" + segment(arguments.text("partition"));
     }
     return change_group(session, "POST", path + "/seek", {}, body, [](json::Value said) {
-        const std::string to = to_plain(said["targetTimestamp"]);
+        const std::string to = said["targetOffset"].integer()
+                                   ? "offset " + to_plain(said["targetOffset"])
+                                   : to_plain(said["targetTimestamp"]);
         return "moved in " + partitions(to_plain(said["partitionsUpdated"])) + " to " +
                (to.empty() ? "the end" : printable(to));
     });

@@ -39,8 +39,12 @@ Result<Exit> print_list(Session& session, const std::string& name,
     }
     const auto queues = named_queues(session, "/api/v1/" + name);
     TextTable table(std::move(columns));
-    for (std::int64_t offset = 0, total = 1; offset < total; offset += kPage) {
-        Query query{{"limit", std::to_string(kPage)}, {"offset", std::to_string(offset)}};
+    std::string next; // workers, and the schedules of an older broker, have only offsets
+    bool more = true;
+    for (std::int64_t offset = 0; more; offset += kPage) {
+        Query query{{"limit", std::to_string(kPage)}};
+        query.emplace_back(next.empty() ? "offset" : "after",
+                           next.empty() ? std::to_string(offset) : next);
         for (const std::string& queue : queues) {
             query.emplace_back("queue", queue);
         }
@@ -49,7 +53,10 @@ Result<Exit> print_list(Session& session, const std::string& name,
             return fail(reply.error());
         }
         const json::Value rows = reply->document.root()[name];
-        total = reply->document.root()["total"].integer().value_or(0);
+        const bool by_offset = next.empty();
+        next = to_plain(reply->document.root()["next"]);
+        more = !next.empty() ||
+               (by_offset && offset + kPage < reply->document.root()["total"].integer());
         for (std::size_t i = 0; i < rows.size(); ++i) {
             table.add(row(rows.at(i)));
         }
@@ -152,7 +159,12 @@ void print_top_keys(Terminal& terminal, json::Value root) {
 
 /// Older libraries report no slots for a queue.
 std::string queue_with_slots(json::Value queue) {
-    const std::string slots = to_plain(queue["slots"]);
+    std::string slots = to_plain(queue["slots"]);
+    for (std::size_t i = 0; i < queue["groups"].size(); ++i) {
+        if (const std::string cause = to_plain(queue["groups"].at(i)["waitsFor"]); !cause.empty()) {
+            slots += ", waits for " + cause;
+        }
+    }
     return to_plain(queue["name"]) +
            (queue["slots"].integer() ? " (" + to_plain(queue["running"]) + "/" + slots + ")" : "");
 }

@@ -11,10 +11,12 @@ using Json = std::optional<std::string>;
 using Name = std::optional<std::string>;
 
 struct SeekResult {
-    std::optional<std::string> error; ///< says what was not found
+    std::optional<std::string> error;
     std::optional<std::int64_t> moved;
     Uuid partition_id;
     std::optional<bool> delayed;
+    std::optional<std::int64_t> offset;
+    bool beyond_end = false; ///< otherwise an error says what was not found
 };
 
 /// For statements that may change every cursor of a queue.
@@ -32,16 +34,17 @@ const Query<std::int64_t(Text group, WallTime from, Tenant)> kSubscribeGroup{
 
 const Query<SeekResult(Text group, Text queue, bool to_end, std::optional<WallTime>, Tenant)>
     kSeekQueue{"seek_group", R"sql(
-select r ->> 'error', (r ->> 'partitionsUpdated')::int8, null::uuid, (r ->> 'waits')::boolean
+select r ->> 'error', (r ->> 'partitionsUpdated')::int8, null::uuid, (r ->> 'waits')::boolean,
+       null::int8, false
 from queen.log_seek_consumer_group_v1($1, $2, $3, $4, $5) r)sql" QUEEN_REPLICATED,
                kWholeQueue};
 
 const Query<SeekResult(Text group, Text queue, Text partition, bool to_end, std::optional<WallTime>,
-                       Tenant)>
+                       Tenant, std::optional<std::int64_t> offset)>
     kSeekPartition{"seek_partition", R"sql(
 select r ->> 'error', (r ->> 'partitionsUpdated')::int8, (r ->> 'partitionId')::uuid,
-       (r ->> 'waits')::boolean
-from queen.log_seek_partition_v1($1, $2, $3, $4, $5, $6) r)sql" QUEEN_REPLICATED};
+       (r ->> 'waits')::boolean, (r ->> 'targetOffset')::int8, r ? 'endOffset'
+from queen.log_seek_partition_v1($1, $2, $3, $4, $5, $6, $7) r)sql" QUEEN_REPLICATED};
 
 const Query<DeletedGroup(Text group, bool subscriptions, Tenant, Name queue)> kDeleteGroup{
     "delete_group", R"sql(
@@ -66,13 +69,14 @@ Task<Report> group_detail(Engine& engine, std::string_view tenant, std::string_v
     return engine.database.run(kGroupDetail(tenant, group, queue));
 }
 
-Task<Result<std::int64_t>> seek_group(Engine& engine, std::string_view tenant, const Seek& seek) {
-    auto statement = seek.partition ? kSeekPartition(seek.group, seek.queue, *seek.partition,
-                                                     !seek.to, seek.to, tenant)
-                                    : kSeekQueue(seek.group, seek.queue, !seek.to, seek.to, tenant);
+Task<Result<MovedCursors>> seek_group(Engine& engine, std::string_view tenant, const Seek& seek) {
+    auto statement = seek.partition
+                         ? kSeekPartition(seek.group, seek.queue, *seek.partition,
+                                          !seek.to && !seek.offset, seek.to, tenant, seek.offset)
+                         : kSeekQueue(seek.group, seek.queue, !seek.to, seek.to, tenant);
     QUEEN_TRY(const SeekResult result, engine.database.run(std::move(statement)));
     if (result.error) {
-        co_return fail(Errc::not_found, *result.error);
+        co_return fail(result.beyond_end ? Errc::invalid_argument : Errc::not_found, *result.error);
     }
     announce_cursor_change(engine.pop, engine.announcer,
                            {.tenant = std::string(tenant),
@@ -81,7 +85,7 @@ Task<Result<std::int64_t>> seek_group(Engine& engine, std::string_view tenant, c
                             .partition = seek.partition,
                             .partition_id = result.partition_id,
                             .delayed = result.delayed.value_or(false)});
-    co_return result.moved.value_or(0);
+    co_return MovedCursors{result.moved.value_or(0), result.offset};
 }
 
 Task<Result<DeletedGroup>> delete_group(Engine& engine, std::string_view tenant,

@@ -22,6 +22,12 @@ struct Seek {
     std::string queue, group;
     std::optional<std::string> partition; ///< nullopt: every partition of the queue
     std::optional<WallTime> to; ///< to the first segment that is not older; nullopt: to the end
+    std::optional<std::int64_t> offset{}; ///< with a partition, in place of `to`: the next message
+};
+
+struct MovedCursors {
+    std::int64_t count = 0;             ///< moved or created
+    std::optional<std::int64_t> offset; ///< above Seek::offset if retention has removed that one
 };
 
 struct DeletedGroup {
@@ -38,9 +44,8 @@ Task<Report> group_detail(Engine& engine, std::string_view tenant, std::string_v
                           const std::optional<std::string>& queue);
 
 /// Moves a group's cursors in one transaction.
-/// @return the number of cursors that were moved or created
-/// @errors not_found: the queue, partition or group
-Task<Result<std::int64_t>> seek_group(Engine& engine, std::string_view tenant, const Seek& seek);
+/// @errors not_found: the queue, partition or group; invalid_argument: an offset beyond the end
+Task<Result<MovedCursors>> seek_group(Engine& engine, std::string_view tenant, const Seek& seek);
 
 /// Deletes a group's cursors and, if requested, its subscriptions.
 /// @param queue nullopt for all queues

@@ -36,6 +36,11 @@ const store::Query<std::optional<std::string>(store::Tenant, std::optional<std::
                                               std::optional<std::string> text)>
     kListSchedules{"list_schedules", "select queen.list_schedules_v1($1, $2, $3, $4, $5)",
                    store::kRead};
+const store::Query<std::optional<std::string>(store::Tenant, std::optional<std::string> queue,
+                                              std::int32_t limit, std::optional<std::string> text,
+                                              ScheduleCursor)>
+    kSchedulesAfter{"schedules_after",
+                    "select queen.schedules_after_v1($1, $2, $3, $4, $5, $6, $7)", store::kRead};
 const store::Query<std::optional<ChangedSchedule>(store::Tenant, store::Text queue, store::Text key,
                                                   store::Text action)>
     kChangeSchedule{"change_schedule",
@@ -98,6 +103,13 @@ Task<Report> list_schedules(Engine& engine, std::string_view tenant,
                             const std::optional<std::string>& text, std::int32_t limit,
                             std::int32_t offset) {
     return engine.database.run(kListSchedules(tenant, queue, limit, offset, text));
+}
+
+Task<Report> list_schedules(Engine& engine, std::string_view tenant,
+                            const std::optional<std::string>& queue,
+                            const std::optional<std::string>& text, std::int32_t limit,
+                            const ScheduleCursor& after) {
+    return engine.database.run(kSchedulesAfter(tenant, queue, limit, text, after));
 }
 
 Task<Result<std::string>> change_schedule(Engine& engine, std::string_view tenant,

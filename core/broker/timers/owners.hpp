@@ -60,6 +60,16 @@ Task<Report> list_schedules(Engine& engine, std::string_view tenant,
                             const std::optional<std::string>& text, std::int32_t limit,
                             std::int32_t offset);
 
+/// Where a list of schedules continues.
+struct ScheduleCursor {
+    std::int64_t total = 0; ///< as the first page has counted it
+    std::string queue, key;
+};
+Task<Report> list_schedules(Engine& engine, std::string_view tenant,
+                            const std::optional<std::string>& queue,
+                            const std::optional<std::string>& text, std::int32_t limit,
+                            const ScheduleCursor& after);
+
 /// @param action pause, resume or run
 /// @return the schedule as JSON
 /// @errors not_found; conflict: it cannot run, because its job is unfinished

@@ -97,15 +97,18 @@ Response delete_group(Call& call) {
     co_return json_reply(std::move(body));
 }
 
-Reply seek_reply(const broker::Seek& seek, std::int64_t moved) {
+Reply seek_reply(const broker::Seek& seek, const broker::MovedCursors& moved) {
     std::string body;
     json::Writer out(body);
     out.begin_object().key("success").boolean(true).key("consumerGroup").string(seek.group);
     out.key("queueName").string(seek.queue).key("partitionName");
     seek.partition ? out.string(*seek.partition) : out.null();
-    out.key("seekToEnd").boolean(!seek.to).key("targetTimestamp");
+    out.key("seekToEnd").boolean(!seek.to && !seek.offset).key("targetTimestamp");
     seek.to ? out.string(format_micros(*seek.to)) : out.null();
-    out.key("partitionsUpdated").integer(moved).key("updated").boolean(true).end_object();
+    if (moved.offset) {
+        out.key("targetOffset").integer(*moved.offset);
+    }
+    out.key("partitionsUpdated").integer(moved.count).key("updated").boolean(true).end_object();
     return json_reply(std::move(body));
 }
 
@@ -119,6 +122,7 @@ Response post_seek(Call& call) {
         co_return reject(target.error());
     }
     seek.to = target->to;
+    seek.offset = target->offset;
     QUEEN_AWAIT(const auto moved, broker::seek_group(call.engine(), call.tenant(), seek));
     if (!moved && moved.error().code == Errc::not_found) {
         co_return unsuccessful(moved.error());

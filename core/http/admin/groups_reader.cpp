@@ -30,12 +30,19 @@ Result<BodyValue> parse_group_body(std::string_view body) {
 
 } // namespace
 
-tl::expected<SeekTarget, GroupBodyError> read_seek(std::string_view body, bool empty_is_end) {
+tl::expected<SeekTarget, GroupBodyError> read_seek(std::string_view body, bool one_partition) {
     const auto value = parse_group_body(body);
-    BodyObject root(value, {"toEnd", "timestamp"});
-    const bool to_end = root.boolean("toEnd", empty_is_end && blank(body));
+    BodyObject root(value, {"toEnd", "timestamp", "offset"});
+    const bool to_end = root.boolean("toEnd", one_partition && blank(body));
     const BodyValue timestamp = root["timestamp"];
-    if (to_end == timestamp.given()) {
+    std::optional<std::int64_t> offset;
+    if (!to_end && !timestamp.given() && root["offset"].given()) {
+        offset = root["offset"].integer();
+        if (!one_partition || offset.value_or(-1) < 0) {
+            root.reject(one_partition ? "offset must be a whole number from 0"
+                                      : "a seek to an offset needs a partition");
+        }
+    } else if (to_end == timestamp.given()) {
         root.reject(std::string("Must specify toEnd=true or a timestamp") +
                     (to_end ? ", not both" : ""));
     }
@@ -49,7 +56,7 @@ tl::expected<SeekTarget, GroupBodyError> read_seek(std::string_view body, bool e
     if (!root.ok()) {
         return tl::unexpected(GroupBodyError{root.finish().error(), !value});
     }
-    return SeekTarget{to};
+    return SeekTarget{to, offset};
 }
 
 tl::expected<WallTime, GroupBodyError> read_subscription(std::string_view body) {

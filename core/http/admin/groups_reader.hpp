@@ -9,9 +9,10 @@ namespace queen::http {
 
 inline constexpr std::size_t kMaxGroupBodyBytes = std::size_t{64} << 10;
 
-/// What a body asks cursors to do: nullopt is the end.
+/// What a body asks cursors to do: with neither member, they move to the end.
 struct SeekTarget {
     std::optional<WallTime> to;
+    std::optional<std::int64_t> offset{};
 };
 
 /// A refusal, and whether it is about the body as such (not JSON, not an object, too large).
@@ -22,8 +23,8 @@ struct GroupBodyError {
 
 /// Reads the body of a seek, which must have exactly one target: {"toEnd": true} or {"timestamp":
 /// time}. An invalid time is an error.
-/// @param empty_is_end whether an empty body means a seek to the end
-tl::expected<SeekTarget, GroupBodyError> read_seek(std::string_view body, bool empty_is_end);
+/// @param one_partition the target may then be {"offset": n}, and an empty body means the end
+tl::expected<SeekTarget, GroupBodyError> read_seek(std::string_view body, bool one_partition);
 
 /// Reads {"subscriptionTimestamp": time}. A missing or invalid time is an error.
 tl::expected<WallTime, GroupBodyError> read_subscription(std::string_view body);

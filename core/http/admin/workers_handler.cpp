@@ -31,8 +31,17 @@ void copy_counts(BodyObject& from, json::Writer& out, BodyObject::Names names) {
     }
 }
 
+Result<void> copy_group(BodyValue value, json::Writer& out) {
+    BodyObject group(value, {"name", "waitsFor", "waitMs"});
+    copy_labels(group, out.begin_object(), {"name", "waitsFor"});
+    copy_counts(group, out, {"waitMs"});
+    out.end_object();
+    return group.finish();
+}
+
 Result<void> copy_queue(BodyValue value, json::Writer& out, std::vector<std::string>& names) {
-    BodyObject queue(value, {"name", "tasks", "moreTasks", "slots", "running", "failedInARow"});
+    BodyObject queue(value,
+                     {"name", "tasks", "moreTasks", "slots", "running", "failedInARow", "groups"});
     const std::string& name = names.emplace_back(queue.required("name"));
     queue.check(check_name("name", name));
     out.begin_object().key("name").string(name).key("tasks").begin_array();
@@ -42,7 +51,9 @@ Result<void> copy_queue(BodyValue value, json::Writer& out, std::vector<std::str
     });
     out.end_array().key("moreTasks").boolean(queue.boolean("moreTasks", false));
     copy_counts(queue, out, {"slots", "running", "failedInARow"});
-    out.end_object();
+    out.key("groups").begin_array();
+    queue.each("groups", kMaxReportBytes, [&](BodyValue group) { return copy_group(group, out); });
+    out.end_array().end_object();
     return queue.finish();
 }
 

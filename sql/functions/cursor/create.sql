@@ -42,7 +42,7 @@ END $$;
 
 -- Creates a group's cursor in one partition. Returns false if that would require waiting for a lock.
 -- The cursor starts at the stored subscription, or else at the one that this pop requests, or else
--- at the beginning. Queue mode always starts at the beginning.
+-- at the beginning. Queue mode always starts at the beginning. A pop cannot skip what a seek has kept.
 CREATE OR REPLACE FUNCTION queen._create_cursor(
     p_qid uuid, p_pid uuid, p_group text, p_mode text, p_at timestamptz)
 RETURNS boolean
@@ -64,6 +64,10 @@ BEGIN
         SELECT m.subscription_timestamp INTO v_stored
         FROM queen.consumer_groups_metadata m
         WHERE m.queue_id = p_qid AND m.consumer_group = p_group AND m.partition_name = '';
+        IF NOT FOUND AND p_mode <> 'all' THEN
+            SELECT least(s.at, p_at) INTO v_stored
+            FROM queen.group_seeks s WHERE s.queue_id = p_qid AND s.consumer_group = p_group;
+        END IF;
         IF FOUND OR p_mode = 'timestamp' THEN
             v_seed := queen._offset_before(p_pid, coalesce(v_stored, p_at), v_part.log_start,
                                            v_part.last_offset, v_part.newest_at);

@@ -15,7 +15,9 @@ BEGIN
             prior_attempt_offset = k.attempt_offset, prior_attempt_count = k.attempt_count,
             attempt_offset = coalesce(c.batch_start, k.attempt_offset),
             attempt_count = CASE WHEN c.batch_start IS NULL THEN k.attempt_count
-                                 ELSE queen._next_attempt(k.attempt_offset, k.attempt_count, c.batch_start) END
+                                 ELSE queen._next_attempt(k.attempt_offset, k.attempt_count, c.batch_start) END,
+            expiries = CASE WHEN k.attempt_offset = c.batch_start
+                            THEN nullif(coalesce(k.expiries, 0) + (k.batch_end IS NOT NULL)::integer, 0) END
         FROM unnest(p_claims) c, queen._cursor(c.partition_id, (p_pops[c.pop]).consumer_group) s
         WHERE k.ctid = s.tid
           -- Retention may have deleted the batch just before the cursor was locked.

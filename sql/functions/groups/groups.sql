@@ -1,5 +1,5 @@
--- Administration of consumer groups: the list, lag and detail reports, deletion, subscription
--- changes, seeks, and the offset change events that notify other brokers.
+-- Administration of consumer groups: the list, lag and detail reports, deletion and subscription
+-- changes. The lock order below also holds for seek.sql.
 --
 -- A report only reads, from one snapshot. It defines done, lag and the start of a registered group
 -- without a cursor as statistics/counts.sql does. The time lag is the age of the segment that holds
@@ -12,7 +12,7 @@
 --   queues                 FOR KEY SHARE, by name. Deleting the queue waits from here on.
 --   log_partitions         FOR KEY SHARE, by id (seek only)
 --   log_consumers          FOR UPDATE, by (partition_id, consumer_group)
---   leaf tables            consumer_groups_metadata, consumer_watermarks, hotlist_repairs
+--   leaf tables            consumer_groups_metadata, group_seeks, consumer_watermarks, hotlist_repairs
 -- A seek or deletion may therefore wait for a pop, an ack or the deletion of the queue. A pop never
 -- waits for them: it skips the locked cursors and reports them as leased for 250 ms. Acks of the
 -- same group wait. Other groups and all pushes continue.
@@ -243,11 +243,12 @@ BEGIN
     RETURN v_rows;
 END $$;
 
--- Whether a group has a subscription to the queue or a cursor in it.
+-- Whether a group has a subscription to the queue, a seek or a cursor in it.
 CREATE OR REPLACE FUNCTION queen._group_uses(p_qid uuid, p_group text) RETURNS boolean
 LANGUAGE sql STABLE AS $$
     SELECT EXISTS (SELECT FROM queen.consumer_groups_metadata m
                    WHERE m.queue_id = p_qid AND m.consumer_group = p_group)
+        OR EXISTS (SELECT FROM queen.group_seeks s WHERE s.queue_id = p_qid AND s.consumer_group = p_group)
         OR EXISTS (SELECT FROM queen.log_partitions p,
                         LATERAL (SELECT FROM queen.log_consumers c
                                  WHERE c.partition_id = p.id AND c.consumer_group = p_group
@@ -263,113 +264,6 @@ LANGUAGE sql AS $$
                       LATERAL (SELECT c.ctid FROM queen.log_consumers c
                                WHERE c.partition_id = u.pid AND c.consumer_group = p_group
                                FOR UPDATE) c)
-$$;
-
--- Moves a group's cursors in a queue, or in one partition of it. The target is the end, or just
--- before the first segment stored at or after p_at (the end if there is none). Missing cursors are
--- created, and retry and attempt counters are reset. Leases end, so their acks and extensions are
--- rejected, except that completing a message behind the new cursor is a no-op. Returns {error} if
--- nothing moved, or {partitionsUpdated, partitionId (for one partition), waits}.
---
--- The group need not exist yet. Its first pop registers it and keeps these cursors.
---
--- As in the claim, the planner settings make each step a primary key lookup from the queue's
--- partitions, even with outdated statistics.
-CREATE OR REPLACE FUNCTION queen._seek(
-    p_tenant uuid, p_queue text, p_partition text, p_group text, p_to_end boolean,
-    p_at timestamptz)
-RETURNS jsonb
-LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
-SET enable_hashjoin = off SET enable_mergejoin = off SET enable_memoize = off AS $$
-DECLARE
-    v_queue record;
-    v_pids  uuid[];
-    v_pid   uuid;
-    v_new   uuid[];
-    v_moved bigint;
-BEGIN
-    IF (coalesce(p_to_end, false)) = (p_at IS NOT NULL) THEN
-        RETURN jsonb_build_object('error', 'Must specify toEnd=true or a timestamp');
-    END IF;
-    SELECT q.id INTO v_queue FROM queen.queues q
-    WHERE q.tenant_id = p_tenant AND q.name = p_queue;
-    IF FOUND THEN
-        PERFORM pg_advisory_xact_lock(queen._group_lock(v_queue.id, p_group));
-        SELECT q.id, q.delayed_processing > 0 OR q.window_buffer > 0 AS waits
-        INTO v_queue
-        FROM queen.queues q WHERE q.id = v_queue.id FOR KEY SHARE;
-    END IF;
-    IF NOT FOUND OR NOT EXISTS (SELECT 1 FROM queen.log_partitions p
-                                WHERE p.queue_id = v_queue.id) THEN
-        RETURN jsonb_build_object('error', 'Queue not found or has no partitions');
-    END IF;
-    IF p_partition IS NOT NULL THEN
-        v_pid := queen._partition_id(v_queue.id, p_partition);
-        IF v_pid IS NULL THEN
-            RETURN jsonb_build_object('error', 'Partition not found');
-        END IF;
-        v_pids := ARRAY[v_pid];
-    ELSE
-        v_pids := ARRAY(SELECT p.id FROM queen.log_partitions p WHERE p.queue_id = v_queue.id);
-    END IF;
-
-    -- The lock waits for a running retention step; else a pop could lease what that step deletes.
-    v_pids := ARRAY(SELECT p.id FROM queen.log_partitions p WHERE p.id = ANY (v_pids)
-                    ORDER BY p.id FOR KEY SHARE);
-    v_new := ARRAY(SELECT u.pid FROM unnest(v_pids) AS u (pid)
-                   WHERE NOT EXISTS (SELECT 1 FROM queen.log_consumers c
-                                     WHERE c.partition_id = u.pid AND c.consumer_group = p_group
-                                     OFFSET 0));
-    INSERT INTO queen.log_consumers (partition_id, consumer_group)
-    SELECT n.pid, p_group FROM unnest(v_new) AS n (pid);
-    PERFORM queen._lock_group_cursors(v_pids, p_group);
-    v_moved := queen._reposition(v_pids, p_group, ARRAY(
-        SELECT (SELECT CASE WHEN p_to_end OR p.newest_at < p_at THEN p.last_offset
-                            ELSE queen._offset_until(p.id, p_at - interval '1 microsecond', p.log_start - 1,
-                                                     p.last_offset) END
-                FROM queen.log_partitions p WHERE p.id = u.pid)
-        FROM unnest(v_pids) AS u (pid)));
-
-    DELETE FROM queen.consumer_watermarks w
-    WHERE w.queue_id = v_queue.id AND w.consumer_group = p_group;
-    PERFORM queen._note_repair(p_tenant, p_queue, p_group, p_partition, 'seek');
-    PERFORM queen._prune_repairs(queen._clock());
-    RETURN jsonb_build_object('partitionsUpdated', v_moved, 'partitionId', v_pid,
-                              'waits', v_queue.waits);
-END $$;
-
--- What both seeks answer: {success, consumerGroup, queueName, partitionName, seekToEnd,
--- targetTimestamp, partitionsUpdated, updated, partitionId, waits}, or {success: false, error, ...}.
-CREATE OR REPLACE FUNCTION queen._seek_answer(
-    p_did jsonb, p_queue text, p_partition text, p_group text, p_to_end boolean,
-    p_at timestamptz)
-RETURNS jsonb
-LANGUAGE sql STABLE AS $$
-    SELECT jsonb_build_object(
-               'success', NOT p_did ? 'error', 'consumerGroup', p_group, 'queueName', p_queue,
-               'partitionName', p_partition, 'seekToEnd', coalesce(p_to_end, false),
-               'targetTimestamp', queen._iso(p_at), 'partitionsUpdated', 0,
-               'updated', NOT p_did ? 'error')
-           || p_did
-$$;
-
-CREATE OR REPLACE FUNCTION queen.log_seek_consumer_group_v1(
-    p_group text, p_queue text, p_to_end boolean DEFAULT false, p_at timestamptz DEFAULT NULL,
-    p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001')
-RETURNS jsonb
-LANGUAGE sql AS $$
-    SELECT queen._seek_answer(queen._seek(p_tenant, p_queue, NULL, p_group, p_to_end, p_at),
-                              p_queue, NULL, p_group, p_to_end, p_at)
-$$;
-
-CREATE OR REPLACE FUNCTION queen.log_seek_partition_v1(
-    p_group text, p_queue text, p_partition text, p_to_end boolean DEFAULT false,
-    p_at timestamptz DEFAULT NULL,
-    p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001')
-RETURNS jsonb
-LANGUAGE sql AS $$
-    SELECT queen._seek_answer(queen._seek(p_tenant, p_queue, p_partition, p_group, p_to_end, p_at),
-                              p_queue, p_partition, p_group, p_to_end, p_at)
 $$;
 
 -- Removes the cursors of a group, in one queue or (p_queue null) in every queue of the tenant, and
@@ -426,6 +320,7 @@ BEGIN
         FROM gone g;
     END IF;
     FOREACH v_qid IN ARRAY v_qids LOOP
+        DELETE FROM queen.group_seeks s WHERE s.queue_id = v_qid AND s.consumer_group = p_group;
         DELETE FROM queen.consumer_watermarks w
         WHERE w.queue_id = v_qid AND w.consumer_group = p_group;
     END LOOP;

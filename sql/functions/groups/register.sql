@@ -71,6 +71,9 @@ BEGIN
         RETURN NULL;
     END IF;
 
+    WITH sought AS (
+        DELETE FROM queen.group_seeks s WHERE s.queue_id = p_qid AND s.consumer_group = p_group RETURNING s.at)
+    SELECT least(v_at, min(s.at)) INTO v_at FROM sought s;
     v_is := queen._conflates(p_group, p_conflate);
     INSERT INTO queen.consumer_groups_metadata
         (tenant_id, consumer_group, queue_id, subscription_mode, subscription_timestamp,

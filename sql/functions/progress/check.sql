@@ -22,8 +22,8 @@ BEGIN
         ELSE g.progress_at END);
 END $$;
 
--- Whether another condition explains why a group makes no progress: it is stopped, has no consumer, or is throttled
--- by a candidate source, whose pace is unknown.
+-- Whether another condition explains why a group makes no progress: it is stopped, has no consumer, waits for a batch to
+-- fill, or is throttled by a candidate source, whose pace is unknown.
 CREATE OR REPLACE FUNCTION queen._is_excused(
     q queen.queues, g queen.group_progress, d queen.due_work, p_now timestamptz)
 RETURNS boolean
@@ -36,6 +36,9 @@ BEGIN
         RETURN true;
     ELSIF d.since IS NULL OR d.busy IS NOT NULL OR d.hold IS NOT NULL OR g.progress_at > v_recent THEN
         RETURN false;
+    ELSIF EXISTS (SELECT FROM queen._waiting_workers(q, g.consumer_group, p_now) w
+                  WHERE w.waits_for = 'batch' AND d.since + w.wait > p_now) THEN
+        RETURN true;
     END IF;
     v_events := ARRAY(SELECT e.kind FROM queen.queue_events e
                       WHERE e.queue_id = q.id AND e.at > v_recent
@@ -57,6 +60,7 @@ DECLARE
     v_may_stall boolean;
     v_watched   boolean := queen._is_within(g.checked_at, interval '10 minutes', p_now);
     v_running   queen.running_job[];
+    v_crashing  jsonb[] := array_remove(ARRAY[queen._crashing_json(b.consumer_group, v_due.open, p_now)], NULL);
 BEGIN
     g.queue_id := q.id;
     g.consumer_group := b.consumer_group;
@@ -69,6 +73,7 @@ BEGIN
         g.excused_at := p_now;
         g.samples := NULL;
         g.behind_since := NULL;
+        g.conditions := v_crashing;
         RETURN g;
     END IF;
 
@@ -93,6 +98,7 @@ BEGIN
     ELSIF g.conditions = '{}' AND g.consumer_group = queen._queue_mode() AND q.ordering = 'none' THEN
         g.conditions := array_remove(ARRAY[queen._overtaken_json(q, v_due, p_now)], NULL);
     END IF;
+    g.conditions := v_crashing || g.conditions;
     RETURN g;
 END $$;
 

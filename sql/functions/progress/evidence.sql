@@ -24,13 +24,13 @@ BEGIN
 END $$;
 
 CREATE OR REPLACE FUNCTION queen._stalled_json(
-    q queen.queues, w queen.waiting_work, p_usual interval, p_tolerance interval, p_running queen.running_job[],
-    p_now timestamptz)
+    q queen.queues, g queen.group_progress, w queen.waiting_work, p_usual interval, p_tolerance interval,
+    p_running queen.running_job[])
 RETURNS jsonb
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_jobs  text := concat('jobs', ' of the task ' || w.task);
-    v_time  text := queen._duration_text(queen._in_ms(p_now - w.since));
+    v_time  text := queen._duration_text(queen._in_ms(g.checked_at - w.since));
     v_usual text := ' A job usually takes up to ' || queen._duration_text(queen._in_ms(p_usual)) || '.';
     v_text  text;
     v_next  text;
@@ -64,7 +64,11 @@ BEGIN
         v_next := 'Read its error. Fix the cause, or dead-letter the job.';
     WHEN 'idle' THEN
         v_text := format('No job is running although the queue has consumers, and none has finished for %s.', v_time);
-        v_next := 'Read the workers'' logs, and restart those that take no jobs.';
+        v_next := CASE (SELECT mode() WITHIN GROUP (ORDER BY i.waits_for)
+                        FROM queen._waiting_workers(q, g.consumer_group, g.checked_at) i)
+            WHEN 'endpoint' THEN 'The workers cannot reach their HTTP endpoint. Start the application.'
+            WHEN 'slots' THEN 'Other queues hold the workers'' slots. Add slots, or change --queue-order.'
+            ELSE 'Read the workers'' logs, and restart those that take no jobs.' END;
     END CASE;
     RETURN jsonb_strip_nulls(jsonb_build_object(
         'reason', 'stalled', 'taskName', w.task, 'messages', w.jobs, 'since', queen._iso_ms(w.since),

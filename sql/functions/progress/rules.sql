@@ -82,7 +82,7 @@ BEGIN
         ORDER BY w.task, array_position('{hold,hook,schedule,postponed,running,idle,blocked,hanging}', w.cause), w.since
     LOOP
         EXIT WHEN (v_at.work).task IS NULL AND v_stalls <> '{}';
-        v_stalls := v_stalls || queen._stalled_json(q, v_at.work, v_at.usual, v_at.tolerance, p_running, g.checked_at);
+        v_stalls := v_stalls || queen._stalled_json(q, g, v_at.work, v_at.usual, v_at.tolerance, p_running);
     END LOOP;
     RETURN v_stalls;
 END $$;

@@ -15,7 +15,8 @@ DECLARE
 BEGIN
     WITH keys AS MATERIALIZED (
         SELECT f.pid, f.backlog - f.processing - f.delayed AS jobs, f.processing > 0 AS busy, k.held, k.is_full,
-               f.shared, (f.cursor).unfinished > 0 AS open, (f.cursor).throttled_until,
+               f.shared, (f.cursor).unfinished > 0 OR (f.cursor).expiries > 0 AS open, (f.cursor).expiries,
+               (f.cursor).throttled_until,
                f.name <> 'Default' AND (k.held OR k.is_full) AS restrained,
                (SELECT s.at FROM queen._runnable_since(f.pid, f.cursor, f.done, p_now, true) AS r (at),
                      greatest(r.at + make_interval(secs => q.delayed_processing),
@@ -39,7 +40,7 @@ BEGIN
            (array_agg(k.pid ORDER BY k.since, k.pid) FILTER (WHERE k.busy))[:c_listed],
            (array_agg(CASE WHEN k.is_full OR NOT k.shared THEN k.since END ORDER BY k.since, k.pid)
             FILTER (WHERE k.busy))[:c_listed],
-           (array_agg(k.pid) FILTER (WHERE k.counts AND k.open))[:c_listed]
+           (array_agg(k.pid ORDER BY k.expiries DESC NULLS LAST, k.since) FILTER (WHERE k.counts AND k.open))[:c_listed]
     INTO v_work
     FROM (SELECT k.*, r.is_general OR NOT k.restrained AS counts FROM keys k, restraint r) k;
     IF queen._is_live(q.throttled_until, v_recent) THEN

@@ -8,8 +8,28 @@ LANGUAGE sql STABLE AS $$
                 WHEN w.seen_at > p_now - interval '1 hour' THEN 'lost' END
 $$;
 
+-- The groups for which a report says why its worker does not pop. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._reported_waits(p_report jsonb)
+RETURNS TABLE (queue text, consumer_group text, waits_for text, wait interval)
+LANGUAGE sql STABLE AS $$
+    SELECT e.name, coalesce(g.name, queen._queue_mode()), g."waitsFor",
+           least(coalesce(g."waitMs", 0), 1e12) * interval '1 ms'
+    FROM jsonb_to_recordset(p_report -> 'queues') AS e (name text, groups jsonb),
+         jsonb_to_recordset(e.groups) AS g (name text, "waitsFor" text, "waitMs" bigint)
+    WHERE g."waitsFor" IS NOT NULL
+$$;
+
+-- The same for the live workers of a group.
+CREATE OR REPLACE FUNCTION queen._waiting_workers(q queen.queues, p_group text, p_now timestamptz)
+RETURNS TABLE (waits_for text, wait interval)
+LANGUAGE sql STABLE AS $$
+    SELECT r.waits_for, r.wait FROM queen.workers w, queen._reported_waits(w.report) r
+    WHERE w.tenant_id = q.tenant_id AND q.name = ANY (w.queues) AND queen._worker_state(w, p_now) = 'live'
+      AND r.queue = q.name AND r.consumer_group = p_group
+$$;
+
 -- Stores reports, in the order of their keys. A tenant keeps at most p_most workers, and a new one displaces those that
--- have been silent longest.
+-- have been silent longest. A worker that says why it does not pop counts as a consumer of its group.
 CREATE OR REPLACE FUNCTION queen.store_worker_reports_v1(p_reports queen.worker_report[], p_most integer)
 RETURNS void
 LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
@@ -34,6 +54,10 @@ BEGIN
         VALUES (v_new.tenant, v_new.id, v_new.tag, v_now, v_new.stopped, v_new.queues, v_new.report)
         ON CONFLICT DO NOTHING;
     END LOOP;
+    PERFORM queen._note_event(q.id, 'polled', w.consumer_group)
+    FROM (SELECT DISTINCT r.tenant, w.queue, w.consumer_group
+          FROM unnest(p_reports) r, queen._reported_waits(r.report) w WHERE NOT r.stopped) w,
+         LATERAL (SELECT q.id FROM queen.queues q WHERE q.tenant_id = w.tenant AND q.name = w.queue LIMIT 1) q;
 END $$;
 
 -- {total, counts, workers}: a page of the workers of a tenant, or of one of its queues. Lost ones come first.

@@ -11,19 +11,47 @@ LANGUAGE sql STABLE AS $$
         'paused', t.paused IS TRUE)
 $$;
 
--- {total, schedules}: a page of the schedules of a tenant, or of one of its queues. p_text is a part of their keys or
--- tasks, in either case.
+-- The schedules of a tenant, or of one of its queues. p_text is a part of their keys or tasks, in either case. The
+-- planner inlines this.
+CREATE OR REPLACE FUNCTION queen._matching_schedules(p_tenant uuid, p_queue text, p_text text)
+RETURNS TABLE (tid tid, queue text, timer_key text)
+LANGUAGE sql STABLE AS $$
+    SELECT t.ctid, t.queue, t.timer_key FROM queen.log_timers t
+    WHERE t.tenant_id = p_tenant AND t.recurrence IS NOT NULL AND coalesce(t.queue = p_queue, true)
+      AND (queen._contains(t.timer_key COLLATE "default", p_text) OR queen._contains(t.task, p_text))
+$$;
+
+-- {total, schedules, next}. `next` has the last three arguments of schedules_after_v1.
+CREATE OR REPLACE FUNCTION queen._schedule_page(p_rows tid[], p_limit integer, p_total bigint) RETURNS jsonb
+LANGUAGE sql STABLE AS $$
+    SELECT jsonb_build_object(
+        'total', p_total,
+        'schedules', ARRAY(SELECT (SELECT queen._schedule_json(t) FROM queen.log_timers t WHERE t.ctid = r.tid)
+                           FROM unnest(p_rows[:p_limit]) AS r (tid)),
+        'next', (SELECT concat_ws(':', p_total, octet_length(t.queue), t.queue || t.timer_key) FROM queen.log_timers t
+                 WHERE t.ctid = p_rows[p_limit] AND cardinality(p_rows) > p_limit))
+$$;
+
+-- A page by its offset. It reads all the tenant's schedules.
 CREATE OR REPLACE FUNCTION queen.list_schedules_v1(
     p_tenant uuid, p_queue text, p_limit integer, p_offset integer, p_text text DEFAULT NULL)
 RETURNS jsonb
 LANGUAGE sql STABLE SET enable_seqscan = off AS $$
-    WITH listed AS MATERIALIZED (
-        SELECT t.ctid AS tid, t.queue, t.timer_key FROM queen.log_timers t
-        WHERE t.tenant_id = p_tenant AND t.recurrence IS NOT NULL AND coalesce(t.queue = p_queue, true)
-          AND (queen._contains(t.timer_key COLLATE "default", p_text) OR queen._contains(t.task, p_text)))
-    SELECT jsonb_build_object('total', (SELECT count(*) FROM listed), 'schedules', ARRAY(
-        SELECT (SELECT queen._schedule_json(t) FROM queen.log_timers t WHERE t.ctid = l.tid)
-        FROM (SELECT * FROM listed ORDER BY queue, timer_key LIMIT p_limit OFFSET p_offset) l))
+    WITH listed AS MATERIALIZED (SELECT * FROM queen._matching_schedules(p_tenant, p_queue, p_text))
+    SELECT queen._schedule_page(
+        ARRAY(SELECT l.tid FROM listed l ORDER BY l.queue COLLATE "C", l.timer_key COLLATE "C"
+              LIMIT p_limit + 1 OFFSET p_offset), p_limit, (SELECT count(*) FROM listed))
+$$;
+
+-- The page after a schedule. It follows the primary key, so all pages together read each timer once.
+CREATE OR REPLACE FUNCTION queen.schedules_after_v1(
+    p_tenant uuid, p_queue text, p_limit integer, p_text text, p_total bigint, p_after_queue text, p_after_key text)
+RETURNS jsonb
+LANGUAGE sql STABLE SET enable_seqscan = off SET enable_sort = off AS $$
+    SELECT queen._schedule_page(
+        ARRAY(SELECT l.tid FROM queen._matching_schedules(p_tenant, p_queue, p_text) l
+              WHERE (l.queue COLLATE "C", l.timer_key COLLATE "C") > (p_after_queue, p_after_key)
+              ORDER BY l.queue COLLATE "C", l.timer_key COLLATE "C" LIMIT p_limit + 1), p_limit, p_total)
 $$;
 
 -- The operation that makes a recurring timer's message due once, now.

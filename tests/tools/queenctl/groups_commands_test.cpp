@@ -156,7 +156,8 @@ TEST(GroupsCommands, UsageIsSaid) {
         EXPECT_EQ(outcome.exit, Exit::usage);
         return outcome.err;
     };
-    EXPECT_EQ(err({"seek", "g", "q"}), "queenctl seek: specify --to-end or --time TIME\n");
+    EXPECT_EQ(err({"seek", "g", "q"}),
+              "queenctl seek: specify --to-end, --time TIME or --offset N\n");
     EXPECT_THAT(err({"seek", "g", "q", "--to-end", "--time", "2026-11-03"}), HasSubstr("--time"));
     EXPECT_THAT(err({"seek", "g"}), HasSubstr("QUEUE"));
     EXPECT_THAT(err({"groups", "delete"}), HasSubstr("GROUP"));
