@@ -150,6 +150,7 @@ class Commands(Foreign):
         for line in self.lines("input", 2):
             self.assertIn(f'"args":{{"n":{numbers},"width":800}}', line)
             self.assertEqual(json.loads(line)["headers"], {"n": 2**63 - 1})
+        self.assertEqual(self.ended("a", "completed")["args"]["n"], json.loads(numbers))
 
     def test_standard_error_is_logged_as_text_while_the_command_runs(self) -> None:
         os.mkfifo(self.folder / "gate")

@@ -1,6 +1,7 @@
 import { toJson } from '../base/arguments.js';
 import { toTime, type Duration, type Time } from '../base/durations.js';
 import { checkInteger, checkRange } from '../base/errors.js';
+import { RawJson } from '../base/exact-json.js';
 import type { Warn } from '../base/logger.js';
 import type { Checked, Table } from '../base/options.js';
 import type { SqlConnection } from './sql.js';
@@ -113,7 +114,7 @@ export function jobPath(queue: string, jobId: string): string {
 
 /** Serializes a result, or the value of a step or a signal. */
 export function toStored(value: unknown, maxBytes = MAX_STORED_BYTES): string {
-  const json = JSON.stringify(value ?? null) as string | undefined;
+  const json = value instanceof RawJson ? value.text : (JSON.stringify(value ?? null) as string | undefined);
   if (json === undefined) throw new TypeError(`a ${typeof value} is not a JSON value`);
   const size = Buffer.byteLength(json);
   if (size > maxBytes) throw new RangeError(`it has ${size} bytes, and the limit is ${maxBytes}`);
