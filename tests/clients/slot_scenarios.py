@@ -40,6 +40,13 @@ class Slots(Scenario):
         self.assertEqual(self.peak(), 1)
         self.assertEqual(sorted(self.started()[:90]), sorted([0, 1, 2] * 30))
 
+    def test_a_free_slot_goes_to_the_queue_with_the_fewest_running_jobs(self) -> None:
+        long, short = self.fill(10, 0, gate="never")
+        self.broker.enqueue(short, steps(range(1000, 1100)))
+        self.driver(tasks=[long, short], work={"slots": 4})
+        self.events.wait("end", 30)
+        self.assertLessEqual(self.started()[:30].count(0), 2)
+
     def test_an_idle_queue_reserves_no_slot_and_its_job_gets_the_next_one(self) -> None:
         for work in ({"slots": 2}, {"processes": 1}):
             with self.subTest(work):

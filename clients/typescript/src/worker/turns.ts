@@ -1,7 +1,8 @@
 // Shares the slots of a worker among its queues. The Python library has the same rules.
 //
-// A free slot goes to the first pool in line that has a fetched job or a known backlog. A pool with a backlog pops
-// only when it has a slot, and does not wait. Any other keeps a long poll open, for which no slot is reserved.
+// Among the pools of the first rank that have a fetched job or a known backlog, a free slot goes to the one with the
+// fewest running jobs. A pool with a backlog pops only when it has a slot, and does not wait. Any other keeps a long
+// poll open, for which no slot is reserved.
 import type { Subscription } from '../jobs/job.js';
 
 export interface Member {
@@ -16,7 +17,7 @@ export interface Member {
 
 export class Turns {
   readonly isShared: boolean;
-  /** Among pools of one rank, the one that has waited longest comes first. */
+  /** Among equal pools, the one that has waited longest comes first. */
   readonly line = new Set<Member>();
   readonly #ranks: Map<string, number>;
 
@@ -33,7 +34,7 @@ export class Turns {
     return [...this.line].reduce((sum, { stuck }) => sum + stuck, 0) >= this.slots;
   }
 
-  /** A pool of a higher rank keeps all that it wants, and an earlier one of its own rank keeps a slot. */
+  /** A pool of a higher rank keeps all that it wants, and one of its own rank enough to draw level. */
   freeFor(pool: Member): number {
     if (!this.isShared) return this.slots - pool.taken;
     const rank = this.#rank(pool);
@@ -43,11 +44,17 @@ export class Turns {
       const theirs = this.#rank(other);
       isAhead &&= other !== pool;
       free -= other.taken;
-      if (theirs >= 0 && theirs < rank) free -= other.wanted;
-      else if (theirs < rank || (theirs === rank && isAhead)) free -= Math.min(other.wanted, 1);
+      const lead = pool.taken - other.taken + Number(isAhead);
+      if (theirs < rank) free -= theirs >= 0 ? other.wanted : Math.min(other.wanted, 1);
+      else if (theirs === rank && lead > 0) free -= Math.min(other.wanted, lead);
       if (free <= 0) break;
     }
     return free;
+  }
+
+  /** Whether other pools hold the slots that this one wants. */
+  keepsWaiting(pool: Member): boolean {
+    return this.isShared && pool.taken < this.slots && pool.wanted > 0 && this.freeFor(pool) <= 0;
   }
 
   take(pool: Member): void {

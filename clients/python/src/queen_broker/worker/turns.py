@@ -1,8 +1,8 @@
 """Shares the slots of a worker among its queues. The TypeScript library has the same rules.
 
-A free slot goes to the first pool in line that has a fetched job or a known backlog. A pool with
-a backlog pops only when it has a slot, and does not wait. Any other keeps a long poll open, for
-which no slot is reserved.
+Among the pools of the first rank that have a fetched job or a known backlog, a free slot goes to
+the one with the fewest running jobs. A pool with a backlog pops only when it has a slot, and does
+not wait. Any other keeps a long poll open, for which no slot is reserved.
 """
 from collections.abc import Sized
 from typing import Protocol
@@ -32,7 +32,7 @@ class Turns:
         self.runner = runner
         self.is_shared = bool(options.slots or options.processes) and pools > 1
         self.line: list[Member] = []
-        """Among pools of one rank, the one that has waited longest comes first."""
+        """Among equal pools, the one that has waited longest comes first."""
         self.taken = 0
         self.stuck = 0
         """The taken slots whose handlers may never return."""
@@ -44,17 +44,19 @@ class Turns:
         return min(self.runner.free, self._slots - self.taken) if self._slots else self.runner.free
 
     def free_for(self, pool: Member) -> int:
-        """A pool of a higher rank keeps all that it wants, and an earlier one of its own a slot."""
+        """A pool of a higher rank keeps all that it wants, and an equal enough to draw level."""
         if (free := self.free) <= 0 or not self.is_shared:
             return free
         rank, is_ahead = self._rank(pool), True
         for other in self.line:
             if other is pool:
                 is_ahead = False
-            elif (theirs := self._rank(other)) < rank + is_ahead:
-                free -= other.wanted if 0 <= theirs < rank else min(other.wanted, 1)
-                if free <= 0:
-                    break
+            elif (theirs := self._rank(other)) < rank:
+                free -= other.wanted if theirs >= 0 else min(other.wanted, 1)
+            elif theirs == rank and (lead := len(pool.running) - len(other.running) + is_ahead) > 0:
+                free -= min(other.wanted, lead)
+            if free <= 0:
+                break
         return free
 
     def take(self, pool: Member) -> None:
