@@ -28,6 +28,7 @@ log = logging.getLogger(__name__)
 _MAX_CHARACTERS = 2**19  # a guess, far below the broker's limit
 _WARNING_INTERVAL = 60  # seconds; a guess
 _REJECTION_DELAY_MS = 5000  # for a job whose transaction fails while it has its lease; a guess
+_MAX_REJECTIONS = 2  # the first may be about one message, but these show that its lease has ended
 _quoted = lru_cache(maxsize=1024)(to_json)
 
 Ack = tuple[Delivery, Outcome]
@@ -131,6 +132,10 @@ class Acks:
         for job, outcome in batch:
             if job.partition_id in job.lease.stopped_partitions:
                 rest.append((job, RELEASED))
+            elif job.lease.rejections >= _MAX_REJECTIONS:
+                rest.append((job, RELEASED if "emits" in outcome else outcome))
+                if "emits" in outcome and job._settings.ordered:
+                    job.lease.stopped_partitions.add(job.partition_id)
             elif "emits" in outcome or outcome["status"] == "completed" and job._settings.ordered:
                 committed.append((job, outcome))
             else:
@@ -150,6 +155,7 @@ class Acks:
                              permanent=True)
         else:
             log.warning("the ack of %s was rejected: %s", job, reason)
+            job.lease.rejections += reason.startswith("QTXN")
             outcome = _release(job)
             outcome["delayMs"] = _REJECTION_DELAY_MS
         if job._settings.ordered:

@@ -33,6 +33,10 @@ class Lease:
         """The partition ids and offsets that the broker has reported."""
         self.stopped_partitions: set[str] = set()
         """The ordered partitions in which a job's emitted messages may not have been stored."""
+        self.rejections = 0
+        """How many of its jobs the broker has rejected as no longer held, in transactions."""
+        self.is_limited: bool = response.get("limited", False)
+        """Whether the queue has a limit."""
         self._text: str = response.get("text", "")
         self._originals: dict[tuple[str, int], str] = {}
         self.mean_bytes = len(self._text) / len(response["messages"])

@@ -15,6 +15,8 @@ import type { PopBody, PopRequest } from './protocol.js';
 const RETRY_MS = 1000; // a guess
 /** For a job whose transaction fails while it has its lease. A guess. */
 const REJECTION_DELAY_MS = 5000;
+/** The first may be about one message, but these show that its lease has ended. */
+const MAX_REJECTIONS = 2;
 const WARNING_INTERVAL_MS = 60_000; // a guess
 
 export interface Ack {
@@ -100,8 +102,14 @@ export class Acks {
     const rest: Ack[] = [];
     for (const ack of batch) {
       const { lease, index, outcome } = ack;
-      if (lease.stopped.has(index)) rest.push({ ...ack, outcome: RELEASED });
-      else (outcome.emits || (outcome.status === 'completed' && lease.isOrdered) ? committed : rest).push(ack);
+      if (lease.stopped.has(index)) {
+        rest.push({ ...ack, outcome: RELEASED });
+      } else if (lease.rejections >= MAX_REJECTIONS) {
+        rest.push(outcome.emits ? { ...ack, outcome: RELEASED } : ack);
+        if (outcome.emits) lease.stopAfter(index);
+      } else {
+        (outcome.emits || (outcome.status === 'completed' && lease.isOrdered) ? committed : rest).push(ack);
+      }
     }
     try {
       if (committed.length > 0) await this.#transact(committed);
@@ -137,6 +145,7 @@ export class Acks {
     ack.lease.stopAfter(ack.index);
     if (!hasStatus(cause, 400, 413)) {
       log.warn(`the ack of ${this.#describe(ack)} was rejected: ${describe(cause)}`);
+      if (cause instanceof Error && cause.message.startsWith('QTXN')) ack.lease.rejections++;
       return { ...ack, outcome: { ...ack.lease.releaseOf(ack.index), delayMs: REJECTION_DELAY_MS } };
     }
     const error = `an emitted message cannot be stored: ${describe(cause)}`;

@@ -73,6 +73,8 @@ export class Lease {
   readonly receivedAt = now();
   /** The indexes of the jobs that must not complete. */
   readonly stopped = new Set<number>();
+  /** How many of its jobs the broker has rejected as no longer held, in transactions. */
+  rejections = 0;
   unacknowledged: number;
 
   readonly #context: Context;
