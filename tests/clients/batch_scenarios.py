@@ -1,4 +1,5 @@
 """Handlers that take many jobs in one call."""
+import itertools
 import random
 import subprocess
 
@@ -22,6 +23,17 @@ class BatchScenario(StreamScenario):
         self.broker.call("push", {"items": [
             {"queue": self.queue, "jobId": str(args["n"]), "payload": {"task": task, "args": args}}
             for task, args in jobs]})
+
+    def reporting_proxy(self):
+        """Asks for a report every second."""
+        proxy = self.proxy()
+        proxy.announce(*self.broker.call("capabilities")["features"], "workerGroups")
+        proxy.inject("workers", itertools.repeat((200, {}, {"intervalMs": 1000})))
+        return proxy
+
+    def wait_for_report(self, proxy, **group):
+        eventually(lambda: any(queue["name"] == self.queue and queue.get("groups") == [group]
+                               for body in proxy.bodies("workers") for queue in body["queues"]))
 
 
 class Filling(BatchScenario):
@@ -64,6 +76,46 @@ class Filling(BatchScenario):
         self.assertEqual(self.calls(8), [[n, n + 1, n + 2] for n in range(0, 24, 3)])
         _, *pops = [path for path in proxy.paths if "/pop/" in path]
         self.assertEqual([path for path in pops if "batch=3&" not in path], [])
+
+    def test_the_first_pop_is_small_and_its_backlog_does_not_wait(self):
+        self.broker.push(self.queue, steps(range(132)), "a")
+        self.consume(batch={"size": 100, "waitMs": HOUR})
+        self.assertEqual(list(map(len, self.calls(2))), [32, 100])
+
+    def test_a_batch_of_one_partition_fills_in_the_broker(self):
+        self.broker.push(self.queue, steps([0]))
+        proxy = self.reporting_proxy()
+        self.consume(via=proxy, batch={"size": 9, "waitMs": HOUR})
+        self.wait_for_group()
+        self.broker.push(self.queue, steps([1, 2]))
+        proxy.requests.clear()
+        self.wait_for_report(proxy, name="g", waitsFor="batch", waitMs=HOUR)
+        self.assertEqual((self.calls(), self.counts()["ready"]), ([[0]], 2))
+        self.assertEqual(len([path for path in proxy.paths if "/pop/" in path]), 1)
+
+    def test_a_retry_does_not_wait_again(self):
+        for mode, options in MODES.items():
+            self.broker.configure(self.queue + mode, **{"ordering": "none", **options})
+            self.broker.push(self.queue + mode, steps(range(3), failsTimes=1))
+        self.worker(consumers=[
+            {"queue": self.queue + mode, "group": "g", **AT_ONCE,
+             "batch": {"size": 3 if mode == "unordered" else 9, "waitMs": HOUR}} for mode in MODES])
+        for mode in MODES:
+            self.wait_for_group(queue=self.queue + mode)
+
+    def test_a_batch_that_has_waited_gets_the_next_shared_slot(self):
+        self.create_queue()
+        self.broker.configure(bulk := self.output, ordering="none")
+        self.broker.push(bulk, steps([10], gate="go") + steps([11], gate="never"))
+        proxy = self.reporting_proxy()
+        worker = self.worker(via=proxy, work={"slots": 1, "queueOrder": [self.queue]}, consumers=[
+            {"queue": self.queue, "batch": {"size": 9, "waitMs": 300}}, {"queue": bulk}])
+        self.events.wait("start")
+        self.broker.push(self.queue, steps([0, 1]))
+        eventually(lambda: len(self.acks(proxy, "postponed")) >= 4)  # an open pop took them again
+        self.wait_for_report(proxy, name=None, waitsFor="slots")
+        worker.open("go")
+        self.assertEqual(self.calls(), [[0, 1]])
 
 
 class Tasks(BatchScenario):
@@ -157,6 +209,51 @@ class Failures(BatchScenario):
         worker.open("up")
         self.wait_for_group()
         self.assertEqual(self.dead(), {})
+
+    def test_a_run_of_bad_jobs_does_not_keep_the_untried_ones_waiting(self):
+        self.create_queue()
+        self.broker.push(self.queue, steps(range(16), failsTimes=1) + steps(range(16, 32)))
+        self.consume(batch={"size": 32}, retries=0)
+        self.assertEqual(self.calls(8)[5:8], [[0], [1], list(range(16, 32))])
+
+    def test_the_emits_of_a_rejected_lease_are_dropped_together(self):
+        proxy = self.proxy()
+        self.broker.call("push", {"items": [
+            {"queue": self.queue, "partition": f"p{n}", "payload": self.emitting(n, gate="go")}
+            for n in range(31)] + [{"queue": self.queue, "payload": {"n": 31}}]})
+        worker = self.consume(1, via=proxy, batch={"size": 32})
+        self.calls()
+        worker.call(queueObject=self.queue, group="g", method="seek", to="all")  # ends the lease
+        worker.open("go")
+        self.wait_for_group()
+        self.assertEqual(self.emitted(), {f"p{n}": [n] for n in range(31)})
+        self.assertLess(len(proxy.bodies("transaction")), 16)
+
+
+@slow
+class Crashes(BatchScenario):
+    """The queue has no delivery limit, so the job that crashes returns for ever."""
+
+    def check_mode(self, mode):
+        self.create_queue(**MODES[mode], leaseTime=2)
+        self.broker.push(self.queue, [{"n": n, "crash": n == 7} for n in range(20)], "a")
+        self.broker.push(self.queue, steps(range(20, 40)), "b")
+        left = 1 if mode == "unordered" else 13
+        for _ in range(7):
+            self.assertEqual(self.consume(batch={"size": 40}).exit_status(), 70)
+            counts = self.counts()
+            if counts["waiting"] + counts["running"] == left and counts["running"] == 1:
+                return self.assertEqual(self.calls()[-1], [7])
+        self.fail(f"the job is not alone in its lease: {counts} after {self.calls()}")
+
+    def test_cumulative(self):
+        self.check_mode("cumulative")
+
+    def test_individual(self):
+        self.check_mode("individual")
+
+    def test_unordered(self):
+        self.check_mode("unordered")
 
 
 class PartialFailures(BatchScenario):

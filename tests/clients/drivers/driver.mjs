@@ -37,10 +37,10 @@ function hookOf(owner) {
 }
 
 async function run(step, job) {
-  const { id, jobId, attempt, failures, queue, partition, headers } = job;
+  const { id, jobId, attempt, failures, queue, partition, offset, headers } = job;
   const enqueuedAt = job.enqueuedAt?.getTime();
   const key = step.keyOf && job.idempotencyKey(step.keyOf);
-  emit('start', { n: step.n, id, key, jobId, attempt, failures, queue, partition, headers, enqueuedAt });
+  emit('start', { n: step.n, id, key, jobId, attempt, failures, queue, partition, offset, headers, enqueuedAt });
   return finish(step, job);
 }
 
@@ -48,7 +48,8 @@ async function run(step, job) {
 async function batch(jobs) {
   const steps = jobs.map((job) => job.args ?? job.payload);
   const changed = steps.some(({ seen }) => seen);
-  emit('batch', { ns: steps.map(({ n }) => n), failures: jobs.map(({ failures }) => failures), changed });
+  const attempts = jobs.map(({ attempt }) => attempt);
+  emit('batch', { ns: steps.map(({ n }) => n), failures: jobs.map(({ failures }) => failures), attempts, changed });
   const results = [];
   for (const [index, job] of jobs.entries()) {
     const step = Object.assign(steps[index], { seen: true });
@@ -66,6 +67,7 @@ async function finish(step, job) {
     }
     await sleep(20, undefined, { ref: false });
   }
+  if (step.takesMs) await sleep(step.takesMs);
   if (step.inStep && !step.throttle) await job.step('call', () => null);
   for (const { queue, payload, ...options } of step.emits ?? []) job.emit(queue, payload, options);
   if (step.failUntil && !opened.has(step.failUntil)) throw new Error('the service is down');

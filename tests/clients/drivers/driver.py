@@ -46,6 +46,7 @@ class LogEvents(logging.Handler):
 def begin(job: Job, step: dict[str, Any]) -> None:
     emit("start", n=step["n"], id=job.id, attempt=job.attempt, queue=job.queue,
          partition=job.partition, headers=job.headers, jobId=job.job_id, failures=job.failures,
+         offset=getattr(job, "offset", None),
          key=job.idempotency_key(step["keyOf"]) if "keyOf" in step else None,
          enqueuedAt=hasattr(job, "enqueued_at") and round(job.enqueued_at.timestamp() * 1000))
 
@@ -69,6 +70,8 @@ def is_held(job: Job, step: dict[str, Any]) -> bool:
 
 
 def finish(job: Job, step: dict[str, Any]) -> object:
+    if "takesMs" in step:
+        threading.Event().wait(step["takesMs"] / 1000)
     for message in step.get("emits", ()):
         job.emit(**message)
     if "failUntil" in step and step["failUntil"] not in opened:
@@ -125,7 +128,7 @@ def run_batch(jobs: list[Job]) -> list[object]:
     """A job with `marks` fails alone, and any other fails the whole call."""
     steps = [job.args or job.payload for job in jobs]
     emit("batch", ns=[step["n"] for step in steps], failures=[job.failures for job in jobs],
-         changed=any("seen" in step for step in steps))
+         attempts=[job.attempt for job in jobs], changed=any("seen" in step for step in steps))
     results: list[object] = []
     for job, step in zip(jobs, steps):
         step["seen"] = True

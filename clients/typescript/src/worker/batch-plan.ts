@@ -1,9 +1,14 @@
 // The calls in which the jobs of one batch run: one if it succeeds, and otherwise its halves.
+import { now } from '../base/time.js';
 import type { Attempt } from '../jobs/attempt.js';
 import type { Handler } from '../jobs/job.js';
 import { RELEASED, type Outcome } from '../jobs/outcome.js';
 import type { Admission } from './execution.js';
 import type { Delivery, KeeperClient, Sequence } from './keeper/client.js';
+
+const FIRST_PAUSE_MS = 100; // a guess
+/** Of one batch, because a good job may be among the bad ones. A guess. */
+const ALL_PAUSES_MS = 4000;
 
 export interface Call {
   readonly plan: Plan;
@@ -17,7 +22,13 @@ export interface Call {
 export class Plan {
   /** Each is one call. */
   parts: Delivery[][];
+  /** Whether its jobs are suspected of a crash, so that the pool runs nothing else. */
+  isIsolated = false;
+  resumeAt = 0;
   readonly #keeper: KeeperClient;
+  #failedAlone = 0;
+  #pauseMs = 0;
+  #pausesLeftMs = ALL_PAUSES_MS;
 
   /** `tails` are the further jobs of the batch's ordered partitions, which run after it. */
   constructor(
@@ -27,7 +38,7 @@ export class Plan {
     public tails: Sequence[],
   ) {
     this.#keeper = keeper;
-    this.parts = [deliveries];
+    this.parts = deliveries.length > 0 ? [deliveries] : [];
   }
 
   /** Passes the jobs of the next part that must not run to `refuse`, and returns the others. */
@@ -37,6 +48,8 @@ export class Plan {
   ): Call {
     const call: Call = { plan: this, deliveries: [], jobs: [] };
     const stopped = new Set<string>();
+    // The largest part is the farthest from a run of bad jobs.
+    if (this.#pauseMs > 0) this.parts.sort((a, b) => b.length - a.length);
     const part = this.parts.shift() ?? [];
     for (const delivery of part) {
       const { job, handler, outcome = RELEASED } = admit(delivery);
@@ -56,6 +69,20 @@ export class Plan {
     }
     this.release(stopped);
     return call;
+  }
+
+  /**
+   * Pauses once two jobs have failed alone, until a call succeeds. It may be an outage.
+   * It never does if that would hold up other jobs, or add to the back-off of a retry.
+   */
+  noteCall(jobs: readonly Attempt[], { status }: Outcome, isLimited: boolean): void {
+    if (status !== 'failed') return void (this.#failedAlone = this.#pauseMs = this.resumeAt = 0);
+    if (isLimited || jobs.some((job) => job.isOrdered || job.attempt > 1)) this.#pausesLeftMs = 0;
+    this.#failedAlone += Number(jobs.length === 1);
+    if (this.#failedAlone < 2) return;
+    this.#pauseMs = Math.min(2 * this.#pauseMs || FIRST_PAUSE_MS, this.#pausesLeftMs);
+    this.#pausesLeftMs -= this.#pauseMs;
+    this.resumeAt = now() + this.#pauseMs;
   }
 
   /** Schedules the jobs of a failed call again, in calls of `size`. */

@@ -3,34 +3,32 @@ import { now } from '../base/time.js';
 import type { BatchLimits, Handler, Subscription } from '../jobs/job.js';
 import type { Outcome } from '../jobs/outcome.js';
 import type { Envelope } from '../jobs/task-queue.js';
-import type { QueueSettings } from '../protocol/queues.js';
-import { Plan, type Call } from './batch-plan.js';
+import { Pacing } from './batch-pacing.js';
+import { Plan } from './batch-plan.js';
+import { Suspects, type Queue } from './batch-suspects.js';
 import type { Delivery, KeeperClient, Sequence } from './keeper/client.js';
 import { MAX_POP, MAX_WAIT_MS } from './prefetch.js';
 
-/** The pause of a handler whose jobs all fail. Both are guesses. */
-const PAUSE_MS = { first: 100, longest: 5000 };
-/** For a paused handler's further jobs, so that the other tasks of its queue go on. A guess. */
-const SET_ASIDE: Outcome = { status: 'postponed', delayMs: 10_000 };
+/** The size of its jobs is not known yet. A guess. */
+const FIRST_POP = 32;
+/** How many are remembered. */
+const MAX_PARTITIONS = 10_000;
 /** Absorbs the rounding errors in a sum of fractions. */
 const EPSILON = 1e-6;
 
-interface Owner {
+interface Owner extends Queue {
   readonly subscription: Subscription;
-  readonly settings: QueueSettings;
+  readonly concurrency: number;
+  readonly limited: boolean;
 }
 
-/** The jobs of one handler that are not running. */
+/** The jobs of one handler that wait for their batch. */
 class Collector {
   readonly limits: BatchLimits;
   sequences: Sequence[] = [];
   /** How many batches they make. */
   fill = 0;
   dueAt = Infinity;
-  /** The batches that are between two calls. */
-  plans: Plan[] = [];
-  pauseMs = 0;
-  resumeAt = 0;
   /** Those of earlier batches, until they are more than a batch can hold. */
   readonly knownPartitions = new Set<string>();
 
@@ -41,82 +39,101 @@ class Collector {
     this.limits = handler.policy.batch!;
   }
 
-  get startsAt(): number {
-    return Math.max(this.plans.length > 0 ? 0 : this.dueAt, this.resumeAt);
-  }
-
   /** How many jobs like these fill a batch. */
   sizeFor([first]: Sequence): number {
     const byBytes = Math.max(Math.floor(this.limits.maxBytes / first!.arrival!.meanBytes), 1);
     return Math.min(this.limits.size, byBytes, this.owner.settings.maxRunning || Infinity);
   }
 
-  /** Follows each change of the sequences. */
-  update(): void {
-    const { sequences } = this;
+  /** Follows each change of the sequences. `added` are those that `dueAt` does not cover. */
+  update(added: readonly Sequence[], hasWaited: (delivery: Delivery) => boolean): void {
+    const { sequences, limits } = this;
+    const time = now();
     this.fill = sequences.reduce((sum, each) => sum + each.length / this.sizeFor(each), 0);
-    if (sequences.length === 0) {
-      this.dueAt = Infinity;
-    } else if (this.fill + EPSILON >= 1 || this.#blocksEveryPartition()) {
-      this.dueAt = Math.min(this.dueAt, now());
-    } else {
-      const arrivedAt = Math.min(...sequences.map(([first]) => first!.arrival!.at));
-      this.dueAt = Math.min(this.dueAt, Math.max(arrivedAt + this.limits.waitMs, now()));
+    if (sequences.length === 0) return void (this.dueAt = Infinity);
+    const blocked = this.fill + EPSILON < 1 && limits.waitMs > 0 && this.#blocked();
+    if (!blocked || this.#blocksAll(blocked)) return void (this.dueAt = Math.min(this.dueAt, time));
+    for (const [first] of added) {
+      const { partition, createdAt } = first!.message;
+      let since = hasWaited(first!) ? -Infinity : first!.arrival!.at;
+      // It may have waited behind the last batch.
+      if (blocked.has(partition)) since = Math.min(since, time - (Date.now() - Date.parse(createdAt)));
+      this.dueAt = Math.min(this.dueAt, Math.max(since + limits.waitMs, time));
     }
   }
 
   /** A partition delivers no more while the worker holds all that it may. */
-  #blocksEveryPartition(): boolean {
+  #blocked(): Set<string> {
     const { ordering, maxInFlight } = this.owner.settings;
     const most = ordering === 'none' ? maxInFlight : 1;
-    if (!most) return false;
+    if (!most) return new Set();
     const held = new Map<string, number>();
     for (const [first] of this.sequences) {
       const { partition } = first!.message;
       held.set(partition, (held.get(partition) ?? 0) + 1);
     }
+    return new Set([...held.keys()].filter((partition) => held.get(partition)! >= most));
+  }
+
+  #blocksAll(blocked: ReadonlySet<string>): boolean {
     const known = this.knownPartitions.size > 0 ? this.knownPartitions : new Set(['Default']);
-    return held.size === known.size && [...held].every(([name, count]) => known.has(name) && count >= most);
+    return blocked.size === known.size && this.sequences.every(([first]) => known.has(first!.message.partition));
   }
 }
 
 export class Batches {
   dueAt = Infinity;
+  /** The batches that are between two calls. */
+  plans: Plan[] = [];
+  /** Whether the last pop was the first, and would otherwise have had more jobs. */
+  isCutShort = false;
+  readonly suspects: Suspects;
   readonly #keeper: KeeperClient;
   readonly #owner: Owner;
   readonly #onDue: () => void;
   readonly #collectors = new Map<Handler, Collector>();
-  readonly #hasOneHandler: boolean;
+  /** The last offset of each partition that went back to the broker. */
+  readonly #returned = new Map<string, number>();
+  #possiblePacing?: Pacing;
   #jobsPerSlot: number;
-  #maxPop: number;
+  #maxPop?: number;
   #timer?: NodeJS.Timeout;
 
-  /** `onDue` is called when a batch can start, and again while it finds no slot. */
+  /** `onDue` is called when a batch or a pop can start, and while a batch finds no slot. */
   constructor(keeper: KeeperClient, owner: Owner, onDue: () => void) {
-    const sizes = owner.subscription.handlers?.map(({ policy }) => policy.batch?.size ?? 1) ?? [1];
+    const limits = owner.subscription.handlers?.map(({ policy }) => policy.batch) ?? [undefined];
+    this.suspects = new Suspects(keeper, owner, (delivery) => this.handlerOf(delivery));
     this.#keeper = keeper;
     this.#owner = owner;
     this.#onDue = onDue;
-    this.#hasOneHandler = sizes.length === 1;
-    this.#jobsPerSlot = Math.min(...sizes);
-    this.#maxPop = this.#jobsPerSlot > 1 ? this.#jobsPerSlot : MAX_POP;
+    this.#jobsPerSlot = Math.min(...limits.map((each) => each?.size ?? 1));
+    // A pop that is put off would also delay the other tasks of its queue.
+    if (limits.length === 1 && limits[0]?.waitMs) this.#possiblePacing = new Pacing(limits[0].waitMs);
   }
 
   get isDue(): boolean {
     return this.dueAt < Infinity && this.dueAt <= now();
   }
 
+  /** The wait of the batch that is filling, here or in the broker, or else 0. */
+  get fillingWaitMs(): number {
+    if (this.#putsPopOff) return this.#pacing!.waitMs;
+    const filling = [...this.#collectors.values()].filter(({ dueAt }) => dueAt > now() && dueAt < Infinity);
+    return Math.max(0, ...filling.map(({ limits }) => limits.waitMs));
+  }
+
   /** How many jobs would fill the slots, if they are like those of the last pop. */
   demand(freeSlots: number): number {
-    const collectors = [...this.#collectors.values()];
-    const isFailing = collectors.some(({ plans, resumeAt }) => plans.length > 0 || resumeAt > now());
-    if (this.isDue || (this.#hasOneHandler && isFailing)) return 0;
-    const held = Math.round(collectors.reduce((sum, { fill }) => sum + fill, 0) * this.#jobsPerSlot);
-    return Math.max(Math.min(freeSlots * this.#jobsPerSlot, this.#maxPop) - held, 1);
+    if (this.isDue || this.#putsPopOff) return 0;
+    const wanted = Math.min(freeSlots * this.#jobsPerSlot, this.#maxPop ?? FIRST_POP);
+    const held = Math.round(
+      [...this.#collectors.values()].reduce((sum, { fill }) => sum + fill, 0) * this.#jobsPerSlot,
+    );
+    return Math.max(Math.min(wanted - held, this.suspects.maxJobs), 1);
   }
 
   /** A pop has at most the bytes of one batch, which bounds those that each slot holds. */
-  notePop(sequences: readonly Sequence[]): void {
+  notePop(sequences: readonly Sequence[], requested: number): void {
     let [jobs, slots, most] = [0, 0, MAX_POP];
     for (const sequence of sequences) {
       const handler = this.handlerOf(sequence[0]!);
@@ -126,6 +143,8 @@ export class Batches {
       if (collector) most = Math.min(most, collector.limits.maxBytes / sequence[0]!.arrival!.meanBytes);
     }
     if (jobs === 0) return;
+    this.isCutShort = !this.#maxPop && jobs >= FIRST_POP;
+    this.#pacing?.notePop(sequences, jobs >= requested || sequences.length === this.suspects.maxPartitions);
     this.#jobsPerSlot = Math.round(jobs / slots);
     this.#maxPop = Math.max(Math.floor(most / this.#jobsPerSlot), 1) * this.#jobsPerSlot;
   }
@@ -139,14 +158,18 @@ export class Batches {
   /** Returns those whose next job does not belong in a batch. */
   add(sequences: readonly Sequence[]): Sequence[] {
     const others = [];
-    const time = now();
+    const added = new Map<Collector, Sequence[]>();
     for (const sequence of sequences) {
       const handler = this.handlerOf(sequence[0]!);
       const collector = handler && this.#collectorOf(handler);
       if (!collector) others.push(sequence);
       else if (!this.#keeper.hold(sequence[0]!)) this.#keeper.release(sequence);
-      else if (this.#hasOneHandler || collector.resumeAt <= time) collector.sequences.push(sequence);
-      else this.#keeper.finish(sequence.shift()!, SET_ASIDE, sequence);
+      else if (added.has(collector)) added.get(collector)!.push(sequence);
+      else added.set(collector, [sequence]);
+    }
+    for (const [collector, own] of added) {
+      collector.sequences.push(...own);
+      collector.update(own, this.#hasWaited);
     }
     this.#update();
     return others;
@@ -154,55 +177,71 @@ export class Batches {
 
   /** Returns a batch that is due. */
   take(): Plan {
-    const collector = [...this.#collectors.values()].reduce((a, b) => (b.startsAt < a.startsAt ? b : a));
-    const plan = collector.plans.shift() ?? this.#cut(collector);
+    const plan =
+      this.plans.find(({ resumeAt }) => resumeAt <= this.dueAt) ??
+      this.#cut([...this.#collectors.values()].reduce((a, b) => (b.dueAt < a.dueAt ? b : a)));
+    this.plans = this.plans.filter((each) => each !== plan);
     this.#update();
     return plan;
   }
 
-  /** Takes a batch that needs further calls. */
+  /** Takes a batch that needs further calls. One may pause for each slot, to bound memory. */
   resume(plan: Plan): void {
-    this.#collectorOf(plan.handler).plans.push(plan);
+    if (this.plans.length >= this.#owner.concurrency) plan.resumeAt = 0;
+    this.plans.push(plan);
     this.#update();
   }
 
-  /**
-   * Pauses a handler while one job after another fails alone, and no call succeeds.
-   * A job that has failed before does not count, because it has its own back-off.
-   */
-  noteCall({ plan, jobs }: Call, { status }: Outcome): void {
-    const collector = this.#collectorOf(plan.handler);
-    if (status === 'completed') {
-      collector.pauseMs = collector.resumeAt = 0;
-    } else if (status === 'failed' && jobs.length === 1 && jobs[0]!.failures === 0 && now() >= collector.resumeAt) {
-      collector.resumeAt = now() + collector.pauseMs;
-      collector.pauseMs = Math.min(2 * collector.pauseMs || PAUSE_MS.first, PAUSE_MS.longest);
-    }
-    this.#update();
+  noteEnd(plan: Plan, delivery: Delivery, outcome: Outcome): void {
+    this.#pacing?.noteEnd(delivery, outcome);
+    if (outcome.status !== 'completed') this.#noteReturn(delivery);
+    if (outcome.status === 'failed' && !plan.isIsolated) this.suspects.noteFailure(delivery);
   }
 
   /** Makes the collected jobs due. */
   flush(): void {
-    for (const collector of this.#collectors.values()) collector.dueAt = Math.min(collector.dueAt, now());
+    for (const each of this.#collectors.values()) if (each.fill > 0) each.dueAt = Math.min(each.dueAt, now());
     this.#update();
     this.#onDue();
   }
 
   release(partition?: string): void {
-    for (const collector of this.#collectors.values()) {
-      for (const plan of collector.plans) plan.release(partition === undefined ? undefined : new Set([partition]));
-      this.#releaseCollected(collector, partition);
-      collector.plans = collector.plans.filter(({ parts, tails }) => parts.length + tails.length > 0);
-    }
+    for (const plan of this.plans) plan.release(partition === undefined ? undefined : new Set([partition]));
+    this.plans = this.plans.filter(({ parts, tails }) => parts.length + tails.length > 0);
+    for (const collector of this.#collectors.values()) this.#releaseCollected(collector, partition);
     this.#update();
   }
 
   /** Leaves the jobs that find no slot to other workers. */
   releaseStale(): void {
     for (const each of this.#collectors.values()) {
-      if (Math.max(each.dueAt, each.resumeAt) + MAX_WAIT_MS <= now()) this.#releaseCollected(each);
+      if (each.dueAt + MAX_WAIT_MS <= now()) this.#releaseCollected(each);
     }
     this.#update();
+  }
+
+  /** Under a limit, a pop that is not full may still leave a backlog. */
+  get #pacing(): Pacing | undefined {
+    const { settings, limited, drains } = this.#owner;
+    return settings.ordering === 'none' || limited || drains ? undefined : this.#possiblePacing;
+  }
+
+  get #putsPopOff(): boolean {
+    const pacing = this.#pacing;
+    return !!pacing && pacing.popsAt > now() && [...this.#collectors.values()].every(({ fill }) => fill === 0);
+  }
+
+  /** A job waits for a batch only once, and a backlog does not wait behind the first pop. */
+  readonly #hasWaited = ({ message, arrival }: Delivery): boolean =>
+    message.deliveryAttempt > 1 ||
+    !!message.failures ||
+    message.offset <= (this.#returned.get(message.partitionId) ?? -1) ||
+    (this.isCutShort && this.#owner.settings.ordering !== 'none') ||
+    !!this.#pacing?.hasWaited(arrival!.at);
+
+  #noteReturn({ message: { partitionId, offset } }: Delivery): void {
+    if (this.#returned.size >= MAX_PARTITIONS) this.#returned.clear();
+    this.#returned.set(partitionId, Math.max(this.#returned.get(partitionId) ?? 0, offset));
   }
 
   #collectorOf(handler: Handler): Collector {
@@ -228,24 +267,29 @@ export class Batches {
       taken++;
     }
     sequences.splice(0, taken);
+    if (knownPartitions.size > limits.size) this.#possiblePacing = undefined; // one job of each fills a batch
+    this.#pacing?.noteBatch(deliveries, Math.min(collector.fill + EPSILON, 1));
     collector.dueAt = Infinity;
+    collector.update(sequences, this.#hasWaited);
     return new Plan(this.#keeper, handler, deliveries, tails);
   }
 
   #releaseCollected(collector: Collector, partition?: string): void {
     const isKept = ([first]: Sequence) => partition !== undefined && first!.message.partition !== partition;
-    this.#keeper.release(collector.sequences.filter((each) => !isKept(each)).flat());
+    const released = collector.sequences.filter((each) => !isKept(each));
+    for (const sequence of released) this.#noteReturn(sequence.at(-1)!);
+    this.#keeper.release(released.flat());
     collector.sequences = collector.sequences.filter(isKept);
+    collector.update([], this.#hasWaited);
   }
 
   #update(): void {
-    const collectors = [...this.#collectors.values()];
-    for (const collector of collectors) collector.update();
-    this.dueAt = Math.min(...collectors.map(({ startsAt }) => startsAt));
+    const collected = [...this.#collectors.values()].map(({ dueAt }) => dueAt);
+    this.dueAt = Math.min(...collected, ...this.plans.map(({ resumeAt }) => resumeAt));
     clearTimeout(this.#timer);
     const time = now();
-    const pauses = collectors.map(({ resumeAt }) => resumeAt - time).filter((ms) => ms > 0);
-    const delayMs = Math.min(this.dueAt > time ? this.dueAt - time : MAX_WAIT_MS, ...pauses);
+    const popInMs = (this.#pacing?.nextPop ?? time) - time;
+    const delayMs = Math.min(this.dueAt > time ? this.dueAt - time : MAX_WAIT_MS, popInMs > 0 ? popInMs : Infinity);
     if (delayMs < Infinity) this.#timer = setTimeout(this.#onDue, Math.ceil(delayMs)).unref();
   }
 }

@@ -63,7 +63,9 @@ export function admit(
   const { enqueuedAt } = envelope;
   const attempt = message.deliveryAttempt;
   const failures = message.failures ?? (countsFailures(features, settings) ? 0 : attempt - 1);
-  const outOfDeliveries = retries === undefined && settings.maxDeliveries > 0 && attempt >= settings.maxDeliveries;
+  // A lease that a batch has lost does not count against the retries of its jobs.
+  const used = handler?.policy.batch ? failures + 1 : attempt;
+  const outOfDeliveries = retries === undefined && settings.maxDeliveries > 0 && used >= settings.maxDeliveries;
   const data = {
     id: message.originalTransactionId ?? message.transactionId,
     origin: originOf(message),
@@ -72,6 +74,7 @@ export function admit(
     queue: subscription.queue,
     task,
     partition: message.partition,
+    offset: message.offset,
     payload: message.data,
     headers: (subscription.noticesOf ? (message.data as Notice | null)?.headers : message.headers) ?? NO_HEADERS,
     enqueued: typeof enqueuedAt === 'number' ? enqueuedAt : message.createdAt,

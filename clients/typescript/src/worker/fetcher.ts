@@ -32,6 +32,7 @@ export class Fetcher {
     this.#pool = pool;
     this.#isolation = isolation;
     this.#drain = drain;
+    pool.drains = drain !== undefined;
     pool.refill = () => this.#refill();
   }
 
@@ -56,7 +57,7 @@ export class Fetcher {
         await pause(ERROR_PAUSE_MS, state.stopping.signal);
       }
       const jobs = sequences?.reduce((sum, { length }) => sum + length, 0) ?? 0;
-      if (sequences) await this.#dispatch(sequences);
+      if (sequences) await this.#dispatch(sequences, batch);
       else if (drain) pool.batches.flush();
       pool.noteBacklog(jobs >= batch);
     }
@@ -118,7 +119,8 @@ export class Fetcher {
   }
 
   #request(batch: number): PopRequest {
-    const { subscription, settings, limited, features } = this.#pool;
+    const { subscription, settings, limited, features, batches } = this.#pool;
+    const partitions = settings.keyed || limited || subscription.hasBatches ? MAX_POP : MAX_PARTITIONS;
     return {
       queue: subscription.queue,
       group: subscription.group,
@@ -128,7 +130,7 @@ export class Fetcher {
       ...ackFields(features, settings, subscription.taskOf !== undefined),
       aliases: subscription.aliases,
       batch,
-      partitions: Math.min(batch, settings.keyed || limited || subscription.hasBatches ? MAX_POP : MAX_PARTITIONS),
+      partitions: Math.min(batch, partitions, batches.suspects.maxPartitions),
       leaseSeconds: Math.min(settings.leaseTime, MAX_LEASE_SECONDS),
       // A pop that outlasts a lease in an outage would take a workflow's job before its save.
       waitMs: Math.min(
@@ -164,16 +166,21 @@ export class Fetcher {
     const { deliveryAttempt, failures = 0 } = first;
     if (deliveryAttempt > 1 || failures > 0) for (const { message } of sequence.slice(1)) message.failures = 0;
     const isLast = settings.maxDeliveries > 0 && deliveryAttempt >= settings.maxDeliveries;
-    if (subscription.hasBatches && deliveryAttempt > failures + 1 && isLast) first.lastDelivery = true;
+    if (subscription.hasBatches && deliveryAttempt > 1 && isLast) first.lastDelivery = true;
   }
 
-  async #dispatch(sequences: Sequence[]): Promise<void> {
+  async #dispatch(sequences: Sequence[], requested: number): Promise<void> {
     const { state, keeper } = this.#shared;
     if (this.#pool.subscription.noticesOf) await this.#pool.hookless.updateFor(sequences);
     if (state.stopped || this.#drain?.finished) return keeper.release(sequences.flat());
-    if (this.#pool.subscription.hasBatches) this.#pool.batches.notePop(sequences);
-    const suspect = this.#isolation && sequences.find(([first]) => first!.message.lastDelivery)?.[0];
-    if (!suspect) return this.#pool.add(sequences);
+    const { subscription, batches } = this.#pool;
+    if (subscription.hasBatches) batches.notePop(sequences, requested);
+    if (!this.#isolation) return this.#pool.add(sequences);
+    const suspect = sequences.find(([first]) => first!.message.lastDelivery)?.[0];
+    if (!suspect) {
+      const plan = subscription.hasBatches && batches.suspects.screen(sequences, batches.isCutShort);
+      return plan ? this.#isolation.runBatch(this.#pool, plan) : this.#pool.add(sequences);
+    }
     keeper.release(sequences.flat().filter((each) => each !== suspect));
     await this.#isolation.run(this.#pool, suspect);
   }

@@ -14,6 +14,7 @@ import type { Features } from '../protocol/compat.js';
 import { IMPLICIT_QUEUE } from '../protocol/queues.js';
 import { takesGroups, type GroupReport } from '../protocol/workers.js';
 import { Plan, type Call } from './batch-plan.js';
+import { keepingRetries } from './batch-suspects.js';
 import { Batches } from './batches.js';
 import { admit, type Admission, type Runner } from './execution.js';
 import { FailureLog } from './failure-log.js';
@@ -65,6 +66,8 @@ export class Pool {
   isolating = false;
   /** Whether the queue has a limit. A prefetched job would count as running, so there are none. */
   limited = false;
+  /** Whether the worker stops once its queues are empty. The fetcher sets it. */
+  drains = false;
   /** The slots whose next job is being popped with the ack of their last one. */
   refilling = 0;
   /** Returns the means to pop a job with an ack. The fetcher sets it. */
@@ -156,7 +159,11 @@ export class Pool {
   /** Missing if the broker does not take it. */
   get report(): GroupReport | undefined {
     if (!takesGroups(this.features)) return undefined;
-    return { name: this.subscription.group || null, waitsFor: this.#paused ?? null };
+    const name = this.subscription.group || null;
+    if (this.#paused) return { name, waitsFor: this.#paused };
+    if (this.#shared.turns.keepsWaiting(this)) return { name, waitsFor: 'slots' };
+    const waitMs = Math.round(this.batches.fillingWaitMs);
+    return waitMs > 0 ? { name, waitsFor: 'batch', waitMs } : { name, waitsFor: null };
   }
 
   /** Stops the pops and releases the jobs that have not started, or resumes. Running jobs keep their leases. */
@@ -214,6 +221,11 @@ export class Pool {
   /** Whether a job has not started or not ended. */
   holds(delivery: Delivery): boolean {
     return this.#waiting.some(([first]) => first === delivery) || !!this.#find(delivery.leaseId, delivery.index);
+  }
+
+  /** Whether a call of the batch is running, or waits for a slot. */
+  isCalling(plan: Plan): boolean {
+    return this.batches.plans.includes(plan) || [...this.#running].some(({ call }) => call?.plan === plan);
   }
 
   /** Gives up the jobs that have not started, or those of one partition. */
@@ -433,7 +445,7 @@ export class Pool {
     const { plan, deliveries, jobs } = call;
     execution.call = undefined;
     keeper.endCall(execution.delivery);
-    this.batches.noteCall(call, outcome);
+    plan.noteCall(jobs, outcome, this.limited);
     if (jobs.length > 1 && isFailure(outcome)) {
       this.#failures.failed(execution.job, outcome);
       plan.split(deliveries, partSize);
@@ -441,7 +453,8 @@ export class Pool {
       const durationMs = Math.round(now() - execution.startedAt);
       const stopped = new Set<string>();
       jobs.forEach((job, index) => {
-        const own = outcome.each?.[index] ?? outcome;
+        const own = keepingRetries(outcome.each?.[index] ?? outcome, job, execution.policy, this.settings);
+        this.batches.noteEnd(plan, deliveries[index]!, own);
         keeper.finish(deliveries[index]!, own, [], Math.floor((durationMs + index) / jobs.length));
         this.#afterAck(job, own);
         if (own.hold || (job.isOrdered && own.status !== 'completed')) stopped.add(job.partition);
@@ -453,7 +466,8 @@ export class Pool {
   }
 
   #continueBatch(plan: Plan): void {
-    if (!this.#acceptsJobs || this.#shared.state.stopped) plan.release();
+    if (plan.isIsolated && this.#queueHolds === 0 && !this.#shared.state.stopped) this.#shared.state.notify();
+    else if (!this.#acceptsJobs || this.#shared.state.stopped) plan.release();
     else if (plan.parts.length > 0) this.batches.resume(plan);
     else if (plan.tails.length > 0) this.add(plan.tails);
   }

@@ -1,10 +1,15 @@
 """The calls in which the jobs of one batch run: one if it succeeds, and otherwise its halves."""
 from collections.abc import Callable
+from time import monotonic
 
 from ..jobs.job import Handler
 from .acks import Acks
 from .delivery import Delivery, Sequence
 from .outcome import Outcome
+
+# Seconds; both are guesses.
+_FIRST_PAUSE = 0.1
+_ALL_PAUSES = 4  # of one batch, because a good job may be among the bad ones
 
 
 class Plan:
@@ -18,12 +23,20 @@ class Plan:
         """Each is one call. The next is the last."""
         self.tails = tails
         """The further jobs of the batch's ordered partitions, which run after it."""
+        self.is_isolated = False
+        """Whether its jobs are suspected of a crash, so that the pool runs nothing else."""
+        self.resume_at = 0.0
         self._acks = acks
+        self._failed_alone = 0
+        self._pause = 0.0
+        self._pauses_left: float = _ALL_PAUSES
 
     def next_call(self, admit: Callable[[Delivery], Handler | Outcome]) -> list[Delivery]:
         """Acknowledges the jobs of the next part that must not run, and returns the others."""
         jobs: list[Delivery] = []
         stopped: set[str] = set()
+        if self._pause:  # the largest part is the farthest from a run of bad jobs
+            self.parts.sort(key=len)
         for index, job in enumerate(part := self.parts.pop() if self.parts else []):
             if stopped and job.partition_id in stopped:
                 self._acks.release([job])
@@ -37,6 +50,22 @@ class Plan:
                 stopped.update([job.partition_id] * job._settings.ordered)
         self.release(stopped)
         return jobs
+
+    def note_call(self, jobs: list[Delivery], outcome: Outcome) -> None:
+        """Pauses once two jobs have failed alone, until a call succeeds. It may be an outage.
+
+        It never does if that would hold up other jobs, or add to the back-off of a retry.
+        """
+        if outcome["status"] != "failed":
+            self._failed_alone = self._pause = self.resume_at = 0
+            return
+        if any(job._settings.ordered or job.lease.is_limited or job.attempt > 1 for job in jobs):
+            self._pauses_left = 0
+        self._failed_alone += len(jobs) == 1
+        if self._failed_alone >= 2:
+            self._pause = min(2 * self._pause or _FIRST_PAUSE, self._pauses_left)
+            self._pauses_left -= self._pause
+            self.resume_at = monotonic() + self._pause
 
     def split(self, jobs: list[Delivery], size: int) -> None:
         """Schedules the jobs of a failed call again, in calls of `size`."""

@@ -64,7 +64,8 @@ class Delivery(Job):
         self.task = handler.task
         if handler.is_hook and isinstance(headers := self.payload.get("headers"), dict):
             self.headers = headers
-        self._count(handler, self.failures, self.attempt)
+        # A lease that a batch has lost does not count against the retries of its jobs.
+        self._count(handler, self.failures, self.failures + 1 if handler.batch else self.attempt)
 
     @property
     def age(self) -> float:

@@ -119,7 +119,7 @@ class Fetcher:
         try:
             await self._pool.hookless.update_for((response or {}).get("messages", ()))
         finally:  # a stopping worker must release the jobs
-            self._receive(response or {}, pop["leaseSeconds"], self._responded_at)
+            self._receive(response or {}, pop, self._responded_at)
         self._pool.note_backlog(len((response or {}).get("messages", ())) >= pop["batch"])
 
     async def _acknowledge_and_pop(self, send: Send) -> None:
@@ -131,23 +131,26 @@ class Fetcher:
             return
         with self._pop() as pop:
             response = await send(f',"next":{to_json({**pop, "queue": self._queue})}') or {}
-        self._receive(response.get("next") or {}, pop["leaseSeconds"], monotonic())
+        self._receive(response.get("next") or {}, pop, monotonic())
 
     @contextmanager
     def _pop(self) -> Iterator[dict[str, Any]]:
         """Yields the parameters of a pop, and keeps its slots from being requested again."""
         pool, batch = self._pool, min(self._pool.demand, self._max_batch)
         spread = self._settings.keyed or pool.limited or pool.subscription.has_batches
+        partitions = min(batch, MAX_POP if spread else _MAX_PARTITIONS,
+                         pool.batches.suspects.max_partitions or batch)
         labels = self._state.options.label_text
         pool.requested += batch
         try:
-            yield {"batch": batch, "partitions": min(batch, MAX_POP if spread else _MAX_PARTITIONS),
+            yield {"batch": batch, "partitions": partitions,
                    "leaseSeconds": min(self._settings.lease_seconds, _MAX_LEASE),
                    "consumerId": self._state.id, **({"consumerLabels": labels} if labels else {})}
         finally:
             pool.requested -= batch
 
-    def _receive(self, response: dict[str, Any], seconds: int, responded_at: float) -> None:
+    def _receive(self, response: dict[str, Any], pop: dict[str, Any], responded_at: float) -> None:
+        seconds = pop["leaseSeconds"]
         for damage in response.get("errors", []):
             log.error("%s", damage["detail"])
         if messages := response.get("messages"):
@@ -158,12 +161,12 @@ class Fetcher:
             self._max_batch = (max(len(messages) // 2, 1) if is_slow
                                else min(2 * self._max_batch, MAX_SIZE))
             self._dispatch(messages, Lease(self._state, response, seconds, responded_at,
-                                           self._pool.on_lease_change))
+                                           self._pool.on_lease_change), pop["batch"])
 
     def _note_response(self) -> None:
         self._responded_at = monotonic()
 
-    def _dispatch(self, messages: list[dict[str, Any]], lease: Lease) -> None:
+    def _dispatch(self, messages: list[dict[str, Any]], lease: Lease, requested: int) -> None:
         pool, settings = self._pool, self._settings
         if not settings.ordered:  # a pop groups its messages by partition
             messages.sort(key=lambda message: message.get("priority", 0), reverse=True)
@@ -173,13 +176,18 @@ class Fetcher:
         for sequence in sequences if settings.cumulative else ():
             self._correct_counts(sequence)
         if pool.subscription.has_batches:
-            pool.batches.note_pop(sequences)
+            pool.batches.note_pop(sequences, requested)
         suspect = next((job for job in jobs if job.last_delivery), None)
         if not pool.accepts_jobs:
             pool.acks.release(jobs)
-        elif suspect and not self._state.options.processes:
+        elif self._state.options.processes:  # a crash there takes no other job along
+            pool.add(sequences, lease)
+        elif suspect:
             pool.acks.release(job for job in jobs if job is not suspect)
             pool.isolate(suspect)
+        elif pool.subscription.has_batches and (
+                plan := pool.batches.suspects.screen(sequences, pool.batches.is_cut_short)):
+            pool.isolate_batch(plan)
         else:
             pool.add(sequences, lease)
 
@@ -188,7 +196,7 @@ class Fetcher:
         first = sequence[-1]
         for job in sequence[:-1] if first.failures else ():
             job.failures = 0
-        if self._pool.subscription.has_batches and first.attempt > first.failures + 1:
+        if self._pool.subscription.has_batches and first.attempt > 1:
             first.last_delivery = 0 < self._settings.max_deliveries <= first.attempt
 
     async def _load_settings(self) -> QueueSettings:

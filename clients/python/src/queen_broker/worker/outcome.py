@@ -120,7 +120,17 @@ def with_retry_policy(outcome: Outcome, job: Job, handler: Handler) -> Outcome:
         outcome["retryLimit"] = handler.retries
     elif handler.retries is not None and job.last_attempt:
         outcome["status"] = "dlq"
+    elif handler.batch and not job.last_attempt and _is_short_of_deliveries(job):
+        outcome["retryLimit"] = job._settings.retry_limit  # this delivery then does not count
     return outcome
+
+
+def _is_short_of_deliveries(job: Job) -> bool:
+    """Where that adds no retry, one delivery is kept for a crash in the job's last batch."""
+    settings = job._settings
+    spare = settings.retry_limit < settings.max_deliveries and not settings.cumulative
+    return (0 < settings.max_deliveries <= job.attempt + spare
+            and takes_retry_limit(settings.is_current))
 
 
 def _format(error: BaseException) -> str:

@@ -23,6 +23,7 @@ from . import job_log
 from .acks import Acks
 from .admission import Admission
 from .batch_plan import Plan
+from .batch_suspects import CRASHED_ALONE
 from .batches import Batches
 from .delivery import Delivery, Sequence
 from .execution import Execution
@@ -129,7 +130,7 @@ class Pool:
         self._due_at = math.inf
         self.hookless = HooklessTasks(state.transport, subscription)
         self._admission = Admission(subscription, self.hookless)
-        self.batches = Batches(subscription, self.acks, self._on_batch_due)
+        self.batches = Batches(subscription, self.acks, self._on_batch_due, state.options.drain)
         # With `processes` alone, every queue starts with a long poll and keeps no process idle.
         self.has_backlog = turns.is_shared and bool(
             state.options.slots or state.options.queue_order)
@@ -167,7 +168,8 @@ class Pool:
     @property
     def wanted(self) -> int:
         if not self.accepts_jobs:
-            return int(self._isolating and not self.running)
+            return int(self._isolating and (
+                not self.running or bool(self.batches.plans) and self._own_room > 0))
         has_batches = self.subscription.has_batches
         if self.has_backlog and (not has_batches or self.batches.demand(1)):
             return max(self._own_room, 0)
@@ -242,6 +244,12 @@ class Pool:
         self._isolating = True
         self.release_waiting()
         self._state.spawn(self._run_alone(job))
+
+    def isolate_batch(self, plan: Plan) -> None:
+        """Makes each call of a suspected batch once the broker has all earlier acks."""
+        self._isolating = True
+        self.release_waiting()
+        self._state.spawn(self._run_batch_alone(plan))
 
     def release_waiting(self) -> None:
         self.batches.release()
@@ -340,11 +348,33 @@ class Pool:
             self._wait_for_turn()
         self._state.notify()
 
-    async def _run_alone(self, job: Delivery) -> None:
+    async def _let_others_end(self) -> None:
         state = self._state
         with suppress(asyncio.TimeoutError):
             alone = state.until(lambda: state.stopped or not (self.running or self.acks.pending))
             await asyncio.wait_for(alone, _MAX_ISOLATION_WAIT)
+
+    async def _run_batch_alone(self, plan: Plan) -> None:
+        state = self._state
+        if plan.parts and self.batches.suspects.losses(job := plan.parts[-1][0]) >= CRASHED_ALONE:
+            log.warning("%s keeps losing its lease and will run alone", job)
+            await self._let_others_end()
+        while True:
+            await state.until(lambda: state.stopped or not self.acks.pending)
+            if state.stopped or not plan.parts:
+                break
+            self.batches.resume(plan, self.concurrency)
+            self._offer()
+            await state.until(lambda: plan not in self.batches.plans and all(
+                slot.plan is not plan for slot in self.running))
+        self._isolating = plan.is_isolated = False
+        self._continue_batch(plan)
+        self._offer()
+        state.notify()
+
+    async def _run_alone(self, job: Delivery) -> None:
+        state = self._state
+        await self._let_others_end()
         await state.until(
             lambda: state.stopped or (self._room > 0 and not state.last_delivery_runs))
         if state.stopped:
@@ -373,10 +403,12 @@ class Pool:
         self.turns.runner.start(slot, self._returned)
 
     def _continue_batch(self, plan: Plan) -> None:
-        if not self.accepts_jobs:
+        if plan.is_isolated and not self.acks.queue_holds:
+            self._state.notify()
+        elif not self.accepts_jobs:
             plan.release()
         elif plan.parts:
-            self.batches.resume(plan)
+            self.batches.resume(plan, self.concurrency)
         elif plan.tails:
             self.add(plan.tails, plan.tails[-1][0].lease)
 
@@ -445,28 +477,30 @@ class Pool:
             share, extra = divmod(round((ended_at - slot.started_at) * 1000), len(jobs))
             for index, job in enumerate(jobs):
                 job.measure(slot.started_at, share + (index < extra))
-        self.batches.note_call(plan.handler, jobs, outcome)
+        plan.note_call(jobs, outcome)
         outcomes = outcome.get("each", [outcome] * len(jobs))
         if outcomes.count(COMPLETED) == len(jobs):
             self.acks.complete(jobs)
+            self.batches.note_completed(jobs)
         elif len(jobs) > 1 and is_failure(outcome):
             # Each half with a job that never returns would take another slot for good.
             plan.split(jobs, 1 if slot.is_abandoned else math.ceil(len(jobs) / 2))
         else:
             for job, each in zip(jobs, outcomes):
-                self._acknowledge(job, plan.handler, each)
+                self.batches.note_end(plan, job, self._acknowledge(job, plan.handler, each))
             plan.release({job.partition_id for job, each in zip(jobs, outcomes) if "hold" in each
                           or job._settings.ordered and each["status"] != "completed"})
         if slot.held:
             plan.release()
         self._continue_batch(plan)
 
-    def _acknowledge(self, job: Delivery, handler: Handler, outcome: Outcome) -> None:
+    def _acknowledge(self, job: Delivery, handler: Handler, outcome: Outcome) -> Outcome:
         if outcome["status"] == "failed":
             outcome = with_retry_policy(outcome, job, handler)
         self.acks.add(job, outcome)
         if hold := outcome.get("hold"):
             self._release_held(None if hold == "queue" else job.partition_id)
+        return outcome
 
     def _check_at(self, time: float) -> None:
         if self._timer:

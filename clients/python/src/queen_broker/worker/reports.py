@@ -12,6 +12,7 @@ from typing import Any
 from ..base.arguments import to_json
 from ..errors import BrokerError, QueenError
 from ..protocol.compat import Features, after_upgrade, report_worker
+from ..protocol.workers import takes_groups
 from ..version import __version__
 from .pool import Pool
 from .state import WorkerState
@@ -98,10 +99,21 @@ class Reports:
                            **self._load(name)})
         return queues
 
-    def _load(self, queue: str) -> dict[str, int]:
+    def _load(self, queue: str) -> dict[str, object]:
         pools = [pool for pool in self._pools if pool.subscription.queue == queue]
         return {"slots": self._slots(pools), "running": sum(len(pool.running) for pool in pools),
-                "failedInARow": max(pool.failed_in_a_row for pool in pools)}
+                "failedInARow": max(pool.failed_in_a_row for pool in pools),
+                **({"groups": list(map(_group, pools))} if takes_groups(self._features) else {})}
+
+
+def _group(pool: Pool) -> dict[str, object]:
+    name, turns = pool.subscription.group or None, pool.turns
+    if (turns.is_shared and turns.taken > len(pool.running) and pool.wanted
+            and turns.free_for(pool) <= 0):
+        return {"name": name, "waitsFor": "slots"}
+    if wait := pool.batches.filling_wait:
+        return {"name": name, "waitsFor": "batch", "waitMs": round(wait * 1000)}
+    return {"name": name, "waitsFor": None}
 
 
 def _to_text(timestamp: float) -> str:
