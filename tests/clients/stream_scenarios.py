@@ -157,6 +157,7 @@ class Seeking(StreamScenario):
         self.assertEqual(seek(1)["value"], 1)
         run()
         self.assertEqual([each["n"] for each in self.events.wait("start", 3)], [3, 2, 3])
+        self.assertEqual([each["offset"] for each in self.events.wait("start", 3)], [2, 1, 2])
 
     def test_one_partition_moves_to_an_offset(self):
         consume = functools.cache(self.consume)
