@@ -13,6 +13,32 @@ const GUIDES = {
   cron: 'workers/schedules.html',
   'dead letter': 'api/dead-letters.html',
   'write a plugin': 'strategies/plugins.html',
+  'job result': 'workers/index.html',
+  'pause a queue': 'workers/queues.html',
+  concurrency: 'workers/limits.html',
+  'unit test': 'workers/testing.html',
+  backup: 'operations/index.html',
+};
+
+/** For these questions, the guide must be the first result. */
+const FIRST = {
+  'delay a job': 'workers/jobs.html',
+  'unique jobs': 'workers/jobs.html',
+  'graceful shutdown': 'workers/jobs.html',
+  'periodic task': 'workers/schedules.html',
+  'retry backoff': 'workers/jobs.html',
+  timeout: 'workers/jobs.html',
+  priority: 'workers/jobs.html',
+  'cancel a job': 'workers/jobs.html',
+  'quiet hours': 'workers/schedules.html',
+};
+
+const MOVED = {
+  'ci.html': 'testing.html#test-with-a-real-broker',
+  'deploys.html#where-a-value-comes-from': 'options.html#where-a-value-comes-from',
+  'http.html': 'any-language.html#write-a-worker-without-a-library',
+  'retries.html': 'jobs.html#retry-with-backoff',
+  'retries.html#a-queues-options': 'options.html#a-queues-options',
 };
 
 describe('the manual', () => {
@@ -61,15 +87,24 @@ describe('the manual', () => {
     await page.locator('h2:target', { hasText: 'PushItem' }).waitFor();
   });
 
-  for (const [words, guide] of Object.entries(GUIDES)) {
+  for (const [words, guide] of Object.entries({ ...GUIDES, ...FIRST })) {
     it(`finds the guide for "${words}"`, async (test) => {
       const start = `${site}workers/index.html`;
       if (page.url() !== start) await page.goto(start);
       const found = await search(words);
       test.diagnostic(found.join(', '));
       assert.ok(found.includes(guide), `${guide} is not among ${found}`);
+      if (words in FIRST) assert.equal(found[0], guide);
     });
   }
+
+  it('redirects the old addresses of merged pages', async () => {
+    for (const [old, current] of Object.entries(MOVED)) {
+      await page.goto(`${site}workers/${old}`, { waitUntil: 'commit' });
+      await page.locator(':target').waitFor();
+      assert.equal(page.url(), `${site}workers/${current}`);
+    }
+  });
 
   it('finds a route by its path', async () => {
     await page.goto(`${site}index.html`);

@@ -1,4 +1,4 @@
-"""Follows docs/workers/ci.md with a copy of examples/testing."""
+"""Follows docs/workers/testing.md with a copy of examples/testing."""
 import os
 import re
 import shutil
@@ -49,7 +49,7 @@ class WithBroker(unittest.TestCase):
         self.assertEqual(self.with_broker("echo", "ran", status=1), "no room\n")
 
     def test_the_page_quotes_the_tests(self) -> None:
-        page = (ROOT / "docs/workers/ci.md").read_text()
+        page = (ROOT / "docs/workers/testing.md").read_text().split("## Test with a real broker")[1]
         for language, file in ("python", "test_reports.py"), ("js", "reports.test.mjs"):
             [code] = re.findall(f"```{language}\n(.*?)```", page, re.S)
             self.assertIn(code, (EXAMPLE / file).read_text())

@@ -13,7 +13,7 @@ from mkdocs.structure.pages import Page
 from mkdocs.structure.toc import AnchorLink, TableOfContents
 from mkdocs.utils import get_relative_url
 
-from manual import navigation, search
+from manual import moved, navigation, search
 from manual.contents import Contents, address
 from manual.document import Link
 
@@ -47,9 +47,16 @@ class SiteFile(File):
 
 def on_config(config: MkDocsConfig) -> None:
     sections: dict[str, list[object]] = {}
+    groups: dict[tuple[str, str], list[object]] = {}
     for entry in entries():
         target = [{"Overview": entry.path}, *entry.children] if entry.children else entry.path
-        sections.setdefault(escape(entry.section), []).append({escape(entry.label): target})
+        items = sections.setdefault(escape(entry.section), [])
+        if entry.group:
+            group = groups.setdefault((entry.section, entry.group), [])
+            if not group:
+                items.append({escape(entry.group): group})
+            items = group
+        items.append({escape(entry.label): target})
     config["nav"] = [{name: items} for name, items in sections.items()]
 
 
@@ -90,6 +97,7 @@ def on_page_content(_html: str, page: Page, **_: object) -> str:
 def on_post_build(config: MkDocsConfig) -> None:
     site = Path(config.site_dir)
     search.write_script(site, entries())
+    moved.write_redirects(site, contents().pages)
     shutil.copyfile(ROOT / "LICENSE", site / "LICENSE")
     shutil.copyfile(THEME_LICENCE, site / "assets/LICENSE")
     for name in ("404.html", "sitemap.xml", "sitemap.xml.gz"):  # they need the site's address

@@ -7,7 +7,7 @@ theme:
   name: material
   custom_dir: theme
   font: false # the theme would load it from another host
-  features: [navigation.tabs, navigation.tabs.sticky]
+  features: [navigation.tabs, navigation.tabs.sticky, navigation.expand]
   palette: {primary: indigo}
 extra_css: [manual.css]
 plugins:

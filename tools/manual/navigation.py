@@ -19,24 +19,27 @@ class Entry:
     path: str
     summary: str = ""
     children: list[str] = field(default_factory=list)
+    group: str = ""
 
 
 def listed(index: Document) -> Iterator[Entry]:
-    """Each heading is a section, and each link is a page. The next table cell is its summary."""
-    section = index.title
+    """Headings are sections and groups, and links are pages. The next table cell is a summary."""
+    section, group = index.title, ""
     yield Entry(section, "Contents", INDEX)
     for at, token in enumerate(index.tokens):
         if token.type == "heading_open":
-            section = plain(index.tokens[at + 1].children or [])
+            heading = plain(index.tokens[at + 1].children or [])
+            section, group = (section, heading) if token.tag == "h3" else (heading, "")
         inline = token.children or []
         for position, child in enumerate(inline):
             if child.type != "link_open" or not (link := index.link_of(child)):
                 continue
             label = plain(list(takewhile(lambda t: t.type != "link_close", inline[position:])))
             if index.tokens[at - 1].type == "td_open":
-                yield Entry(section, label, link.path, plain(index.tokens[at + 3].children or []))
+                summary = plain(index.tokens[at + 3].children or [])
+                yield Entry(section, label, link.path, summary, group=group)
             else:
-                yield Entry(section, label[:1].upper() + label[1:], link.path)
+                yield Entry(section, label[:1].upper() + label[1:], link.path, group=group)
 
 
 def read(pages: dict[str, Document]) -> list[Entry]:
