@@ -260,7 +260,7 @@ private:
     struct Tracked {
         Tracked(RankedSource& source, const Scope& of)
             : key(of.queue.key), tenant(of.queue.tenant), queue(of.queue.name), group(of.group),
-              partitions(scope(), source, source.withholding_, source.host_, source.counters_,
+              partitions({scope(), source, source.withholding_, source.host_, source.counters_},
                          source.options_.max_wait),
               reseeds(source.options_.reseed_interval, source.clock_.now()) {}
         Scope scope() const { return {{key, tenant, queue}, group}; }
@@ -273,7 +273,7 @@ private:
     /// Shares ownership of the scope, which may be forgotten before the claim ends.
     struct Claim final : Cookie {
         std::shared_ptr<Tracked> tracked;
-        detail::RankedPartitions::Offers offers;
+        detail::Offers offers;
     };
     using Key = std::array<std::string_view, 3>;
     using Scopes = std::map<Key, std::shared_ptr<Tracked>>; ///< each key points into its value

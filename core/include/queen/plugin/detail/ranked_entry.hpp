@@ -13,19 +13,31 @@
 
 namespace queen::plugin::detail {
 
-/// What RankedPartitions knows about one partition.
+inline Backlog sum(const Backlog& a, const Backlog& b) {
+    if (a.messages == 0 || b.messages == 0) {
+        return b.messages == 0 ? a : b;
+    }
+    return {a.messages + b.messages, std::min(a.oldest, b.oldest)};
+}
+
+/// What the parts of a RankedState know about one partition.
 struct RankedEntry {
     enum class State { added, ready, detached, blocked, resting };
     using Account = FairQueue<RankedEntry>::Account;
     /// By ready_time(). It holds its keys, because a search would otherwise touch many entries.
     using ByWait = std::map<std::pair<SteadyTime, std::uint64_t>, RankedEntry*>;
 
+    /// A lease can end on another broker, so it is rechecked after 1, 2, 4 and then every 8 s.
+    static constexpr Nanoseconds kLeaseRecheck = std::chrono::seconds(1);
+    /// That backoff starts here if a claim is empty although messages are pending. A guess.
+    static constexpr Nanoseconds kEmptyRecheck = std::chrono::milliseconds(100);
+
     std::string name;
     Uuid id;
     Account* account = nullptr;
-    Reservations<RankedEntry>::Consumer* consumer = nullptr; ///< while it is in `reserved_`
+    Reservations<RankedEntry>::Consumer* consumer = nullptr; ///< while it is reserved
     std::optional<ByWait::iterator> unlimited_place;
-    std::optional<Placements<RankedEntry>::Place> placement; ///< while it is in `placed_`
+    std::optional<Placements<RankedEntry>::Place> placement; ///< while it is placed
     State state = State::added;
     Backlog backlog; ///< without `batch`
     Backlog batch;   ///< leased through this source
@@ -51,7 +63,7 @@ struct RankedEntry {
     std::uint64_t turn = 0;      ///< among equal ranks; zero if they take no turns
     double rank = 0;
     std::int32_t waiting_priority = 0;
-    int level = 0;       ///< in `order_`; kept while it is claimed
+    int level = 0;       ///< in the FairQueue; kept while it is claimed
     SteadyTime ready_at; ///< when it became claimable, or will
     SteadyTime not_before = SteadyTime::min();
     std::uint64_t sequence = 0; ///< orders entries with the same due()

@@ -1,86 +1,51 @@
 // Part of RankedSource, and not a stable interface.
 #pragma once
-#include <queen/plugin/detail/ranked_usage.hpp>
+#include <queen/plugin/detail/offers.hpp>
 
 namespace queen::plugin::detail {
 
-/// Offers the partitions of a RankedIndex to pops. take() reserves and charges what a pop should
-/// get, and settle() corrects that by what it got. Not thread-safe.
-///
-/// An unordered partition that is offered with a count stays on offer while it has more. Any other
-/// belongs to one pop until its verdict.
-class RankedPartitions : public RankedUsage {
+/// Applies the broker's calls for one scope to its RankedState. take() reserves and charges what a
+/// pop should get, and settle() corrects that by what it got. Not thread-safe.
+class RankedPartitions {
 public:
-    /// A candidate between take() and settle(). Its token is its index plus 1.
-    struct Offer {
-        Entry* entry;
-        int level;
-        double job_cost;
-        // These three are the entry's, from before the claim.
-        std::uint64_t marked, priority_reports;
-        bool unverified;
-        std::uint64_t count = 0; ///< the reserved messages
-        double service = 0;      ///< its part of Account::reserved
-    };
+    using Entry = RankedEntry;
+    using State = Entry::State;
 
-    /// The result of one take().
-    struct Offers {
-        std::vector<Offer> list;
-        std::string consumer;
-        std::uint64_t max_messages = 0; ///< see Selection
-        bool counted = false;
-        bool overdue = false;                 ///< the first one goes ahead of its rank
-        Placements<Entry>::Targets targets{}; ///< if places()
-    };
+    RankedPartitions(const GuardedPolicy& policy, Nanoseconds max_wait)
+        : state_(policy, max_wait) {}
 
-    using RankedUsage::RankedUsage;
+    /// Learns what kind of queue it is.
+    void describe(const Take& take) {
+        state_.keyed = take.keyed;
+        state_.usage.set_charges_time(state_.policy.ranking().shares_time() && !take.rated);
+        state_.turns.shares().set_keyed(take.keyed);
+    }
+
+    bool is_timing_jobs() const { return state_.usage.is_timing_jobs(); }
 
     Readiness peek(SteadyTime now) const {
-        const auto due =
-            std::min({blocked_.empty() ? SteadyTime::max() : (*blocked_.begin())->due(),
-                      order_.next_resume(), reserved_.next_deadline(), placed_.next_deadline()});
-        const bool idle = order_.empty() && reserved_.empty() && rechecks_.empty() &&
-                          joinable_.empty() && due > now;
-        if (idle) {
+        const auto due = std::min({state_.keys.next_due(), state_.turns.shares().next_resume(),
+                                   state_.reserved.next_deadline(), state_.placed.next_deadline()});
+        if (state_.turns.empty() && state_.reserved.empty() && state_.keys.joinable().empty() &&
+            due > now) {
             return {ReadyState::nothing, 0, 0, due};
         }
-        return {ReadyState::ready, ready_partitions_, ready_messages_, due};
+        return {ReadyState::ready, state_.keys.partitions(), state_.keys.messages(), due};
     }
 
     Offers take(const Take& take, Names& out, SteadyTime now) {
-        reserved_.polled(take.consumer, now);
-        prepare(take, now);
-        unblock(now);
-        Offers offers{.list = {},
-                      .consumer = std::string(take.consumer),
-                      .counted = take.unordered && (keyed_ || ranking_.evens_running_jobs())};
-        if (places()) {
-            offers.targets = Placements<Entry>::targets_of(take);
-        }
-        reserve_batch(take, offers, now);
-        add_spares(take, offers, now);
-        // Backwards, each spare returns to the front of the order without a search.
-        for (std::size_t i = offers.list.size(); i-- > 0;) {
-            attach(*offers.list[i].entry, now);
-        }
-        bool has_room = true;
-        for (std::size_t i = 0; i < offers.list.size(); ++i) {
-            const Offer& offer = offers.list[i];
-            Entry& entry = *offer.entry;
-            if (offers.counted && !places() && entry.state == State::detached) {
-                joinable_.insert(&entry);
-            }
-            has_room = has_room &&
-                       (offers.counted ? out.add_counted(entry.name, i + 1,
-                                                         static_cast<std::uint32_t>(offer.count))
-                                       : out.add(entry.name, i + 1));
-        }
+        state_.reserved.polled(take.consumer, now);
+        state_.turns.read_weights(take, state_.keys);
+        state_.usage.prepare(take);
+        state_.catch_up(now);
+        Offers offers = OfferBuilder(state_, take, now).build();
+        offers.write(out);
         if (offers.list.empty()) {
-            reserved_.remind(now);
+            state_.reserved.remind(now);
         }
-        reserved_.polled(take.consumer, now); // the taken partitions no longer wait for it
-        placed_.wake_others(offers.targets);
-        ask_for_recounts(take, offers.list.empty() ? nullptr : offers.list.front().entry, now);
+        state_.reserved.polled(take.consumer, now); // the taken partitions no longer wait for it
+        state_.recounts.ask(take.keys, state_.keys,
+                            offers.list.empty() ? nullptr : offers.list.front().entry, now);
         return offers;
     }
 
@@ -96,230 +61,166 @@ public:
             const VerdictKind kind = by_offer[i].kind;
             if (kind == VerdictKind::took_leased || kind == VerdictKind::took_acked) {
                 delivered = true;
-                ask(false, [&](Withholding& policy) {
-                    policy.delivered(scope_, offers.list[i].entry->name,
-                                     by_offer[i].shared() && !places() ? "" : offers.consumer);
-                    return true;
-                });
+                const bool is_anonymous = by_offer[i].shared() && !state_.places();
+                state_.policy.delivered(offers.list[i].entry->name,
+                                        is_anonymous ? std::string_view() : offers.consumer);
             }
             apply(offers.list[i], by_offer[i], now);
-            starts_in_order_ += by_offer[i].frames;
         }
         if (offers.overdue && !by_offer.empty() && by_offer.front().kind != VerdictKind::requeue) {
-            starts_in_order_ = 0;
+            state_.turns.end_overdue_turn();
         }
-        drop_oldest_resting(now);
+        while (Entry* oldest = state_.keys.surplus_resting()) {
+            state_.remove(*oldest, now);
+        }
         if (delivered) {
-            reserved_.wake_again(offers.consumer, now);
+            state_.reserved.wake_again(offers.consumer, now);
         } else {
-            reserved_.take_wakes(); // discard them, or a failing pop would keep waking itself
+            state_.reserved.take_wakes(); // discard them, or a failing pop would keep waking itself
+        }
+    }
+
+    /// Returns the consumers to wake because partitions are reserved for them, and clears the list.
+    std::vector<std::string> take_wakes() {
+        return state_.places() ? state_.placed.take_wakes() : state_.reserved.take_wakes();
+    }
+
+    /// See FairQueue::divide_rates().
+    bool divide_rates(const auto& part_of, SteadyTime now) {
+        return state_.turns.shares().divide_rates(part_of, now);
+    }
+
+    SteadyTime withheld_until(std::string_view partition, SteadyTime now) const {
+        const Entry* found = state_.keys.find(partition);
+        if (found == nullptr) {
+            return SteadyTime::min();
+        }
+        // A limited share that could be served right now may still have to serve others first.
+        const Entry& entry = *found;
+        const Throttle& throttle = entry.account->throttle;
+        if (throttle.limited() || entry.consumer != nullptr) {
+            return std::max({entry.not_before, throttle.refilled_at(), now});
+        }
+        if (entry.placement && !entry.placement->target->first.empty()) {
+            return entry.placement->in_target->first;
+        }
+        return entry.not_before;
+    }
+
+    void mark(const Mark& mark, Origin origin, SteadyTime now) {
+        Entry& entry = state_.find_or_add(mark.partition, mark.partition_id, now);
+        entry.marked_at = now;
+        const auto frames = std::max<std::uint64_t>(mark.frames, 1);
+        entry.marked += frames;
+        if (origin == Origin::peer && entry.leased) { // that broker may have ended the wait
+            state_.detach(entry);
+            entry.misses = 0;
+            entry.ready_at = std::min(entry.ready_at, entry.settled_at + Entry::kLeaseRecheck);
+        }
+        set_backlog(entry, sum(entry.backlog, {frames, now}), now);
+    }
+
+    /// @param highest no other message of the partition has a higher priority
+    void prioritize(const WaitingPriority& waiting, bool highest, SteadyTime now) {
+        Entry& entry = state_.find_or_add(waiting.partition, waiting.partition_id, now);
+        ++entry.priority_reports;
+        if (waiting.priority > entry.waiting_priority || (highest && entry.claims > 0)) {
+            state_.detach(entry);
+            entry.waiting_priority = waiting.priority;
+            entry.unverified |= entry.claims == 0;
+            state_.attach(entry, now);
+        }
+    }
+
+    void released(const Uuid& id, bool covered, SteadyTime now) {
+        Entry* found = state_.keys.find(id);
+        if (found == nullptr) {
+            return;
+        }
+        Entry& entry = *found;
+        const Backlog batch = std::exchange(entry.batch, {});
+        entry.leased = false;
+        if (entry.shareable && covered) {
+            return; // an unordered partition has nothing new
+        }
+        if (entry.claims > 0) {
+            entry.released = true;
+            return;
+        }
+        state_.detach(entry);
+        state_.throttle(entry, 0, false, now);
+        entry.ready_at = std::min(entry.ready_at, now);
+        entry.settled_at = now;
+        if (!covered) {
+            entry.backlog = sum(entry.backlog, batch);
+        }
+        entry.unverified |= !covered || batch.messages == 0;
+        state_.attach_or_remove(entry, now);
+    }
+
+    /// @param started when the scan began; later marks and claims may be newer than the row
+    void reseed(const ReseedRow& row, SteadyTime started, SteadyTime now) {
+        Entry& entry = state_.find_or_add(row.partition, row.partition_id, now);
+        Backlog backlog = row.backlog.value_or(Backlog{1, now});
+        if (entry.claims > 0 || entry.batch.messages > 0 || entry.settled_at >= started) {
+            entry.unverified = true;
+            if (entry.state == State::resting) {
+                set_backlog(entry, backlog, now);
+            }
+            return;
+        }
+        if (entry.marked_at >= started) {
+            backlog.messages = std::max(backlog.messages, entry.backlog.messages);
+        }
+        // Most rows change nothing, apart from the rounding of their time.
+        if (entry.state == State::added || entry.state == State::resting ||
+            backlog.messages != entry.backlog.messages ||
+            std::chrono::abs(backlog.oldest - entry.backlog.oldest) >
+                std::chrono::milliseconds(1)) {
+            set_backlog(entry, backlog, now);
+        }
+    }
+
+    void configure(const QueueConfig& config, SteadyTime now) {
+        if (!state_.keys.configure(config)) {
+            return;
+        }
+        for (const auto& [name, entry] : state_.keys.by_name()) {
+            if (entry->state == State::ready || entry->state == State::blocked) {
+                state_.detach(*entry);
+                entry->ready_at = std::min(entry->ready_at, now);
+                state_.attach(*entry, now);
+            }
+        }
+    }
+
+    void count_running(const Running& running, SteadyTime now) {
+        Entry* found = state_.keys.find(running.partition_id);
+        if (found == nullptr || !Recounts::accept(*found, running)) {
+            return;
+        }
+        Entry& entry = *found;
+        const std::uint64_t before = entry.running;
+        state_.turns.serve(entry, entry.ledger_level, state_.usage.count(entry, running, now));
+        if (running.weight > 0) {
+            entry.running_limit = running.limit;
+            state_.turns.set_key_weight(entry, running.weight);
+        }
+        if (state_.policy.ranking().evens_running_jobs()) {
+            state_.recounts.trust(entry, state_.usage.last_duration(entry), now);
+        }
+        if (entry.running != before || entry.state == State::resting) {
+            state_.detach(entry);
+            state_.attach_or_remove(entry, now); // which ranks it again
         }
     }
 
 private:
-    // These limits are guesses.
-    /// The backoff of kLeaseRecheck starts here if a claim is empty although messages are pending.
-    static constexpr Nanoseconds kEmptyRecheck = std::chrono::milliseconds(100);
-    /// Overdue partitions get one pop, or with counts one start, in this many, so that the ranking
-    /// survives an overload.
-    static constexpr std::uint64_t kOverduePeriod = 8;
-    /// A larger pop is reserved several messages at a time.
-    static constexpr std::uint64_t kMaxPicks = 256;
-    static constexpr std::uint64_t kSparesWithCounts = 3;
-
-    /// Chooses the partitions that should fill the pop. With counts it chooses again for each
-    /// message.
-    void reserve_batch(const Take& take, Offers& offers, SteadyTime now) {
-        std::uint64_t messages = keyed_ || offers.counted ? take.batch : take.messages;
-        const std::uint64_t step = take.batch / kMaxPicks + 1;
-        for (std::uint32_t partitions = take.partitions; messages > 0;) {
-            if (keyed_ && !order_.empty()) {
-                order_.advance_by_job(turn_cost());
-            }
-            Entry* entry = next_for(offers, now);
-            const auto known = std::ranges::find(offers.list, entry, &Offer::entry);
-            const bool is_new = known == offers.list.end();
-            if (entry == nullptr ||
-                (is_new && (partitions == 0 || offers.list.size() >= take.limit))) {
-                return;
-            }
-            if (offers.list.empty() && entry->metered() != nullptr) {
-                offers.max_messages = messages =
-                    std::min(messages, entry->metered()->throttle.allowance(now));
-            }
-            Offer& offer = is_new ? add_offer(offers, *entry, now) : *known;
-            detach(*entry);
-            if (entry->leased) {
-                continue; // a recheck usually finds the lease still held
-            }
-            const std::uint64_t count = std::clamp<std::uint64_t>(
-                offers.counted || keyed_ ? std::max(step, jobs_in_slice(offer, take))
-                                         : entry->backlog.messages,
-                1, messages);
-            offer.count += count;
-            entry->reserved += count;
-            messages -= count;
-            partitions -= is_new ? 1 : 0;
-            serve(*entry, offer.level, static_cast<double>(count) * offer.job_cost);
-            if (keyed_) {
-                const double service =
-                    static_cast<double>(count) * offer.job_cost / entry->account->weight;
-                offer.service += service;
-                entry->account->reserved += service;
-            }
-            charge(*entry, static_cast<double>(count), true, now);
-            attach(*entry, now);
-        }
-    }
-
-    /// A claim costs PostgreSQL about the same for each key, however many jobs it takes. While
-    /// there are more keys than a pop can serve, a key with short jobs therefore gets several
-    /// in a turn.
-    std::uint64_t jobs_in_slice(const Offer& offer, const Take& take) const {
-        constexpr double kSlice = 0.1; // seconds; the libraries prefetch as much
-        constexpr std::uint64_t kMostJobs = 5;
-        const Entry& entry = *offer.entry;
-        const bool limit_is_known = entry.settled_at != SteadyTime::min();
-        if (!charges_time_ || !entry.shareable || !limit_is_known || offer.level > 0 ||
-            ready_partitions_ <= take.batch) {
-            return 1;
-        }
-        const double jobs = kSlice / entry.account->duration.value_or(kSlice);
-        return std::min({static_cast<std::uint64_t>(jobs), kMostJobs, entry.unreserved()});
-    }
-
-    /// Spares get a pop past stale entries and limits. Without counts, concurrent pops cannot see
-    /// them, so only later rounds have any. Leaves every offered entry detached.
-    void add_spares(const Take& take, Offers& offers, SteadyTime now) {
-        std::uint64_t spares = (std::uint64_t{1} << (3 * std::min(take.round, 3U))) - 1;
-        for (const Offer& offer : offers.list) {
-            detach(*offer.entry);
-            // A priority may cover only the first of its messages.
-            spares += offers.counted && offer.level > 0 ? offer.count : 0;
-        }
-        spares += offers.counted ? kSparesWithCounts : 0;
-        for (; spares > 0 && offers.list.size() < take.limit; --spares) {
-            Entry* entry = next_for(offers, now);
-            if (entry == nullptr) {
-                break;
-            }
-            add_offer(offers, *entry, now);
-        }
-        // A backlog is an estimate, so a pop that has nothing else joins the claims in progress.
-        if (offers.list.empty() && offers.counted && take.round == 0) {
-            for (Entry* entry : joinable_) {
-                if (offers.list.size() < take.limit && !entry->account->throttle.limited()) {
-                    add_offer(offers, *entry, now);
-                }
-            }
-        }
-    }
-
-    Offer& add_offer(Offers& offers, Entry& entry, SteadyTime now) {
-        detach(entry);
-        ++entry.claims;
-        entry.shareable = offers.counted;
-        entry.released = false;
-        charge(entry, 0, true, now);
-        offers.list.push_back({&entry, entry.level, job_cost(*entry.account), entry.marked,
-                               entry.priority_reports, std::exchange(entry.unverified, false)});
-        return offers.list.back();
-    }
-
-    /// The partition to offer next, or null. A claim has one message limit, so a share with a rate
-    /// limit is offered alone.
-    Entry* next_for(Offers& offers, SteadyTime now) {
-        for (int i = 0; i < kMaxUnblocked; ++i) {
-            Entry* entry = rechecks_.empty() ? best_for(offers, now) : *rechecks_.begin();
-            if (entry == nullptr) {
-                return nullptr;
-            }
-            // `order_` skips a share that is at a limit, but the other queues do not.
-            const Throttle& throttle = entry->account->throttle;
-            const SteadyTime allowed =
-                throttle.full() && !entry->in_flight ? now + kEmptyRecheck : throttle.refilled_at();
-            if (allowed <= now) {
-                const bool fits =
-                    offers.list.empty() || entry->metered() == offers.list.front().entry->metered();
-                return fits ? entry : nullptr;
-            }
-            detach(*entry);
-            entry->ready_at = allowed;
-            attach(*entry, now);
-        }
-        return nullptr;
-    }
-
-    Entry* best_for(Offers& offers, SteadyTime now) {
-        const bool first = offers.list.empty();
-        Entry* own = reserved_.front(offers.consumer);
-        if (first && !keyed_ && !order_.empty()) {
-            order_.advance();
-        }
-        if (Entry* next = next_in_order(offers, now)) {
-            Entry* common =
-                first && serves_overdue(offers, now) ? unlimited_.begin()->second : next;
-            return own != nullptr && own->key() < common->key() ? own : common;
-        }
-        if (own != nullptr || !first) {
-            return own;
-        }
-        return reserved_.surplus(
-            [&](const Entry& entry) { return now - entry.backlog.oldest > max_wait_; });
-    }
-
-    static bool may_take(const Offers& offers, const Entry& entry) {
-        return !entry.placement || entry.placement->allows(offers.targets);
-    }
-
-    /// The entry whose turn it is among those that the pop may take, or null. One that has its
-    /// share of the slots lets the others of its priority go first.
-    Entry* next_in_order(const Offers& offers, SteadyTime now) {
-        const auto allowed = [&](const Entry& entry) { return may_take(offers, entry); };
-        Entry* next = charged_front(allowed, now);
-        if (next == nullptr) { // many entries for other workers may hide this one's
-            return order_.empty() ? nullptr : placed_.oldest_for(offers.targets);
-        }
-        if (!has_its_slots(*next)) {
-            return next;
-        }
-        Entry* other = charged_front(
-            [&](const Entry& entry) {
-                // An old count is refreshed before it excludes the entry.
-                return allowed(entry) && (!has_its_slots(entry) || is_charge_due(entry, now));
-            },
-            now);
-        return other != nullptr && other->level == next->level ? other : next;
-    }
-
-    Entry* charged_front(const auto& accepts, SteadyTime now) {
-        Entry* next = order_.front(accepts);
-        for (int i = 0; i < kMaxUnblocked && next != nullptr && is_charge_due(*next, now); ++i) {
-            charge_running(*next, now);
-            next = order_.front(accepts);
-        }
-        return next;
-    }
-
-    /// Whether the pop begins with the entry that has waited longest.
-    bool serves_overdue(Offers& offers, SteadyTime now) {
-        if (unlimited_.empty() || now - unlimited_.begin()->second->due() <= max_wait_ ||
-            !may_take(offers, *unlimited_.begin()->second)) {
-            return false;
-        }
-        Entry& longest = *unlimited_.begin()->second;
-        if (ranking_.shares_time() && longest.running > 0) { // it has its share of the workers
-            auto node = unlimited_.extract(unlimited_.begin());
-            longest.ready_at = now;
-            node.key() = longest.ready_time();
-            longest.unlimited_place = unlimited_.insert(unlimited_.end(), std::move(node));
-            return false;
-        }
-        offers.overdue = offers.counted
-                             ? starts_in_order_ + 1 >= kOverduePeriod && longest.claims == 0
-                             : ++overdue_pops_ % kOverduePeriod == 0;
-        counters_.overdue += offers.overdue ? 1 : 0;
-        return offers.overdue;
+    void set_backlog(Entry& entry, const Backlog& backlog, SteadyTime now) {
+        state_.detach(entry);
+        entry.backlog = backlog;
+        entry.unverified |= backlog.messages == 0;
+        state_.attach(entry, now);
     }
 
     void apply(const Offer& offer, const Verdict& verdict, SteadyTime now) {
@@ -328,56 +229,52 @@ private:
         const bool stays = offer.count == 0 && verdict.kind == VerdictKind::requeue &&
                            entry.state == State::ready && entry.backlog.messages > 0;
         if (!stays) {
-            detach(entry);
+            state_.detach(entry);
         }
-        joinable_.erase(&entry);
+        state_.keys.remove_joinable(entry);
         --entry.claims;
         entry.reserved -= offer.count;
         entry.account->reserved -= offer.service;
-        identify(entry, verdict.partition_id);
+        state_.keys.identify(entry, verdict.partition_id);
         if (verdict.kind == VerdictKind::requeue) {
             entry.unverified |= offer.unverified || !entry.shareable;
         } else {
             update_state(offer, verdict, now);
         }
         const double more = static_cast<double>(verdict.frames) - static_cast<double>(offer.count);
-        serve(entry, offer.level, more * offer.job_cost);
-        charge(entry, more, entry.leased || entry.claims > 0, now);
+        state_.turns.serve(entry, offer.level, more * offer.job_cost);
+        state_.throttle(entry, more, entry.leased || entry.claims > 0, now);
         if (verdict.frames > 0) {
-            count_turns(entry, verdict.frames);
-            entry.last_claimed = verdict.frames;
-            set_running(entry, entry.running + (verdict.shared() ? verdict.frames : 0));
-            if (charges_time_ && (entry.leased || verdict.shared())) {
-                entry.ledger.open(verdict.frames, offer.job_cost, now);
-                entry.ledger_level = offer.level;
-            }
+            state_.turns.count_starts(entry, verdict.frames);
+            state_.usage.start(entry, verdict, offer.job_cost, offer.level, now);
         }
         entry.settled_at = now;
-        entry.account->has_backlog = keyed_ && entry.backlog.messages > 0;
+        entry.account->has_backlog = state_.keyed && entry.backlog.messages > 0;
         if (!stays) {
-            attach_or_remove(entry, now);
+            state_.attach_or_remove(entry, now);
         }
     }
 
     /// For a partition that the claim has reached.
-    void update_state(const Offer& offer, const Verdict& verdict, SteadyTime now) {
+    static void update_state(const Offer& offer, const Verdict& verdict, SteadyTime now) {
         Entry& entry = *offer.entry;
         const Backlog left = verdict.backlog.value_or(Backlog{0, now});
         const int backoff = 1 << std::min(entry.misses++, 3);
         if (verdict.kind == VerdictKind::leased) {
             entry.leased = !entry.released;
             entry.ready_at =
-                entry.leased ? std::min(verdict.until, now + kLeaseRecheck * backoff) : now;
+                entry.leased ? std::min(verdict.until, now + Entry::kLeaseRecheck * backoff) : now;
             entry.unverified = true;
         } else if (verdict.kind == VerdictKind::empty) {
             entry.leased = false;
             entry.batch = {};
-            entry.ready_at = left.messages > 0 ? now + kEmptyRecheck * backoff : now;
+            entry.ready_at = left.messages > 0 ? now + Entry::kEmptyRecheck * backoff : now;
         } else {
             entry.misses = 0;
             entry.leased = verdict.kind == VerdictKind::took_leased;
             entry.batch = {entry.leased ? verdict.frames : 0, entry.backlog.oldest};
-            entry.ready_at = entry.leased ? std::min(verdict.until, now + kLeaseRecheck) : now;
+            entry.ready_at =
+                entry.leased ? std::min(verdict.until, now + Entry::kLeaseRecheck) : now;
             entry.unverified |= !verdict.drained;
         }
         // The verdict `leased` also counts the batch that this source has leased.
@@ -389,9 +286,7 @@ private:
         }
     }
 
-    std::set<Entry*> joinable_; ///< shareable entries of which pops have reserved everything
-    std::uint64_t overdue_pops_ = 0;
-    std::uint64_t starts_in_order_ = 0; ///< since an overdue partition had its turn
+    RankedState state_;
 };
 
 } // namespace queen::plugin::detail

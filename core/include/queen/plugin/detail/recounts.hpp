@@ -1,0 +1,68 @@
+// Part of RankedSource, and not a stable interface.
+#pragma once
+#include <queen/plugin/detail/ready_keys.hpp>
+
+namespace queen::plugin::detail {
+
+/// Which counts of running jobs may be too high. Jobs also end through other brokers, and only a
+/// claim would show that, but a high count can keep its key from being claimed. A source that
+/// shares time asks the database. One that ranks by the counts lets them fall.
+class Recounts {
+public:
+    using Entry = RankedEntry;
+
+    /// Whether the running jobs of an entry should be charged and checked when its turn comes.
+    bool is_due(const Entry& entry, SteadyTime now) const {
+        return entry.running > 0 && now - entry.charged_at >= kInterval &&
+               doubted_.size() < Keys::kMaxRecounts;
+    }
+    void doubt(const Entry& entry) { doubted_.push_back(entry.id); }
+
+    /// Asks the host for the doubted counts.
+    /// @param first the first candidate, whose count comes with the claim. A limit may end the
+    /// claim before it reaches any other.
+    void ask(Keys* host, const ReadyKeys& keys, const Entry* first, SteadyTime now) {
+        if (doubted_.empty() || host == nullptr || now < next_) {
+            return;
+        }
+        next_ = now + kInterval;
+        for (const Uuid& id : std::exchange(doubted_, {})) {
+            if (Entry* entry = keys.find(id); entry != nullptr && entry != first) {
+                entry->recount = Entry::Recount::asked;
+                host->recount(id);
+            }
+        }
+    }
+    /// @return false for the result of a recount that a claim or an ack has overtaken
+    static bool accept(Entry& entry, const Running& running) {
+        if (running.finished > 0 || running.weight > 0) {
+            entry.outdate_recount();
+            return true;
+        }
+        return std::exchange(entry.recount, Entry::Recount::none) != Entry::Recount::outdated;
+    }
+
+    /// Trusts a count for the time of a job, and ever longer while its jobs are not seen to end.
+    void trust(Entry& entry, Nanoseconds job, SteadyTime now) {
+        forget(entry);
+        if (entry.running > 0) {
+            entry.running_trusted_until = now + std::max<Nanoseconds>(job, now - entry.ended_at);
+            trusted_.emplace(entry.running_trusted_until, &entry);
+        }
+    }
+    /// An entry whose count should fall by one, or null.
+    Entry* distrusted(SteadyTime now) const {
+        return !trusted_.empty() && trusted_.begin()->first < now ? trusted_.begin()->second
+                                                                  : nullptr;
+    }
+    void forget(Entry& entry) { trusted_.erase({entry.running_trusted_until, &entry}); }
+
+private:
+    static constexpr Nanoseconds kInterval = std::chrono::milliseconds(250); ///< a guess
+
+    std::vector<Uuid> doubted_;
+    SteadyTime next_{};
+    std::set<std::pair<SteadyTime, Entry*>> trusted_; ///< by running_trusted_until
+};
+
+} // namespace queen::plugin::detail

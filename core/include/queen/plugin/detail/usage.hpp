@@ -1,0 +1,121 @@
+// Part of RankedSource, and not a stable interface.
+#pragma once
+#include <queen/plugin/detail/ranked_entry.hpp>
+
+namespace queen::plugin::detail {
+
+/// What each key has used: the slots that its jobs hold, and what those jobs cost. The caller
+/// charges the returned costs to the key's share.
+class Usage {
+public:
+    using Entry = RankedEntry;
+    using Account = Entry::Account;
+
+    /// Whether a job costs its seconds. Otherwise each costs 1.
+    bool charges_time() const { return charges_time_; }
+    void set_charges_time(bool charges) { charges_time_ = charges; }
+    /// Whether jobs are running whose time would be lost with this object.
+    bool is_timing_jobs() const { return charges_time_ && running_ > 0; }
+
+    /// Learns the slots at the start of a pop.
+    void prepare(const Take& take) {
+        can_recount_ = take.keys != nullptr && take.unordered;
+        // Leases include prefetched jobs, and reports include workers that were just lost.
+        slots_ = std::min(take.slots > 0 ? take.slots : UINT64_MAX, running_ + take.batch);
+    }
+    /// Whether it follows the running jobs, which needs the host's counts.
+    bool counts_slots() const { return charges_time_ && can_recount_; }
+
+    /// Whether a key whose jobs are of unknown length has its `part` of the slots.
+    bool has_its_slots(const Entry& entry, double part) const {
+        constexpr double kRounding = 1e-9;
+        return counts_slots() && !entry.account->duration.known() &&
+               static_cast<double>(entry.running + entry.reserved) + kRounding >=
+                   static_cast<double>(slots_) * part;
+    }
+
+    /// The expected cost of a job, judged by the shares of similar weight.
+    double usual_cost(const Account& account) const {
+        // In seconds. A high guess would keep a key waiting if its first ack went to another
+        // broker.
+        constexpr double kFirstGuess = 0.005;
+        const double usual = duration_.value_or(kFirstGuess);
+        const auto similar = duration_by_class_.find(account.weight_class);
+        return !charges_time_                        ? 1
+               : similar == duration_by_class_.end() ? usual
+                                                     : similar->second.value_or(usual);
+    }
+    /// The same, judged by the share's own jobs if one has finished.
+    double job_cost(const Account& account) const {
+        return charges_time_ ? account.duration.value_or(usual_cost(account)) : 1;
+    }
+    /// What a share may receive while each of the others has a turn. A heavier share that is this
+    /// far ahead has to wait, which behind a crowd would be for long. The usual job is then too low
+    /// a guess, because keys with short jobs finish most of them.
+    double turn_cost(const Account& first, bool in_crowd) const {
+        constexpr double kMargin = 3; // a guess
+        const double usual = usual_cost(first);
+        return in_crowd ? kMargin * std::max(usual, charges_time_ ? first_duration_.value_or(0) : 0)
+                        : usual;
+    }
+
+    void set_running(Entry& entry, std::uint64_t jobs) {
+        running_ += jobs - std::exchange(entry.running, jobs);
+    }
+
+    /// Records the jobs of a claim, each of which has been charged `cost` at `level`.
+    void start(Entry& entry, const Verdict& verdict, double cost, int level, SteadyTime now) {
+        entry.last_claimed = verdict.frames;
+        set_running(entry, entry.running + (verdict.shared() ? verdict.frames : 0));
+        if (charges_time_ && (entry.leased || verdict.shared())) {
+            entry.ledger.open(verdict.frames, cost, now);
+            entry.ledger_level = level;
+        }
+    }
+
+    /// Applies an ack, or the database's count. @return the cost to add
+    double count(Entry& entry, const Running& running, SteadyTime now) {
+        if (running.finished > 0 || running.jobs <= entry.last_claimed) {
+            entry.ended_at = now;
+        }
+        if (running.finished > 0) {
+            set_running(entry, entry.running - std::min(entry.running, running.finished));
+            return finish(entry, running, now);
+        }
+        set_running(entry, running.jobs);
+        entry.charged_at = now;
+        return entry.ledger.confirm(running.jobs, job_cost(*entry.account), now).seconds;
+    }
+
+    /// How long the key's latest job took, or else that of any key.
+    Nanoseconds last_duration(const Entry& entry) const {
+        return entry.last_duration.count() > 0 ? entry.last_duration : last_duration_;
+    }
+
+private:
+    double finish(Entry& entry, const Running& ack, SteadyTime now) {
+        const auto correction = entry.ledger.finish(ack, now);
+        if (correction.took) {
+            if (!entry.account->duration.known()) {
+                first_duration_.observe(*correction.took);
+            }
+            duration_.observe(*correction.took);
+            duration_by_class_[entry.account->weight_class].observe(*correction.took);
+            entry.account->duration.observe(*correction.took);
+        }
+        entry.last_duration = last_duration_ = ack.leased_for.value_or(
+            ack.duration.value_or(Nanoseconds{0}) / static_cast<Nanoseconds::rep>(ack.finished));
+        return correction.seconds;
+    }
+
+    UsualDuration duration_;
+    UsualDuration first_duration_{100}; ///< of the first job of each share
+    std::map<std::size_t, UsualDuration> duration_by_class_;
+    Nanoseconds last_duration_ = std::chrono::seconds(1); ///< a guess before the first
+    std::uint64_t running_ = 0;                           ///< of all entries
+    std::uint64_t slots_ = 0;
+    bool charges_time_ = false;
+    bool can_recount_ = false;
+};
+
+} // namespace queen::plugin::detail
