@@ -191,6 +191,11 @@ Verdict verdict_of(const Experiment& experiment, const Case& test) {
             return {.text = *trade_off + (busy ? kBusy : "")};
         }
     }
+    if (!row.better && row.difference().largest_ratio() > kLargestMissedRatio) {
+        return {.text = "undecided: the interval of " + row.metric.name +
+                        " is too wide, so run more rounds" + (busy ? kBusy : ""),
+                .undecided = true};
+    }
     if (!row.better) {
         return {.text = "no difference in " + row.metric.name + (busy ? kBusy : "")};
     }
@@ -226,7 +231,9 @@ std::string overall_verdict(const Experiment& experiment) {
     };
     add(experiment.sides[0].label + " is better", won_by(0));
     add(experiment.sides[1].label + " is better", won_by(1));
-    add("no difference", won_by(std::nullopt) - no_result);
+    const auto undecided = std::ranges::count_if(verdicts, &Verdict::undecided);
+    add("no difference", won_by(std::nullopt) - no_result - undecided);
+    add("undecided", undecided);
     add("no result", no_result);
     return busy ? text + kBusy : text;
 }

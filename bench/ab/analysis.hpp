@@ -30,6 +30,7 @@ std::vector<std::string> metric_keys(const Case& test);
 struct Verdict {
     std::optional<std::size_t> better;
     std::string text;
+    bool undecided = false; ///< the interval includes both 1 and a large difference
 };
 Verdict verdict_of(const Experiment& experiment, const Case& test);
 std::string overall_verdict(const Experiment& experiment);

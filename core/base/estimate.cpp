@@ -100,6 +100,10 @@ std::optional<std::size_t> Difference::better() const {
     return higher == higher_is_better ? 1 : 0;
 }
 
+double Difference::largest_ratio() const {
+    return ratio ? std::max(ratio->high, 1 / ratio->low) : HUGE_VAL;
+}
+
 std::string describe_win(const Difference& deciding, std::span<const Difference> all) {
     const std::size_t winner = deciding.better().value();
     std::string losses;

@@ -42,6 +42,9 @@ private:
 /// With 95% confidence. @param samples at least two
 Estimate estimate_mean(std::span<const double> samples);
 
+/// "No difference" needs an interval that excludes a larger ratio than this. A guess.
+inline constexpr double kLargestMissedRatio = 1.5;
+
 /// How B differs from A in one metric.
 struct Difference {
     std::string metric;
@@ -50,6 +53,8 @@ struct Difference {
 
     /// The better side, if the interval excludes 1 and the ratio differs from 1 by at least 5%.
     std::optional<std::size_t> better() const;
+    /// The largest ratio, in either direction, that the interval includes.
+    double largest_ratio() const;
 };
 
 /// Describes what a side wins and what it loses: "28× lower p99, but 20% higher CPU use".

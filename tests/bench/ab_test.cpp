@@ -60,9 +60,9 @@ TEST(AbVerdict, PairingCancelsNoiseThatAffectsBothSides) {
               "new is better: 1.5× lower CPU per message");
 }
 
-TEST(AbVerdict, AnUncertainOrTinyDifferenceIsNoDifference) {
+TEST(AbVerdict, ATinyDifferenceIsNoneAndAnUncertainOneIsUndecided) {
     EXPECT_EQ(verdict({with_cpu({1, 3, 2}, {4, 2, 3}), with_cpu({100, 100}, {102, 102})}),
-              "no difference in 2 of 2 cases");
+              "no difference in 1 of 2 cases; undecided in 1");
 }
 
 TEST(AbVerdict, ASideThatFallsBehindCannotWinOnCpu) {
