@@ -71,6 +71,7 @@ constexpr PluginMetric kPluginMetrics[] = {
      "Times that a strategy threw an exception or returned NaN."},
     {"queen_candidates_throttled_total",
      "Times that a limit withheld partitions. Only a source that withholds reports it."},
+    {"queen_candidates_chooses_workers", "1 once the source has named a worker for a partition."},
     {"queen_candidates_ignores_priorities",
      "1 if the source does not offer the highest waiting priority first, and otherwise absent."},
     {"queen_candidates_assignments", "Partitions that are assigned to a consumer."},

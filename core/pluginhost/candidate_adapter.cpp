@@ -301,6 +301,7 @@ plugin::Selection CandidateAdapter::take(const plugin::Take& take, plugin::Names
         selection.pick = Pick::names;
         selection.max_messages = max_messages;
         selection.overrides_priorities = (made.flags & QUEEN_OVERRIDES_PRIORITIES) != 0;
+        selection.keeps_counts = (made.flags & QUEEN_KEEPS_COUNTS) != 0;
         break;
     default:
         guard.count(Fault::bad_answer, "take");
@@ -417,6 +418,18 @@ void CandidateAdapter::report_running(const plugin::Scope& scope,
                    : table.running(instance_->self(), &c_scope, converted.data(), converted.size());
     };
     instance_->guard().run(Call::running, call, 0, kSortingCost * partitions.size());
+}
+
+void CandidateAdapter::consumer_stopped(const plugin::Queue& queue, std::string_view consumer) {
+    if (instance_->table().consumer_stopped == nullptr || instance_->guard().paused()) {
+        return;
+    }
+    const queen_queue c_queue = to_c(queue);
+    const auto call = [&] {
+        return instance_->table().consumer_stopped(instance_->self(), &c_queue, to_c(consumer));
+    };
+    // It may free any number of partitions, so it gets the budget of the largest take().
+    instance_->guard().run(Call::consumer_stopped, call, 0, budgeted(*instance_, kMostNames));
 }
 
 void CandidateAdapter::released(const plugin::Queue& queue, std::string_view group,

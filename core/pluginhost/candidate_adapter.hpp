@@ -89,6 +89,7 @@ public:
     SteadyTime withheld_until(const plugin::Scope& scope, std::string_view partition) override;
     void prioritized(const plugin::Queue& queue, std::string_view group,
                      std::span<const plugin::WaitingPriority> partitions) override;
+    void consumer_stopped(const plugin::Queue& queue, std::string_view consumer) override;
     void report_running(const plugin::Scope& scope,
                         std::span<const plugin::Running> partitions) override;
 

@@ -78,6 +78,8 @@ std::string_view to_string(Call call) noexcept {
         return "prioritized";
     case Call::running:
         return "running";
+    case Call::consumer_stopped:
+        return "consumer_stopped";
     case Call::tick:
         return "tick";
     case Call::stats:

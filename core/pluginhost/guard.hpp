@@ -84,8 +84,9 @@ enum class Call {
     missed,
     prioritized,
     running,
+    consumer_stopped,
 };
-inline constexpr std::size_t kCalls = 21;
+inline constexpr std::size_t kCalls = 22;
 std::string_view to_string(Call call) noexcept;
 
 struct GuardLimits {

@@ -27,13 +27,12 @@ void read_split(const Fields& split, RouteSettings& route) {
         }
     }
     if (const Node* node = split.find("decide")) {
-        constexpr std::array<std::string_view, 5> kMetrics{"throughput", "wait", "lag", "claimTime",
-                                                           "calls"};
+        constexpr std::array<std::string_view, 6> kMetrics{"throughput", "wait",  "lag",
+                                                           "claimTime",  "calls", "finish"};
         route.decide = node->text;
         if (std::ranges::count(kMetrics, route.decide) == 0 || split.find("period") == nullptr) {
-            split.reject(
-                "decide",
-                "decide needs a period, and must be throughput, wait, lag, claimTime or calls");
+            split.reject("decide", "decide needs a period, and must be throughput, wait, lag, "
+                                   "claimTime, calls or finish");
         }
     }
     if (const Node* node = split.find("period")) {
@@ -84,7 +83,7 @@ constinit const std::string_view kRouteSchema =
     R"("split":{"type":"object","additionalProperties":false,"required":["a","b"],"properties":{)"
     R"("a":{"type":"string"},"b":{"type":"string"},)"
     R"("period":{"type":"string","pattern":"^[0-9]+(ns|us|ms|s|m|h|d)$"},)"
-    R"("decide":{"enum":["throughput","wait","lag","claimTime","calls"]},)"
+    R"("decide":{"enum":["throughput","wait","lag","claimTime","calls","finish"]},)"
     R"("percent":{"type":"integer","minimum":0,"maximum":100,"default":50}}}}})";
 
 std::vector<RouteSettings> read_routes(Layers& layers, const Node& list) {

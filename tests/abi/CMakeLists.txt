@@ -103,8 +103,8 @@ foreach(name recent murmur beat)
     LINK_LIBRARIES queen_warnings INCLUDE_DIRECTORIES "${released}")
 endforeach()
 
-# Compatibility with ABI 1.2 to 1.6: the default project of `queenctl plugin new`, built with the released headers.
-foreach(minor 2 3 4 5 6)
+# Compatibility with ABI 1.2 to 1.7: the default project of `queenctl plugin new`, built with the released headers.
+foreach(minor 2 3 4 5 6 7)
   set(released "${CMAKE_CURRENT_BINARY_DIR}/headers-1.${minor}")
   file(ARCHIVE_EXTRACT INPUT "${CMAKE_CURRENT_SOURCE_DIR}/headers-1.${minor}.tar.gz" DESTINATION "${released}")
   add_fixture(released_ranking_${minor} "${PROJECT_SOURCE_DIR}/examples/plugins/candidates.cpp")

@@ -99,18 +99,18 @@ TEST_F(Refusal, AStampShorterThanItsLayout) {
 }
 
 TEST_F(Refusal, ANewerMajor) {
-    EXPECT_EQ(refusal_of("bad_major"), "is built for plugin ABI 2.0, but this broker has 1.7");
+    EXPECT_EQ(refusal_of("bad_major"), "is built for plugin ABI 2.0, but this broker has 1.8");
     EXPECT_FALSE(ran());
 }
 
 TEST_F(Refusal, AnOlderMajor) {
     EXPECT_EQ(refusal_of("bad_older_major"),
-              "is built for plugin ABI 0.0, but this broker has 1.7");
+              "is built for plugin ABI 0.0, but this broker has 1.8");
     EXPECT_FALSE(ran());
 }
 
 TEST_F(Refusal, ANewerMinor) {
-    EXPECT_EQ(refusal_of("bad_minor"), "needs plugin ABI 1.16 or newer, but this broker has 1.7");
+    EXPECT_EQ(refusal_of("bad_minor"), "needs plugin ABI 1.17 or newer, but this broker has 1.8");
     EXPECT_FALSE(ran());
 }
 
@@ -331,7 +331,7 @@ TEST_F(Refusal, TheRestIsLoadedAndTheStateIsVisible) {
     ASSERT_EQ(status.size(), 3u);
     EXPECT_FALSE(status[0].loaded);
     EXPECT_EQ(status[0].path, fixture_path("bad_major"));
-    EXPECT_NE(status[0].verdict.find("is built for plugin ABI 2.0, but this broker has 1.7"),
+    EXPECT_NE(status[0].verdict.find("is built for plugin ABI 2.0, but this broker has 1.8"),
               std::string::npos);
     EXPECT_TRUE(status[1].loaded);
     EXPECT_EQ(status[1].id, "test.fixture");
@@ -470,7 +470,7 @@ TEST_F(Refusal, InspectTellsWhatAFileIs) {
     ASSERT_TRUE(newer.stamp.has_value()) << "its stamp is readable, though it does not fit";
     EXPECT_EQ(newer.stamp->abi_major, QUEEN_ABI_MAJOR + 1);
     EXPECT_EQ(newer.verdict,
-              fixture_path("bad_major") + " is built for plugin ABI 2.0, but this broker has 1.7");
+              fixture_path("bad_major") + " is built for plugin ABI 2.0, but this broker has 1.8");
 
     const Inspection none = inspect("/nowhere/acme.so");
     EXPECT_FALSE(none.fits);

@@ -16,7 +16,8 @@ add_fixture(regions "${PROJECT_SOURCE_DIR}/examples/plugins/regions.cpp")
 conformance(regions fixture_regions)
 conformance(mesh_secret mesh --options "secret: a secret that is long enough")
 foreach(fixture plain_c plain_c_mesh plain_c_timers released_recent released_murmur released_beat
-        released_ranking_2 released_ranking_3 released_ranking_4 released_ranking_5 released_ranking_6)
+        released_ranking_2 released_ranking_3 released_ranking_4 released_ranking_5 released_ranking_6
+        released_ranking_7)
   conformance(${fixture} fixture_${fixture})
 endforeach()
 

@@ -93,6 +93,16 @@ class LockedCursor(Case):
             self.assertEqual(popped_keys(queue, 5), ["b"] * 5)
         self.assertEqual(popped_keys(queue, 1), ["a"])
 
+    def test_long_jobs_get_none_of_its_slots_at_first(self):
+        queue = filled({"long": 50, "short": 50, "quick": 1})
+        broker.post("/workers", id=queue.name, queues=[{"name": queue.name, "slots": 10}])
+        for job in broker.get(f"/pop/queue/{queue.name}", batch=3, partitions=3, wait="true")["messages"]:
+            broker.ack(job, durationMs=6000 if job["partition"] == "long" else 50)
+        with locking(queue, "short"):
+            self.assertEqual(popped_keys(queue, 10), ["long"] * 5)
+            broker.push(queue.name, 50, partition="quick")
+            self.assertEqual(set(popped_keys(queue, 5)), {"quick"})
+
 
 class KeyedSource(Case):
     def test_a_weight_counts_from_the_first_job(self):

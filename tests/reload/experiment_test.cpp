@@ -154,6 +154,19 @@ TEST(ExperimentVerdicts, NoDifferenceNeedsNarrowIntervals) {
                 MatchesRegex("no difference larger than [12].%"));
 }
 
+TEST(ExperimentVerdicts, TheTimeToFinishDecidesOnlyIfTheUserChoseIt) {
+    Simulation simulation;
+    simulation.run(14, [&](std::size_t arm) {
+        simulation.record("g", work(100));
+        simulation.record("g", {.finished = 10, .finish_seconds = arm == 0 ? 12.0 : 4.0});
+    });
+    EXPECT_EQ(simulation.analysis().verdict.outcome, Outcome::no_difference);
+    Experiment::Results results = simulation.experiment.results(simulation.now);
+    results.deciding = "finish";
+    EXPECT_EQ(analyze(results, {"cold", "warm"}).verdict.text,
+              "warm is better: 3× lower mean time to finish");
+}
+
 TEST(ExperimentVerdicts, FewerClaimsDoNotWinWhileLagIsUndecidedUnlessTheUserChoseThem) {
     std::mt19937_64 random(1);
     std::lognormal_distribution<double> noise(0, 0.6);

@@ -4,8 +4,9 @@ set_target_properties(process_mesh PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${CMAKE_
 
 queen_test_program(simulation_test PATHS
   SOURCES fairness_test.cpp simulated_cluster.cpp simulated_queue.cpp simulated_workers.cpp wakeup_scenario.cpp
-    wakeups_test.cpp
-  DEPENDS queen_test_support queen::app queen::http_front)
+    wakeups_test.cpp library_workers.cpp placement_test.cpp slots_test.cpp
+  DEPENDS queen_test_support queen::app queen::http_front queen_conformance)
+target_include_directories(simulation_test PRIVATE "${PROJECT_SOURCE_DIR}/tools")
 add_dependencies(simulation_test process_mesh shipped_plugins)
 
 # An ordinary run has the default sources, and one topology of each other source for the scripted
@@ -18,6 +19,8 @@ queen_suite(wakeups.scripted PROGRAM simulation_test LABELS cluster TIMEOUT 900
   FILTER Wakeups.*_two_brokers-*.AWaitingPop*:*/fairshare_*)
 queen_suite(fairness.default PROGRAM simulation_test LABELS cluster TIMEOUT 900
   FILTER */default_*-FairnessUnderLoads.*_two_brokers)
+queen_suite(fairness.slots PROGRAM simulation_test LABELS cluster TIMEOUT 900 FILTER Quick/*Slots.*:Placement.*)
+queen_suite(fairness.slots.slow PROGRAM simulation_test LABELS slow TIMEOUT 1800 FILTER More/RandomSlots.*)
 
 foreach(source IN ITEMS hotlist sqlscan fairshare ranked limits sticky)
   queen_suite(wakeups.${source}.slow PROGRAM simulation_test LABELS slow TIMEOUT 7200

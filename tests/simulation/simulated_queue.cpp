@@ -14,7 +14,9 @@ std::vector<PoppedJob> jobs_in(const http::Reply& reply) {
     if (reply.status != 200 || !document) {
         throw std::runtime_error("a pop has failed: " + reply.body);
     }
-    const json::Value messages = document->root()["messages"];
+    const json::Value next = document->root()["next"];
+    const json::Value messages =
+        (next.is(json::Kind::object) ? next : document->root())["messages"];
     std::vector<PoppedJob> jobs;
     for (std::size_t i = 0; i < messages.size(); ++i) {
         const json::Value message = messages.at(i);

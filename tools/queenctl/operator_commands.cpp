@@ -229,7 +229,8 @@ Result<Exit> workers(Session& session) {
          {"SLOTS", true},
          {"LAST SEEN"},
          {"QUEUES"},
-         TextTable::if_used("LONGEST JOB")},
+         TextTable::if_used("LONGEST JOB"),
+         TextTable::if_used("LABELS")},
         [](json::Value worker) {
             auto cells = cells_of(
                 worker, {"state", "app", "host", "pid", "library", "running", "slots", "seenAt"});
@@ -241,6 +242,7 @@ Result<Exit> workers(Session& session) {
             cells.push_back(worker["jobs"].size() == 0 ? ""
                                                        : to_plain(job["taskName"]) + " since " +
                                                              to_plain(job["startedAt"]));
+            cells.push_back(to_plain(worker["labels"]));
             return cells;
         });
 }

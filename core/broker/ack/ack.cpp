@@ -299,6 +299,7 @@ private:
     void record(const CursorAcks& set, const Result<AckEffect>& row) {
         AckTally tally;
         LoggedAcks logged(set.cursor);
+        FinishedJobs finished;
         for (std::size_t i = 0; i < set.items.size(); ++i) {
             AckItemResult& result = results_[set.positions[i]];
             if (!row) {
@@ -313,6 +314,7 @@ private:
             tally.add(set.items[i]->status, result.success);
             if (result.success && !result.noop) {
                 tally.add_attempt(*set.items[i], result.dlq);
+                finished.add(*set.items[i]);
                 logged.add(*set.items[i], result.dlq || result.dropped);
             }
             tally.requests.dead_letters += result.dlq ? 1U : 0U;
@@ -320,6 +322,7 @@ private:
         }
         if (row) {
             tally.add(*row);
+            parts_.announcer.completed(request_.tenant, row->queue, request_.group, finished);
             logged.write(parts_.activity.deliveries, *row);
         }
         tally.requests.acks = set.positions.front() == 0 ? 1U : 0U;

@@ -77,6 +77,9 @@ public:
     SteadyTime withheld_until(const plugin::Scope& scope, std::string_view partition) override {
         return source_->withheld_until(scope, partition);
     }
+    void consumer_stopped(const plugin::Queue& queue, std::string_view consumer) override {
+        source_->consumer_stopped(queue, consumer);
+    }
     void report_running(const plugin::Scope& scope,
                         std::span<const plugin::Running> partitions) override {
         source_->report_running(scope, partitions);

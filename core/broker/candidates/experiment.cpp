@@ -68,6 +68,8 @@ void Experiment::record(const plugin::Scope& scope, std::size_t arm, const Work&
         sum.lag_seconds += work.lag_seconds;
         sum.claim_seconds += work.claim_seconds;
         sum.calls += work.calls;
+        sum.finished += work.finished;
+        sum.finish_seconds += work.finish_seconds;
     }
     for (const Deliveries::Part& part : deliveries.parts) {
         if (group.names.add(part.partition, deliveries.keyed, deliveries.unordered)) {
@@ -136,7 +138,7 @@ void Experiment::advance(std::int64_t pair) {
 void Experiment::add_samples(Group& group) const {
     const Work& a = group.arms[0];
     const Work& b = group.arms[1];
-    auto& [throughput, wait, lag, claim_time, calls] = group.samples;
+    auto& [throughput, wait, lag, claim_time, calls, finish] = group.samples;
     // An empty period counts as half a message, so that an arm that never delivers has a ratio.
     const double seconds = std::chrono::duration<double>(period_ - discarded()).count();
     throughput.add(std::max(a.messages, 0.5) / seconds, std::max(b.messages, 0.5) / seconds);
@@ -148,6 +150,9 @@ void Experiment::add_samples(Group& group) const {
         }
         claim_time.add(1e3 * a.claim_seconds / a.messages, 1e3 * b.claim_seconds / b.messages);
         calls.add(a.calls / a.messages, b.calls / b.messages);
+    }
+    if (a.finished > 0 && b.finished > 0) {
+        finish.add(1e3 * a.finish_seconds / a.finished, 1e3 * b.finish_seconds / b.finished);
     }
 }
 

@@ -37,16 +37,17 @@ public:
         std::string_view key, name, unit;
         bool higher_is_better;
     };
-    /// In the order in which they decide a verdict.
-    static constexpr std::array<Metric, 5> kMetrics{{
+    /// In the order in which they decide a verdict. The last decides only if the route names it.
+    static constexpr std::array<Metric, 6> kMetrics{{
         {"throughput", "throughput", "msg/s", true},
         {"wait", kTypicalWait, "ms", false},
         {"lag", "mean delivery lag", "ms", false},
         {"claimTime", "claim time per message", "ms", false},
         {"calls", "claims and probes per message", "", false},
+        {"finish", "mean time to finish", "ms", false},
     }};
 
-    static constexpr std::size_t kThroughput = 0, kWait = 1, kLag = 2, kFirstCost = 3;
+    static constexpr std::size_t kThroughput = 0, kWait = 1, kLag = 2, kFirstCost = 3, kFinish = 5;
 
     /// The cost and the yield of one or more database calls.
     struct Work {
@@ -54,6 +55,7 @@ public:
         double lag_seconds = 0; ///< summed over the messages
         double claim_seconds = 0;
         double calls = 0;
+        double finished = 0, finish_seconds = 0; ///< see FinishedJobs
     };
     /// The messages of one claim.
     struct Deliveries {

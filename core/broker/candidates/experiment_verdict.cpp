@@ -10,17 +10,9 @@ using Outcome = ExperimentVerdict::Outcome;
 using Labels = std::array<std::string, 2>;
 
 constexpr double kRisk = 0.05;
-/// "No difference" needs intervals that exclude a larger ratio than this. A guess.
-constexpr double kLargestMissedRatio = 1.5;
 
 /// Which of Experiment::kMetrics may decide.
 using Deciding = std::array<bool, Experiment::kMetrics.size()>;
-
-/// The largest ratio, in either direction, that the interval includes.
-double largest_ratio(const Difference& difference) {
-    const auto& ratio = difference.ratio;
-    return ratio ? std::max(ratio->high, 1 / ratio->low) : HUGE_VAL;
-}
 
 /// Higher throughput is no win while customers may wait much longer for it.
 std::optional<ExperimentVerdict> weigh_throughput(std::span<const Difference> differences,
@@ -35,7 +27,7 @@ std::optional<ExperimentVerdict> weigh_throughput(std::span<const Difference> di
         return ExperimentVerdict{Outcome::mixed, *trade_off};
     }
     if (metric == Experiment::kWait && !wait.better() &&
-        largest_ratio(wait) > kLargestMissedRatio) {
+        wait.largest_ratio() > kLargestMissedRatio) {
         return ExperimentVerdict{Outcome::not_enough_data,
                                  "not enough data: " + wait.metric + " is undecided; " +
                                      labels.at(*throughput.better()) + " has " +
@@ -71,7 +63,7 @@ ExperimentVerdict verdict_of(std::span<const Difference> differences, std::size_
             }
             return {*winner == 0 ? Outcome::a : Outcome::b, labels[*winner] + " is better: " + win};
         }
-        missed = std::max(missed, largest_ratio(difference));
+        missed = std::max(missed, difference.largest_ratio());
         if (undecided.empty() && missed > kLargestMissedRatio && i < Experiment::kFirstCost) {
             undecided = difference.metric;
         }
@@ -137,7 +129,10 @@ ExperimentAnalysis analyze(const Experiment::Results& results, Labels sources) {
         sources[1] += " (B)";
     }
     ExperimentAnalysis analysis;
-    const std::size_t intervals = results.groups.size() * Experiment::kMetrics.size();
+    std::size_t intervals = 0;
+    for (const Experiment::GroupSamples& group : results.groups) {
+        intervals += Experiment::kFinish + (group.samples[Experiment::kFinish].size() > 0 ? 1 : 0);
+    }
     for (const Experiment::GroupSamples& group : results.groups) {
         const double risk = kRisk / static_cast<double>(intervals); // the Bonferroni correction
         const bool backlogged = 2 * group.backlogged > group.samples.front().size();
@@ -148,10 +143,11 @@ ExperimentAnalysis analyze(const Experiment::Results& results, Labels sources) {
             const PairedSamples& samples = group.samples[i];
             // The wait has no samples with a single customer, or if all are far behind.
             const bool comparable =
-                i == Experiment::kLag
+                i == Experiment::kLag || i == Experiment::kFinish
                     ? !backlogged
                     : i != Experiment::kWait || 2 * samples.size() >= group.samples.front().size();
-            deciding.at(i) = results.deciding.empty() ? comparable : results.deciding == metric.key;
+            deciding.at(i) = results.deciding.empty() ? comparable && i != Experiment::kFinish
+                                                      : results.deciding == metric.key;
             differences.push_back({std::string(metric.name), metric.higher_is_better,
                                    samples.size() >= kMinExperimentPairs && comparable
                                        ? samples.sequential_ratio(risk)
@@ -161,6 +157,10 @@ ExperimentAnalysis analyze(const Experiment::Results& results, Labels sources) {
             verdict_of(differences, group.samples.front().size(), sources, deciding);
         if (backlogged) {
             verdict.text += "; lag is not compared, because a backlog has outlasted the periods";
+        }
+        if (deciding[Experiment::kFinish] && group.samples.front().size() > 0 &&
+            group.samples[Experiment::kFinish].size() == 0) {
+            verdict.text += "; finish needs acks with waitMs and durationMs";
         }
         analysis.groups.push_back({std::move(differences), std::move(verdict)});
     }

@@ -62,6 +62,10 @@ void HeldSelection::settle(const ClaimResult& result, bool auto_ack, SteadyTime 
         !counts_.empty() || (result.unordered && result.traits && result.traits->keyed);
     for (const auto& state : result.states) {
         if (state.locked && takes_turns) {
+            if (state.stalled && selection_.keeps_counts) {
+                known[state.partition] = {
+                    .partition = state.partition, .until = asked, .stalled = true};
+            }
             continue; // it keeps its turn
         }
         plugin::Verdict verdict{.partition = state.partition, .partition_id = state.partition_id};

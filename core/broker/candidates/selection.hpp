@@ -33,6 +33,7 @@ public:
         return selection_.overrides_priorities && !counts_.empty();
     }
     bool paused() const noexcept { return selection_.paused; }
+    bool keeps_counts() const noexcept { return selection_.keeps_counts; }
     bool uses_weights() const noexcept { return selection_.uses_weights; }
     /// The windowBuffer that every name has waited for in memory; nullopt: the store has to.
     std::optional<Nanoseconds> window_held() const noexcept {

@@ -166,13 +166,29 @@ Sources::Entry Sources::entry_for(const plugin::Queue& queue, bool keyed) const 
     return *std::ranges::find(current->entries, choose(*current, queue, keyed)->name, &Entry::name);
 }
 
-const ServingPtr& Sources::choose(const Table& table, const plugin::Queue& queue,
-                                  bool keyed) const {
+void Sources::count_finished(const plugin::Scope& scope, double jobs, double seconds) const {
+    const auto current = table();
+    if (const Route* route = route_of(*current, scope.queue);
+        route != nullptr && route->a->experiment) {
+        Experiment& experiment = *route->a->experiment;
+        const WallTime now = SystemClock::wall();
+        experiment.record(scope, experiment.arm_at(now),
+                          {.finished = jobs, .finish_seconds = seconds}, now);
+    }
+}
+
+const Sources::Route* Sources::route_of(const Table& table, const plugin::Queue& queue) {
     const auto route = std::ranges::find_if(table.routes, [&](const Route& candidate) {
         return (candidate.tenant.empty() || candidate.tenant == queue.tenant) &&
                settings::matches_pattern(candidate.queue, queue.name);
     });
-    if (route == table.routes.end()) {
+    return route == table.routes.end() ? nullptr : &*route;
+}
+
+const ServingPtr& Sources::choose(const Table& table, const plugin::Queue& queue,
+                                  bool keyed) const {
+    const Route* route = route_of(table, queue);
+    if (route == nullptr) {
         return keyed ? table.keyed : table.fallback;
     }
     if (!route->b) {

@@ -108,10 +108,13 @@ public:
     ServingPtr serving(const plugin::Scope& scope, bool keyed = false) const;
     /// The source that a pop of the queue would get now.
     Entry entry_for(const plugin::Queue& queue, bool keyed) const;
+    /// Gives the queue's experiment, if it has one, the time that some jobs have taken to finish.
+    void count_finished(const plugin::Scope& scope, double jobs, double seconds) const;
     Snapshot all() const { return {table()}; }
     std::shared_ptr<const Table> table() const;
 
 private:
+    static const Route* route_of(const Table& table, const plugin::Queue& queue);
     const ServingPtr& choose(const Table& table, const plugin::Queue& queue, bool keyed) const;
 
     const HasWindow has_window_;

@@ -91,6 +91,7 @@ struct CandidateState {
     bool locked = false;               ///< another transaction had its cursor or the queue's limit
     std::int32_t waiting_priority = 0; ///< the highest among the messages that are left
     std::optional<plugin::Running> running{}; ///< read with the backlog
+    bool stalled = false;                     ///< locked, and a claim has waited for it in vain
 };
 
 struct ClaimResult {

@@ -30,6 +30,20 @@ struct ClaimTerms {
                   first_candidate, last_candidate)
 };
 
+/// What a claim does with the count of a partition whose cursor stays locked; see StuckCursors.
+enum class OnStall {
+    deal,   ///< gives it to the other candidates
+    report, ///< keeps it, and returns even if it has nothing
+    wait    ///< keeps it, and waits for the lock if it has nothing
+};
+
+/// How many messages a source wants from each candidate.
+struct ClaimCounts {
+    std::span<const std::int32_t> counts{};
+    bool ignores_priorities = false;
+    OnStall on_stall = OnStall::deal;
+};
+
 /// A claim among named partitions of one queue.
 struct ListClaim {
     ClaimTerms terms;
@@ -39,6 +53,7 @@ struct ListClaim {
     bool ignores_priorities = false;         ///< when it grants the counts
     bool pinned = false;                     ///< the client named the partition; for metrics
     bool shared = false;                     ///< the queue probably has no ordering
+    OnStall on_stall = OnStall::deal;
 };
 
 /// What a scan does after it has registered the group.

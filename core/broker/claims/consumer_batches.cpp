@@ -297,7 +297,8 @@ Task<Result<ClaimResult>> ConsumerBatches::claim(ListClaim claim, SteadyTime dea
         // SQL gives a negative count to no other key if its cursor is locked.
         for (std::size_t i = 0; i < counts.size(); ++i) {
             const bool keeps =
-                waits < kMaxLockWaits && !stuck_.contains(claim, claim.partitions[i]);
+                claim.on_stall != OnStall::deal ||
+                (waits < kMaxLockWaits && !stuck_.contains(claim, claim.partitions[i]));
             counts[i] = keeps ? -std::abs(counts[i]) : std::abs(counts[i]);
         }
         auto statement =
@@ -308,7 +309,8 @@ Task<Result<ClaimResult>> ConsumerBatches::claim(ListClaim claim, SteadyTime dea
             stuck_.note(claim, result, static_cast<bool>(waiting));
         }
         const CandidateState* locked = lost_lock(result);
-        if (locked == nullptr || waits == kMaxLockWaits) {
+        if (locked == nullptr || waits == kMaxLockWaits ||
+            (locked->stalled && claim.on_stall == OnStall::report)) {
             co_return std::move(result);
         }
         if (reordered.empty()) {

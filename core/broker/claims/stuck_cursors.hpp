@@ -10,7 +10,8 @@ namespace queen::broker {
 
 /// The cursors that stayed locked while a claim waited for them. Any other locked cursor keeps its
 /// count, because the lock is usually that of its own ack, and a key with short jobs would lose
-/// most of its turns. A stuck one does not, until a claim finds it free. Locks: `mutex_` is a leaf.
+/// most of its turns. For a stuck one, OnStall decides until a claim finds it free. Locks: `mutex_`
+/// is a leaf.
 /// @thread any
 class StuckCursors {
 public:
@@ -19,8 +20,9 @@ public:
         return !stuck_.empty() && stuck_.contains(id_of(claim, partition));
     }
 
+    /// Also sets CandidateState::stalled.
     /// @param waited the statement has waited for the first candidate
-    void note(const ListClaim& claim, const ClaimResult& result, bool waited) {
+    void note(const ListClaim& claim, ClaimResult& result, bool waited) {
         constexpr std::size_t kMaxStuck = 10'000; // a forgotten one costs another wait
         const std::lock_guard lock(mutex_);
         if (stuck_.size() > kMaxStuck) {
@@ -30,12 +32,13 @@ public:
             waited && std::ranges::any_of(result.states, [&](const CandidateState& state) {
                 return state.locked && state.partition == claim.partitions.front();
             });
-        for (const CandidateState& state : result.states) {
+        for (CandidateState& state : result.states) {
             if (state.locked && in_vain) { // one transaction may hold many
                 stuck_.insert(id_of(claim, state.partition));
             } else if (!state.locked && !stuck_.empty()) {
                 stuck_.erase(id_of(claim, state.partition));
             }
+            state.stalled = state.locked && stuck_.contains(id_of(claim, state.partition));
         }
     }
 

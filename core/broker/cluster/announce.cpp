@@ -122,6 +122,21 @@ void Announcer::finished(std::string_view tenant, std::string_view queue, std::s
     }
 }
 
+void Announcer::completed(std::string_view tenant, std::string_view queue, std::string_view group,
+                          const FinishedJobs& jobs) {
+    if (jobs.count > 0) {
+        sources_.count_finished({{{}, tenant, queue}, group}, jobs.count, jobs.seconds);
+    }
+}
+
+void Announcer::consumer_stopped(std::string_view tenant, std::string_view queue,
+                                 std::string_view consumer) {
+    const auto key = queue_key(tenant, queue);
+    for (const auto& entry : sources_.all()) {
+        entry.source->consumer_stopped({key, tenant, queue}, consumer);
+    }
+}
+
 void Announcer::configured(std::string_view tenant, std::string_view queue,
                            const plugin::QueueConfig& config) {
     const auto key = queue_key(tenant, queue);

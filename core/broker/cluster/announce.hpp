@@ -1,4 +1,5 @@
 #pragma once
+#include "broker/ack/finished_jobs.hpp"
 #include "broker/candidates/sources.hpp"
 #include "broker/cluster/full_queues.hpp"
 #include "broker/cluster/meshes.hpp"
@@ -50,6 +51,12 @@ public:
     /// Some leased messages of a partition are no longer running.
     void finished(std::string_view tenant, std::string_view queue, std::string_view group,
                   const plugin::Running& change);
+    /// Jobs have completed, whose times an experiment may compare.
+    void completed(std::string_view tenant, std::string_view queue, std::string_view group,
+                   const FinishedJobs& jobs);
+    /// A worker has reported that it has stopped.
+    void consumer_stopped(std::string_view tenant, std::string_view queue,
+                          std::string_view consumer);
     /// The tenant, queue and name of the partitions that freed() had no mesh for.
     using Unannounced = std::set<std::array<std::string, 3>>;
     Unannounced take_unannounced();

@@ -125,15 +125,15 @@ Task<Result<ClaimResult>> Poll::claim(Task<Result<ClaimResult>> statement) {
 }
 
 Task<Result<ClaimResult>> Poll::claim_among(std::span<const std::string> partitions,
-                                            ClaimTerms wanted, std::span<const std::int32_t> counts,
-                                            bool ignores_priorities) {
+                                            ClaimTerms wanted, ClaimCounts counts) {
     return claim(context.batches.claim({.terms = std::move(wanted),
                                         .queue = request.queue,
                                         .partitions = partitions,
-                                        .counts = counts,
-                                        .ignores_priorities = ignores_priorities,
+                                        .counts = counts.counts,
+                                        .ignores_priorities = counts.ignores_priorities,
                                         .pinned = request.shape == PopRequest::Shape::pinned,
-                                        .shared = context.shared.knows(scope())},
+                                        .shared = context.shared.knows(scope()),
+                                        .on_stall = counts.on_stall},
                                        deadline()));
 }
 

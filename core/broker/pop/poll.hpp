@@ -45,9 +45,7 @@ public:
     ClaimTerms terms() const;
     /// Claims among partitions of the request's queue. See ListClaim for the arguments.
     Task<Result<ClaimResult>> claim_among(std::span<const std::string> partitions,
-                                          ClaimTerms wanted,
-                                          std::span<const std::int32_t> counts = {},
-                                          bool ignores_priorities = false);
+                                          ClaimTerms wanted, ClaimCounts counts = {});
     Task<Result<ClaimResult>> claim_by_scan(ClaimTerms wanted, Scan extent);
 
     /// Adds a partition to the pop's batch, and subtracts it from the limits of later claims.

@@ -134,8 +134,7 @@ private:
             }
             context.shared.offered(scope(), selection_->names(), !selection_->counts().empty());
             QUEEN_TRY(auto result,
-                      claim_among(selection_->names(), selected_terms(), selection_->counts(),
-                                  selection_->overrides_priorities()));
+                      claim_among(selection_->names(), selected_terms(), selected_counts()));
             record(result, Pick::names);
             if (result.full_for) {
                 co_return result.partitions.empty() ? nothing_taken() : deliver(result, true);
@@ -260,7 +259,8 @@ private:
             wanted.messages = std::min(wanted.messages, static_cast<std::int32_t>(names.size()));
             counts.assign(names.size(), 1);
         }
-        QUEEN_TRY(auto result, claim_among(names, std::move(wanted), counts, !counts.empty()));
+        const ClaimCounts each{counts, !counts.empty()};
+        QUEEN_TRY(auto result, claim_among(names, std::move(wanted), each));
         record(result, Pick::names, std::move(overdue));
         co_return result;
     }
@@ -271,6 +271,12 @@ private:
             context.clock.now(), [this](std::string_view partition) {
                 return withholds_ ? source_->withheld_until(scope(), partition) : SteadyTime::min();
             });
+    }
+
+    ClaimCounts selected_counts() const {
+        const OnStall kept = round_ == 0 ? OnStall::report : OnStall::wait;
+        return {selection_->counts(), selection_->overrides_priorities(),
+                selection_->keeps_counts() ? kept : OnStall::deal};
     }
 
     ClaimTerms selected_terms() const {

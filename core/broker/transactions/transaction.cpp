@@ -222,13 +222,16 @@ private:
             AckTally& tally = by_queue[acks.effect.queue];
             tally.add(acks.effect);
             LoggedAcks logged({request_.tenant, acks.partition_id, acks.group, acks.lease});
+            FinishedJobs finished;
             for (const auto i : acks.positions) {
                 tally.add(request_.acks.at(i).item.status, true);
                 tally.add_attempt(request_.acks.at(i).item, std::ranges::count(acks.filed, i) > 0);
+                finished.add(request_.acks.at(i).item);
                 logged.add(request_.acks.at(i).item,
                            std::ranges::count(acks.filed, i) + std::ranges::count(acks.dropped, i) >
                                0);
             }
+            parts_.announcer.completed(request_.tenant, acks.effect.queue, acks.group, finished);
             logged.write(parts_.activity.deliveries, acks.effect);
             tally.requests.dead_letters += acks.filed.size();
             tally.dropped += acks.dropped.size();

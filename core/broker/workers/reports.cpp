@@ -1,6 +1,7 @@
 #include "broker/workers/reports.hpp"
 
 #include "base/await.hpp"
+#include "broker/cluster/announce.hpp"
 #include "broker/pop/consumers.hpp"
 #include "store/batcher.hpp"
 #include "store/database.hpp"
@@ -92,6 +93,16 @@ Task<Result<void>> WorkerReports::add(std::string_view tenant, const WorkerRepor
                                   report.queues, report.json, any_queue};
     QUEEN_CHECK(batches_->submit(argument));
     co_return Result<void>();
+}
+
+Task<Result<void>> report_worker(Engine& engine, std::string_view tenant,
+                                 const WorkerReport& report, bool any_queue) {
+    if (report.stopped) {
+        for (const std::string& queue : report.queues) {
+            engine.announcer.consumer_stopped(tenant, queue, report.id);
+        }
+    }
+    return engine.worker_reports.add(tenant, report, any_queue);
 }
 
 Task<Report> list_workers(Engine& engine, std::string_view tenant,

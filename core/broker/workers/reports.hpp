@@ -39,6 +39,10 @@ private:
     const std::unique_ptr<Batches> batches_;
 };
 
+/// Stores a report. If the worker has stopped, the candidate sources learn that first.
+Task<Result<void>> report_worker(Engine& engine, std::string_view tenant,
+                                 const WorkerReport& report, bool any_queue);
+
 Task<Report> list_workers(Engine& engine, std::string_view tenant,
                           const std::optional<std::string>& queue, std::int32_t limit,
                           std::int32_t offset);

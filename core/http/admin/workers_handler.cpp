@@ -74,13 +74,13 @@ Result<broker::WorkerReport> read_worker_report(std::string_view body) {
                     "a report must not exceed " + std::to_string(kMaxReportBytes) + " bytes");
     }
     BodyObject root(body, {"id", "app", "host", "pid", "library", "startedAt", "slots", "running",
-                           "queues", "jobs", "stopped", "sharesSlots"});
+                           "queues", "jobs", "stopped", "sharesSlots", "labels"});
     broker::WorkerReport report;
     report.id = root.required("id");
     root.check(check_name("id", report.id));
     report.stopped = root.boolean("stopped", false);
     json::Writer out(report.json);
-    copy_labels(root, out.begin_object(), {"id", "app", "host", "library", "startedAt"});
+    copy_labels(root, out.begin_object(), {"id", "app", "host", "library", "startedAt", "labels"});
     copy_counts(root, out, {"pid", "slots", "running"});
     out.key("sharesSlots").boolean(root.boolean("sharesSlots", false));
     out.key("queues").begin_array();
@@ -95,7 +95,8 @@ Result<broker::WorkerReport> read_worker_report(std::string_view body) {
 Response post_worker(Call& call) {
     QUEEN_TRY(const auto report, bad_body(read_worker_report(call.request().body)));
     QUEEN_CHECK(check_queues(call, report.queues));
-    QUEEN_CHECK(call.engine().worker_reports.add(call.tenant(), report, !call.queues().limited()));
+    QUEEN_CHECK(
+        broker::report_worker(call.engine(), call.tenant(), report, !call.queues().limited()));
     co_return json_reply(R"({"intervalMs":)" +
                          std::to_string(broker::kWorkerReportInterval.count()) + "}");
 }

@@ -81,7 +81,8 @@ Response get_capabilities(Call& call) {
         R"(,"features":["workflows","limits","notices","workers","workerDetails",)"
         R"("weights","slidingWindows","refunds","sagas","declarations","jobCounts","allJobs",)"
         R"("liveWorkers","groups","stoppedChildren","jobSearch","workerHealth",)"
-        R"("ownedChildren","replayToGroup","interruptions","seekToOffset","workerGroups"]})");
+        R"("ownedChildren","replayToGroup","interruptions","seekToOffset","workerGroups",)"
+        R"("workerLabels"]})");
 }
 
 constexpr Route kIdentityRoutes[] = {

@@ -1,7 +1,7 @@
 queen_test(ranked_test
   WHOLE
   LABELS plugin
-  SOURCES ranked_test.cpp ranked_broker_test.cpp withholding_test.cpp
+  SOURCES parts_test.cpp ranked_test.cpp ranked_broker_test.cpp withholding_test.cpp
   DEPENDS queen::store queen_test_support)
 foreach(plugin IN ITEMS ranked limits sticky)
   target_sources(ranked_test PRIVATE "${PROJECT_SOURCE_DIR}/plugins/${plugin}/${plugin}.cpp")

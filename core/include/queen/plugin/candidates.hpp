@@ -137,6 +137,10 @@ struct Selection {
     bool uses_weights = false;
     /// Set by the host, with Pick::scan: the source is paused for slow calls and was not asked.
     bool paused = false;
+    /// With counts: that of a locked partition goes to no other, however long the lock lasts. The
+    /// first round then ends with Verdict::stalled, and a later one waits for up to a second. Needs
+    /// ABI 1.8.
+    bool keeps_counts = false;
 };
 
 inline constexpr std::chrono::seconds kMaxLoadingWait{2};
@@ -161,6 +165,8 @@ struct Verdict {
     SteadyTime until{};
     /// Excludes the batch that the pop took. Not set for requeue or after Pick::scan.
     std::optional<Backlog> backlog{};
+    /// With requeue, after Selection::keeps_counts: the cursor has been locked for over 100 ms.
+    bool stalled = false;
 
     /// Whether the messages come from an unordered queue, whose partitions serve several consumers
     /// at once.
@@ -310,6 +316,9 @@ public:
     /// brokers. It follows each settle() and reseed_page() with the partitions that they have
     /// named, and each ack that this broker has applied. Needs ABI 1.5. @thread worker
     virtual void report_running(const Scope&, std::span<const Running>) {}
+    /// Reports that the worker with this consumer id has told this broker that it has stopped.
+    /// Needs ABI 1.8. @thread worker
+    virtual void consumer_stopped(const Queue&, std::string_view /*consumer*/) {}
     /// Whether the default prioritized() was called, which adds the metric kIgnoresPriorities.
     bool has_ignored_priorities() { return std::atomic_ref<bool>{ignored_priorities_}; }
 

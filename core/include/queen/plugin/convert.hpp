@@ -102,13 +102,15 @@ inline Verdict from_c(const queen_verdict& verdict) noexcept {
             verdict_kind_from_c(verdict.kind),
             verdict.drained != 0,
             verdict.frames,
-            time_from_c(verdict.until)};
+            time_from_c(verdict.until),
+            std::nullopt,
+            verdict.kind == QUEEN_STALLED};
 }
 inline queen_verdict to_c(const Verdict& verdict) noexcept {
     return {verdict.token,
             to_c(verdict.partition),
             to_c(verdict.partition_id),
-            static_cast<std::int32_t>(verdict.kind),
+            verdict.stalled ? QUEEN_STALLED : static_cast<std::int32_t>(verdict.kind),
             verdict.drained ? 1 : 0,
             verdict.frames,
             to_c(verdict.until)};

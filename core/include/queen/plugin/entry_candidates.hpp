@@ -127,7 +127,8 @@ inline std::int32_t take_v4(void* self, const queen_take* take, const queen_pop*
                 (made.holds_window ? QUEEN_HOLDS_WINDOW : 0u) |
                     (made.loading ? QUEEN_LOADING : 0u) |
                     (made.overrides_priorities ? QUEEN_OVERRIDES_PRIORITIES : 0u) |
-                    (made.uses_weights ? QUEEN_USES_WEIGHTS : 0u),
+                    (made.uses_weights ? QUEEN_USES_WEIGHTS : 0u) |
+                    (made.keeps_counts ? QUEEN_KEEPS_COUNTS : 0u),
                 made.window.count(), made.cookie.release()};
         *max_messages = made.max_messages;
     });
@@ -311,6 +312,12 @@ inline std::int32_t running(void* self, const queen_scope* scope, const queen_ru
     return running_v2(self, scope, partitions, nullptr, count);
 }
 
+inline std::int32_t consumer_stopped(void* self, const queen_queue* queue,
+                                     queen_str consumer) noexcept {
+    return SourceInstance::guarded(
+        self, [&] { SourceInstance::of(self).consumer_stopped(from_c(*queue), from_c(consumer)); });
+}
+
 } // namespace source
 } // namespace detail
 
@@ -347,6 +354,7 @@ inline constexpr queen_candidates candidates{
     detail::source::take_v3,
     detail::source::running_v2,
     detail::source::take_v4,
+    detail::source::consumer_stopped,
 };
 
 } // namespace queen::plugin

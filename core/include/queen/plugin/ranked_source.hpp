@@ -84,6 +84,7 @@ public:
         if (!claim->offers.list.empty()) {
             selection.pick = Pick::names;
             selection.max_messages = claim->offers.max_messages;
+            selection.keeps_counts = claim->offers.keeps_counts;
             selection.cookie = std::move(claim);
         } else if (!tracked.reseeds.loaded()) {
             selection.pick = Pick::scan; // the first reseed has failed or is very slow
@@ -131,6 +132,16 @@ public:
         visit({queue, group}, [&](Tracked& tracked, SteadyTime now) {
             tracked.partitions.released(id, covered, now);
         });
+    }
+
+    void consumer_stopped(const Queue& queue, std::string_view consumer) final {
+        bool freed = false;
+        visit({queue, {}}, [&](Tracked& tracked, SteadyTime now) {
+            freed |= tracked.partitions.worker_stopped(consumer, now);
+        });
+        if (freed) {
+            host_.wake(queue, {}, UINT32_MAX);
+        }
     }
 
     void configured(const Queue& queue, const QueueConfig& config) final {
@@ -230,6 +241,9 @@ public:
         out.add("rank_errors_total", static_cast<double>(counters_.rank_errors));
         if (!priorities_span_shares()) {
             out.add(kIgnoresPriorities, 1);
+        }
+        if (counters_.chooses_workers) {
+            out.add("chooses_workers", 1);
         }
         if (withholding_ != nullptr) {
             out.add("throttled_total", static_cast<double>(counters_.throttled));

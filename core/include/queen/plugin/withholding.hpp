@@ -50,7 +50,8 @@ public:
     virtual Nanoseconds consumer_timeout() const noexcept { return std::chrono::seconds(5); }
     /// Above zero, a reservation is a preference: the partition keeps its place among the shares,
     /// and any consumer may take it once its oldest message has waited this long. This replaces
-    /// the rules for consumers that are behind or absent. The result must not change.
+    /// the rules for consumers that are behind or absent. If the source shares time, a consumer
+    /// takes its own partitions first, until they are a few jobs ahead. The result must not change.
     virtual Nanoseconds reservation_wait() const noexcept { return Nanoseconds{0}; }
     /// Reports that a pop has received messages. `consumer` is empty if the pop had no id. Without
     /// a reservation_wait(), it is also empty in an unordered queue.

@@ -59,6 +59,9 @@ enum queen_pick {
 /* ABI 1.6, with counts: a higher priority in one partition does not displace another's count. */
 #define QUEEN_OVERRIDES_PRIORITIES 0x4u
 #define QUEEN_USES_WEIGHTS 0x8u /* ABI 1.6: the source follows the weights of the keys */
+/* ABI 1.8, with counts: that of a locked partition goes to no other, however long the lock lasts.
+ * The first round then ends with QUEEN_STALLED, and a later one waits for up to a second. */
+#define QUEEN_KEEPS_COUNTS 0x10u
 
 typedef struct queen_selection {
     int32_t pick; /* queen_pick */
@@ -74,6 +77,10 @@ enum queen_verdict_kind {
     QUEEN_LEASED = 4,      /* another consumer holds the lease until `until` */
     QUEEN_REQUEUE = 5      /* not evaluated: the pop was full, failed or was abandoned */
 };
+
+/* ABI 1.8, only after QUEEN_KEEPS_COUNTS: a requeue whose cursor has been locked for over 100 ms.
+ */
+#define QUEEN_STALLED 6
 
 typedef struct queen_verdict {
     uint64_t token; /* from take(); 0 if the database selected the partition */
@@ -312,6 +319,10 @@ typedef struct queen_candidates {
     /* ABI 1.7. [worker] Called in place of take_v3(). */
     int32_t (*take_v4)(void* self, const queen_take* take, const queen_pop* pop,
                        const queen_name_sink* sink, queen_selection* out, uint64_t* max_messages);
+
+    /* ABI 1.8. [worker] Reports that the worker with this consumer id has told this broker that it
+     * has stopped. */
+    int32_t (*consumer_stopped)(void* self, const queen_queue* queue, queen_str consumer);
 } queen_candidates;
 
 #endif

@@ -6,7 +6,7 @@
 
 #define QUEEN_ABI_MAGIC 0x4E455551u /* the bytes "QUEN" on a little-endian machine */
 #define QUEEN_ABI_MAJOR 1u
-#define QUEEN_ABI_MINOR 7u
+#define QUEEN_ABI_MINOR 8u
 
 /* The lowest ABI minor version that supports each plugin kind. A plugin declares this version
  * unless it uses newer features. */

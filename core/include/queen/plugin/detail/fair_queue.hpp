@@ -151,6 +151,22 @@ public:
         return account.weight / weight_with(account, account.level);
     }
 
+    /// Whether a share with queued items has had less service than their average.
+    /// @param margin a cost by which it may be ahead
+    bool is_behind(const Account& account, double margin = 0) const {
+        return (account.service[account.level] - margin / account.weight) *
+                   active_weight_[account.level] <
+               active_service_[account.level];
+    }
+    /// By how much a share is ahead of another, as a cost to the heavier one.
+    double lead(const Account& account, const Account& other) const {
+        const int level = account.level;
+        const double due = account.weight_class > other.weight_class
+                               ? std::max(other.service[level], virtual_time_[level])
+                               : other.service[level];
+        return (account.service[level] - due) * std::max(account.weight, other.weight);
+    }
+
     /// The next item among those that `accepts` returns true for. Null if it has rejected all, or
     /// the first few dozen.
     Item* front(const auto& accepts) const {
@@ -190,6 +206,7 @@ public:
             virtual_time_[level] += cost / weight_with(account, level);
         }
         if (account.place) {
+            active_service_[level] += level == account.level ? cost : 0;
             Accounts& accounts = active_[account.weight_class];
             account.place = accounts.insert(accounts.extract(*account.place)).position;
         }
@@ -278,6 +295,7 @@ private:
         Accounts& accounts = active_[account.weight_class];
         account.place = accounts.insert(accounts.begin(), &account);
         active_weight_[account.level] += account.weight;
+        active_service_[account.level] += account.weight * account.service[account.level];
     }
     /// @return whether it was active
     bool deactivate(Account& account) {
@@ -285,6 +303,10 @@ private:
         if (place) {
             active_[account.weight_class].erase(*place);
             active_weight_[account.level] -= account.weight;
+            double& sum = active_service_[account.level]; // zero drops the rounding errors
+            sum = active_weight_[account.level] > 0
+                      ? sum - account.weight * account.service[account.level]
+                      : 0;
         }
         return place.has_value();
     }
@@ -336,6 +358,7 @@ private:
     std::unordered_map<std::string, Account> accounts_;
     std::vector<Accounts> active_{1}; ///< by class, the lightest first
     ByLevel active_weight_{};
+    ByLevel active_service_{}; ///< not divided by weight
     std::set<Account*, ByResumeTime> suspended_;
     std::deque<Account*> retired_;
     ByLevel virtual_time_{};

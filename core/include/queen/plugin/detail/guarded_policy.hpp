@@ -14,6 +14,7 @@ struct RankedCounters {
     std::atomic<std::uint64_t> overdue{0};
     std::atomic<std::uint64_t> rank_errors{0};
     std::atomic<std::uint64_t> throttled{0};
+    std::atomic<bool> chooses_workers{false};
 };
 
 /// Asks the plugin for its decisions about one scope. An error is reported, and the decision gets
@@ -55,7 +56,12 @@ public:
         return ask(ShareLimits{}, [&] { return withholding_->limits(scope_, share); });
     }
     std::string reserved_for(std::string_view partition) const {
-        return ask(std::string(), [&] { return withholding_->reserved_for(scope_, partition); });
+        auto target =
+            ask(std::string(), [&] { return withholding_->reserved_for(scope_, partition); });
+        if (!target.empty() && !counters_.chooses_workers) {
+            counters_.chooses_workers = true;
+        }
+        return target;
     }
     void delivered(std::string_view partition, std::string_view consumer) const {
         ask(false, [&] {

@@ -36,6 +36,8 @@ class JobLedger {
 public:
     /// Acks state whole milliseconds, and no job may be free.
     static constexpr double kShortestJob = 0.001;
+    /// A shorter job soon returns its slot, and its ack soon corrects its price. A guess.
+    static constexpr double kShortJob = 0.25;
 
     struct Correction {
         double seconds = 0;           ///< to charge; negative for a refund
@@ -82,11 +84,44 @@ public:
         return correction;
     }
 
+    /// How many jobs were delivered less than this many seconds ago.
+    std::uint64_t younger_than(double seconds, SteadyTime now) const {
+        std::uint64_t jobs = 0;
+        for (auto at = batches_.rbegin();
+             at != batches_.rend() && in_seconds(now - at->at) < seconds; ++at) {
+            jobs += at->jobs;
+        }
+        return jobs;
+    }
+
+    /// Replaces the estimate of each job, unless both are short. @return the added seconds
+    double reprice(double estimate, SteadyTime now) {
+        double seconds = 0;
+        for (Batch& batch : batches_) {
+            if (std::max(estimate, batch.charged) < kShortJob) {
+                continue;
+            }
+            const double so_far =
+                std::min(batch.charged, in_seconds(now - batch.at) - batch.waived);
+            const double price = std::max(estimate - batch.waived, so_far);
+            seconds +=
+                (price - std::exchange(batch.charged, price)) * static_cast<double>(batch.jobs);
+        }
+        return seconds;
+    }
+
+    /// Makes the time free that the jobs have run so far without being charged.
+    void waive_until(SteadyTime now) {
+        for (Batch& batch : batches_) {
+            batch.waived += batch.uncharged(now);
+        }
+    }
+
     /// Charges each job at least its time so far. @return the added seconds
     double charge_until(SteadyTime now) {
         double seconds = 0;
         for (Batch& batch : batches_) {
-            const double more = std::max(in_seconds(now - batch.at) - batch.charged, 0.0);
+            const double more = batch.uncharged(now);
             batch.charged += more;
             seconds += more * static_cast<double>(batch.jobs);
         }
@@ -98,6 +133,11 @@ private:
         SteadyTime at;
         std::uint64_t jobs;
         double charged; ///< for each
+        double waived = 0;
+
+        double uncharged(SteadyTime now) const {
+            return std::max(in_seconds(now - at) - waived - charged, 0.0);
+        }
     };
     using Place = std::list<Batch>::iterator;
 
@@ -109,7 +149,8 @@ private:
     /// @return how many of `jobs` the batch had
     std::uint64_t close(Place batch, std::uint64_t jobs, double took, Correction& correction) {
         jobs = std::min(jobs, batch->jobs);
-        correction.seconds += (took - batch->charged) * static_cast<double>(jobs);
+        correction.seconds +=
+            (std::max(took - batch->waived, 0.0) - batch->charged) * static_cast<double>(jobs);
         open_ -= jobs;
         if ((batch->jobs -= jobs) == 0) {
             batches_.erase(batch);

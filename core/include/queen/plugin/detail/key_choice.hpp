@@ -13,7 +13,9 @@ public:
     /// @param counted the pop's offers have counts
     KeyChoice(RankedState& state, const Take& take, bool counted, SteadyTime now)
         : state_(state), shares_(state.turns.shares()), take_(take), now_(now), counted_(counted),
-          targets_(state.places() ? Placements<Entry>::targets_of(take) : Targets()) {}
+          targets_(state.places() ? Placements<Entry>::targets_of(take) : Targets()) {
+        state.preferred.polled(targets_, now);
+    }
 
     /// @param first the pop has no offer yet
     /// @return null if the pop may take no key
@@ -25,6 +27,8 @@ public:
         }
         if (Entry* longest = first ? overdue() : nullptr) {
             chosen = longest;
+        } else if (Entry* own = own_instead_of(*chosen)) {
+            chosen = own;
         }
         return reserved != nullptr && reserved->key() < chosen->key() ? reserved : chosen;
     }
@@ -46,21 +50,75 @@ private:
         return next != nullptr || shares_.empty() ? next : state_.placed.oldest_for(targets_);
     }
 
-    /// The first accepted key. One that has its share of the slots lets the others of its priority
-    /// go first.
+    /// A key that may go ahead of one that prefers another worker, or null. That worker will come
+    /// for its key. If it cannot keep up, its key falls behind by more than the slack, and moves.
+    Entry* own_instead_of(const Entry& fair) {
+        constexpr double kSlackJobs = 4; // in simulations with caches, fewer lose hits
+        if (!fair.preference || fair.waiting_priority > 0 ||
+            !state_.policy.ranking().shares_time()) {
+            return nullptr;
+        }
+        const Usage& usage = state_.usage;
+        // A worker does not poll while all its slots are busy.
+        const std::chrono::duration<double> busy(kSlackJobs * usage.job_cost(*fair.account));
+        const auto since =
+            now_ - state_.policy.consumer_timeout() - std::chrono::ceil<Nanoseconds>(busy);
+        const auto is_own = [&](const Entry& entry) {
+            return !state_.preferred.is_foreign(*entry.preference, since) && may_take(entry);
+        };
+        if (is_own(fair)) {
+            return nullptr;
+        }
+        Entry* own = within_slots(is_own);
+        own = own != nullptr ? own : state_.preferred.least_served(targets_);
+        if (own == nullptr || own->level != fair.level || own->account->resumes_at) {
+            return nullptr;
+        }
+        const double job = std::max(usage.job_cost(*own->account), usage.job_cost(*fair.account));
+        return shares_.lead(*own->account, *fair.account) <= kSlackJobs * job ? own : nullptr;
+    }
+
+    /// The first accepted key by time, unless the slots speak for another of its priority. Time
+    /// alone would let a key fill every slot at once, and a job cannot be interrupted.
     Entry* within_slots(const auto& accepts) {
         Entry* next = by_time(accepts);
-        if (next == nullptr || !has_its_slots(*next)) {
-            return next;
+        const auto pass_to = [&](const auto& deserves) {
+            Entry* other = by_time([&](const Entry& entry) {
+                // An old count is refreshed before it excludes the entry.
+                return accepts(entry) && (deserves(entry) || is_charge_due(entry));
+            });
+            return other != nullptr && other->level == next->level ? other : next;
+        };
+        if (next != nullptr && has_its_slots(*next)) {
+            next = pass_to([&](const Entry& entry) { return is_owed_slot(entry, *next); });
         }
-        Entry* other = by_time([&](const Entry& entry) {
-            // An old count is refreshed before it excludes the entry.
-            return accepts(entry) && (!has_its_slots(entry) || is_charge_due(entry));
-        });
-        return other != nullptr && other->level == next->level ? other : next;
+        // The first round has found the cursor still locked.
+        if (next != nullptr && take_.round > 0 && next->is_stalled(now_)) {
+            next = pass_to([&](const Entry& entry) {
+                return !entry.is_stalled(now_) && !has_its_slots(entry);
+            });
+        }
+        return next;
     }
     bool has_its_slots(const Entry& entry) const {
-        return state_.usage.has_its_slots(entry, shares_.part_of(*entry.account));
+        return state_.usage.has_its_slots(entry, shares_.part_of(*entry.account), now_);
+    }
+    /// Whether a key goes before one that has its slots. Until a job of each has finished, their
+    /// times are guesses, and only the slots decide.
+    bool is_owed_slot(const Entry& entry, const Entry& full) const {
+        if (entry.is_stalled(now_)) { // its jobs may have ended, but their acks wait
+            return true;
+        }
+        if (!full.account->duration.known()) {
+            return !has_its_slots(entry) || (may_lack_slots(entry) && !may_lack_slots(full));
+        }
+        const Entry::Account& account = *entry.account;
+        return may_lack_slots(entry) &&
+               (!account.duration.known() ||
+                shares_.is_behind(account, state_.usage.job_cost(account)));
+    }
+    bool may_lack_slots(const Entry& entry) const {
+        return state_.usage.may_lack_slots(entry, shares_.part_of(*entry.account), now_);
     }
 
     /// The first accepted key after its running jobs have been charged their time so far. A count

@@ -22,7 +22,8 @@ struct Offers {
     std::string consumer;
     std::uint64_t max_messages = 0; ///< see Selection
     bool counted = false;
-    bool overdue = false; ///< the first one goes ahead of its rank
+    bool keeps_counts = false; ///< see Selection
+    bool overdue = false;      ///< the first one goes ahead of its rank
 
     void write(Names& out) const {
         bool has_room = true;
@@ -65,6 +66,11 @@ public:
         }
         state_.placed.wake_others(choice_.targets());
         offers_.overdue = choice_.served_overdue();
+        offers_.keeps_counts =
+            state_.usage.counts_slots() &&
+            std::ranges::none_of(offers_.list, [&](const Offer& offer) {
+                return offer.count > 0 && offer.entry->stalled_at && !offer.entry->is_stalled(now_);
+            });
         return std::move(offers_);
     }
 

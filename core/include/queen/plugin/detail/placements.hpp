@@ -57,6 +57,18 @@ public:
         }
     }
 
+    /// Ends the wait of every item for this target. @return whether there is any
+    bool expire(std::string_view target, SteadyTime now) {
+        const auto at = by_target_.find(target);
+        if (at == by_target_.end()) {
+            return false;
+        }
+        for (const auto& [deadline, item] : at->second.items) {
+            all_.erase(std::exchange(item->placement->in_all, all_.emplace(now, item)));
+        }
+        return true;
+    }
+
     SteadyTime next_deadline() const {
         return all_.empty() ? SteadyTime::max() : all_.begin()->first;
     }

@@ -2,6 +2,7 @@
 #pragma once
 #include <queen/plugin/detail/fair_queue.hpp>
 #include <queen/plugin/detail/placements.hpp>
+#include <queen/plugin/detail/preferences.hpp>
 #include <queen/plugin/detail/reservations.hpp>
 
 #include <algorithm>
@@ -37,7 +38,8 @@ struct RankedEntry {
     Account* account = nullptr;
     Reservations<RankedEntry>::Consumer* consumer = nullptr; ///< while it is reserved
     std::optional<ByWait::iterator> unlimited_place;
-    std::optional<Placements<RankedEntry>::Place> placement; ///< while it is placed
+    std::optional<Placements<RankedEntry>::Place> placement;   ///< while it is placed
+    std::optional<Preferences<RankedEntry>::Place> preference; ///< likewise
     State state = State::added;
     Backlog backlog; ///< without `batch`
     Backlog batch;   ///< leased through this source
@@ -69,9 +71,10 @@ struct RankedEntry {
     std::uint64_t sequence = 0; ///< orders entries with the same due()
     SteadyTime marked_at = SteadyTime::min();
     SteadyTime settled_at = SteadyTime::min();
-    int misses = 0;          ///< consecutive claims that delivered nothing
-    bool leased = false;     ///< as far as this source knows
-    bool released = false;   ///< a lease ended during the claim
+    std::optional<SteadyTime> stalled_at; ///< since when its cursor has stayed locked
+    int misses = 0;                       ///< consecutive claims that delivered nothing
+    bool leased = false;                  ///< as far as this source knows
+    bool released = false;                ///< a lease ended during the claim
     bool unverified = false; ///< only another claim can show that the partition is empty
     bool in_flight = false;  ///< counted by its account
 
@@ -84,6 +87,10 @@ struct RankedEntry {
             running_limit == 0 ? UINT64_MAX
                                : running_limit - std::min<std::uint64_t>(running_limit, running);
         return std::max(std::min(backlog.messages, room), reserved) - reserved;
+    }
+    /// Whether it keeps its share of the slots although its cursor stays locked.
+    bool is_stalled(SteadyTime now) const {
+        return stalled_at && now - *stalled_at < std::chrono::seconds(2); // a slow commit; a guess
     }
     void outdate_recount() { recount = recount == Recount::asked ? Recount::outdated : recount; }
     bool can_be_offered() const { return claims == 0 || (shareable && unreserved() > 0); }

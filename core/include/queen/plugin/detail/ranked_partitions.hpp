@@ -181,6 +181,15 @@ public:
         }
     }
 
+    /// @return whether partitions were waiting for the worker
+    bool worker_stopped(std::string_view worker, SteadyTime now) {
+        if (!state_.places() || worker.empty()) {
+            return false;
+        }
+        state_.preferred.stopped(std::string(worker));
+        return state_.placed.expire(worker, now);
+    }
+
     void configure(const QueueConfig& config, SteadyTime now) {
         if (!state_.keys.configure(config)) {
             return;
@@ -200,6 +209,9 @@ public:
             return;
         }
         Entry& entry = *found;
+        if (running.finished > 0) {
+            entry.stalled_at.reset();
+        }
         const std::uint64_t before = entry.running;
         state_.turns.serve(entry, entry.ledger_level, state_.usage.count(entry, running, now));
         if (running.weight > 0) {
@@ -217,6 +229,12 @@ public:
 
 private:
     void set_backlog(Entry& entry, const Backlog& backlog, SteadyTime now) {
+        // A key that was alone has taken its time from nobody. If it paid for that later, the key
+        // that arrives now would get every slot for a round.
+        const bool arrives = entry.state == State::added || entry.state == State::resting;
+        if (arrives && state_.keys.partitions() == 1 && !state_.turns.shares().empty()) {
+            (*state_.turns.shares().least()->queued.begin())->ledger.waive_until(now);
+        }
         state_.detach(entry);
         entry.backlog = backlog;
         entry.unverified |= backlog.messages == 0;
@@ -238,15 +256,23 @@ private:
         state_.keys.identify(entry, verdict.partition_id);
         if (verdict.kind == VerdictKind::requeue) {
             entry.unverified |= offer.unverified || !entry.shareable;
+            if (verdict.stalled && !entry.stalled_at) {
+                entry.stalled_at = now;
+            }
         } else {
+            entry.stalled_at.reset();
             update_state(offer, verdict, now);
         }
         const double more = static_cast<double>(verdict.frames) - static_cast<double>(offer.count);
-        state_.turns.serve(entry, offer.level, more * offer.job_cost);
+        // Acks that shared the claim's statement may have changed the price.
+        const double cost = state_.usage.job_cost(*entry.account);
+        state_.turns.serve(entry, offer.level,
+                           static_cast<double>(verdict.frames) * cost -
+                               static_cast<double>(offer.count) * offer.job_cost);
         state_.throttle(entry, more, entry.leased || entry.claims > 0, now);
         if (verdict.frames > 0) {
             state_.turns.count_starts(entry, verdict.frames);
-            state_.usage.start(entry, verdict, offer.job_cost, offer.level, now);
+            state_.usage.start(entry, verdict, cost, offer.level, now);
         }
         entry.settled_at = now;
         entry.account->has_backlog = state_.keyed && entry.backlog.messages > 0;

@@ -10,7 +10,7 @@ namespace queen::plugin::detail {
 /// The parts of one scope's scheduler, and the steps that must change several of them together.
 ///
 /// Invariant: a ready entry is in `turns` or in `reserved`. If places(), it is also in `placed`
-/// while it needs a turn.
+/// and `preferred` while it needs a turn.
 struct RankedState {
     using Entry = RankedEntry;
 
@@ -31,6 +31,7 @@ struct RankedState {
     Turns turns;
     Reservations<Entry> reserved;
     Placements<Entry> placed;
+    Preferences<Entry> preferred;
     bool keyed = false;
 
     /// Whether a key only prefers a worker. Otherwise it is reserved for it.
@@ -65,6 +66,9 @@ struct RankedState {
         }
         if (const auto place = std::exchange(entry.placement, std::nullopt)) {
             placed.erase(*place);
+        }
+        if (const auto place = std::exchange(entry.preference, std::nullopt)) {
+            preferred.erase(*place);
         }
         keys.detach(entry);
     }
@@ -147,11 +151,12 @@ private:
 
     /// Any consumer may recheck a lease, because its holder may be gone.
     void place(Entry& entry, SteadyTime now) {
-        const SteadyTime until = keys.waiting_since(entry) + placement_wait;
-        const bool is_open = entry.leased || (places() && until <= now);
-        const std::string target = is_open ? "" : policy.reserved_for(entry.name);
+        const std::string target = entry.leased ? "" : policy.reserved_for(entry.name);
         if (places()) {
-            entry.placement = placed.insert(target, entry, until);
+            const SteadyTime until = keys.waiting_since(entry) + placement_wait;
+            const bool is_open = until <= now || preferred.is_stopped(target);
+            entry.placement = placed.insert(is_open ? "" : target, entry, until);
+            entry.preference = preferred.insert(target, entry, entry.account->service[entry.level]);
         } else if (!target.empty()) {
             entry.consumer = reserved.insert(target, entry, now);
         }

@@ -22,16 +22,29 @@ public:
         can_recount_ = take.keys != nullptr && take.unordered;
         // Leases include prefetched jobs, and reports include workers that were just lost.
         slots_ = std::min(take.slots > 0 ? take.slots : UINT64_MAX, running_ + take.batch);
+        surplus_ = running_ + take.batch - slots_;
     }
     /// Whether it follows the running jobs, which needs the host's counts.
     bool counts_slots() const { return charges_time_ && can_recount_; }
 
-    /// Whether a key whose jobs are of unknown length has its `part` of the slots.
-    bool has_its_slots(const Entry& entry, double part) const {
-        constexpr double kRounding = 1e-9;
-        return counts_slots() && !entry.account->duration.known() &&
-               static_cast<double>(entry.running + entry.reserved) + kRounding >=
-                   static_cast<double>(slots_) * part;
+    /// Whether another job would take a key beyond its `part` of the slots, for long. While the
+    /// length of its jobs is unknown, all that are leased count.
+    bool has_its_slots(const Entry& entry, double part, SteadyTime now) const {
+        constexpr double kPrefetched = 0.1; // seconds for each slot, by the libraries
+        const UsualDuration& duration = entry.account->duration;
+        if (!counts_slots() || has_short_jobs(entry)) {
+            return false;
+        }
+        if (!duration.known()) {
+            return reaches(entry.running + entry.reserved, part);
+        }
+        const auto prefetched = static_cast<std::uint64_t>(static_cast<double>(slots_) *
+                                                           kPrefetched / duration.value_or(1));
+        return reaches(std::max(least_held(entry, now), prefetched) - prefetched, part);
+    }
+    /// Whether a key may be below its `part` of the slots, or would soon return another.
+    bool may_lack_slots(const Entry& entry, double part, SteadyTime now) const {
+        return has_short_jobs(entry) || !reaches(least_held(entry, now), part);
     }
 
     /// The expected cost of a job, judged by the shares of similar weight.
@@ -93,11 +106,31 @@ public:
     }
 
 private:
+    static bool has_short_jobs(const Entry& entry) {
+        return entry.account->duration.value_or(JobLedger::kShortJob) < JobLedger::kShortJob;
+    }
+    bool reaches(std::uint64_t jobs, double part) const {
+        constexpr double kRounding = 1e-9;
+        return static_cast<double>(jobs) + kRounding >= static_cast<double>(slots_) * part;
+    }
+    /// A pop can overtake its worker's acks. If it asks for more jobs than there are free slots,
+    /// that many leased jobs may have ended, but hardly one within half of its usual time.
+    std::uint64_t least_held(const Entry& entry, SteadyTime now) const {
+        if (surplus_ == 0) {
+            return entry.running + entry.reserved;
+        }
+        const auto young = entry.ledger.younger_than(entry.account->duration.value_or(0) / 2, now);
+        return entry.reserved +
+               std::clamp(young, entry.running - std::min(entry.running, surplus_), entry.running);
+    }
+
     double finish(Entry& entry, const Running& ack, SteadyTime now) {
-        const auto correction = entry.ledger.finish(ack, now);
+        auto correction = entry.ledger.finish(ack, now);
         if (correction.took) {
             if (!entry.account->duration.known()) {
                 first_duration_.observe(*correction.took);
+                // Its other jobs were priced like those of other keys.
+                correction.seconds += entry.ledger.reprice(*correction.took, now);
             }
             duration_.observe(*correction.took);
             duration_by_class_[entry.account->weight_class].observe(*correction.took);
@@ -114,6 +147,7 @@ private:
     Nanoseconds last_duration_ = std::chrono::seconds(1); ///< a guess before the first
     std::uint64_t running_ = 0;                           ///< of all entries
     std::uint64_t slots_ = 0;
+    std::uint64_t surplus_ = 0; ///< with the pop, the jobs that find no slot
     bool charges_time_ = false;
     bool can_recount_ = false;
 };
