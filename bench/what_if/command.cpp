@@ -41,6 +41,16 @@ std::vector<std::string> model_assumptions(const Setup& setup) {
             " at any load. CPU is not predicted; queen-bench ab measures it."};
 }
 
+/// Describes what decides where the jobs of a set-up run.
+std::string placement_of(const Setup& setup) {
+    const conformance::Target source = setup.scenario().source;
+    std::string text = source.library.path;
+    for (const auto& [name, value] : source.options) {
+        text.append(",").append(name).append("=").append(value);
+    }
+    return text;
+}
+
 Study run_study(const ctl::Arguments& arguments, replay::Recording recording) {
     Setup present(recording);
     for (const std::string& changes : arguments.parts("set")) {
@@ -70,14 +80,15 @@ Study run_study(const ctl::Arguments& arguments, replay::Recording recording) {
     std::ranges::copy(model_assumptions(present), std::back_inserter(study.assumptions));
     const Predictor predictor(recording, present.work_time);
     for (const auto& [label, setup] : setups) {
-        const Predictor::Times times = predictor.play(setup);
+        const auto [times, chose_workers] = predictor.play(setup);
         if (study.alternatives.empty()) {
             study.self_check = predictor.check(times);
         }
         if (study.self_check.outcome == SelfCheck::Outcome::disagrees && study.no_winner.empty()) {
             study.no_winner = "the model does not match the recording";
         }
-        study.alternatives.push_back({label, predictor.summarize(setup, times)});
+        study.alternatives.push_back(
+            {label, predictor.summarize(setup, times), chose_workers ? placement_of(setup) : ""});
         if (target) {
             study.alternatives.back().target =
                 study.no_winner.empty()

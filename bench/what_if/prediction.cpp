@@ -38,7 +38,7 @@ Predictor::Predictor(const replay::Recording& recording, std::optional<Nanosecon
     }
 }
 
-Predictor::Times Predictor::play(const Setup& setup) const {
+conformance::SimulationResult Predictor::play(const Setup& setup) const {
     auto times = conformance::simulate(setup.scenario(), traffic_);
     if (!times) {
         throw std::runtime_error(ctl::printable(times.error().message));

@@ -35,7 +35,7 @@ public:
     Predictor(const replay::Recording& recording, std::optional<Nanoseconds> work_time);
 
     /// @throws std::runtime_error if the plugin fails
-    Times play(const Setup& setup) const;
+    conformance::SimulationResult play(const Setup& setup) const;
     Prediction summarize(const Setup& setup, const Times& times) const;
     SelfCheck check(const Times& times) const;
     /// The highest of the customers' quantiles, in milliseconds.

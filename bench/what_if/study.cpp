@@ -77,6 +77,12 @@ Comparison compare(const Study& study, const Alternative& alternative) {
     if (!study.no_winner.empty()) {
         return {"undecided", "no winner: " + study.no_winner, ""};
     }
+    if (alternative.placement != study.present().placement) {
+        return {"undecided",
+                "no winner: it changes where jobs run, and the model has no gain from warm "
+                "workers. Try it in an experiment with decide: finish",
+                ""};
+    }
     const Prediction& a = study.present().prediction;
     const Prediction& b = alternative.prediction;
     const std::array<std::string, 2> sides{"the present set-up", alternative.label};

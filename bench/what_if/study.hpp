@@ -7,6 +7,7 @@ namespace queen::bench::what_if {
 struct Alternative {
     std::string label; ///< "now", or the text of its --try
     Prediction prediction;
+    std::string placement{}; ///< its source and options, if that source has chosen workers
     std::optional<TargetResult> target{};
 };
 

@@ -89,7 +89,7 @@ WaitTarget::WaitTarget(const std::string& given) : text(given) {
 TargetResult find_slots(const Predictor& predictor, Setup setup, const WaitTarget& target) {
     double wait = 0;
     const auto meets = [&](const Setup& tried) {
-        wait = predictor.worst_wait(predictor.play(tried), target.quantile);
+        wait = predictor.worst_wait(predictor.play(tried).times, target.quantile);
         return wait <= target.milliseconds;
     };
     std::int64_t next = std::exchange(setup.workers.slots, replay::kMaxSlots);

@@ -128,6 +128,12 @@ class WhatIf(unittest.TestCase):
             self.write(FLOOD, **header)
             self.assertIn(f"no winner: the queue has {name}", self.bench("--try", "slots=400"))
 
+    def test_a_change_of_placement_gets_no_winner(self):
+        self.write(jobs("eu/a", 50) + jobs("us/b", 50))
+        changes = ["source=fairshare,source.affinity=1s", f"source={os.environ['QUEEN_REGIONS_PLUGIN']}", "slots=40"]
+        setups = self.setups(*(f"--try={change}" for change in changes))
+        self.assertEqual(["where jobs run" in each["verdict"] for each in setups[1:]], [True, True, False])
+
     def test_unseen_deliveries_need_a_description_and_unfinished_jobs_do_not(self):
         self.write(jobs("a", 80) + [[0, "a", 10]] * 20)
         self.assertIn("80 of 100 deliveries", self.setups("--try", "slots=40")[1]["verdict"])

@@ -32,7 +32,8 @@ Result<std::vector<KeyShare>> measure_key_shares(const Target& source) {
         traffic.jobs.insert(traffic.jobs.end(), jobs, {0s, key, key});
     }
     traffic.keys = keys;
-    const auto times = simulate(scenario, traffic);
+    const auto times =
+        simulate(scenario, traffic).map([](const auto& result) { return result.times; });
     if (!times) {
         return fail(times.error());
     }

@@ -33,6 +33,17 @@ SimulatedBroker::SimulatedBroker(const Target& source, const QueueRules& rules, 
       wants_backlog_(source_->wants_backlog()),
       slots_(rules.limit.running > 0 ? std::min(slots, rules.limit.running) : slots) {}
 
+bool SimulatedBroker::chose_workers() const {
+    struct Finder final : plugin::Stats {
+        bool found = false;
+        void add(std::string_view name, double /*value*/) override {
+            found |= name == "chooses_workers";
+        }
+    } metric;
+    source_->stats(metric);
+    return metric.found;
+}
+
 SteadyTime SimulatedBroker::next_event() const {
     if (queue_.waiting() == 0) {
         return SteadyTime::max(); // the ticks of an idle source run late, with the next push

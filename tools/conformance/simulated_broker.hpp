@@ -33,6 +33,8 @@ public:
 
     /// Whether a pop may receive jobs although another consumer's has found none.
     bool may_prefer_consumers() const { return withholds_; }
+    /// Whether the source has named a worker for some key.
+    bool chose_workers() const;
     /// Describes the source's contract violations; empty for none.
     std::string violations() const { return violations_of(host_); }
 

@@ -82,6 +82,8 @@ public:
         require(broker_.violations().empty(), "contract violations: " + broker_.violations());
     }
 
+    bool chose_workers() const { return broker_.chose_workers(); }
+
 private:
     using Job = SimulatedQueue::Job;
     struct Ack {
@@ -217,8 +219,8 @@ private:
 
 } // namespace
 
-Result<std::vector<JobTimes>> simulate(const Scenario& scenario, const JobTraffic& traffic) {
-    const std::size_t bytes = traffic.jobs.size() * sizeof(JobTimes);
+Result<SimulationResult> simulate(const Scenario& scenario, const JobTraffic& traffic) {
+    const std::size_t bytes = traffic.jobs.size() * sizeof(JobTimes) + sizeof(bool);
     void* shared =
         ::mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (shared == MAP_FAILED) {
@@ -227,7 +229,13 @@ Result<std::vector<JobTimes>> simulate(const Scenario& scenario, const JobTraffi
     const OnExit unmap([&]() noexcept { ::munmap(shared, bytes); });
     const std::span times(static_cast<JobTimes*>(shared), traffic.jobs.size());
     std::uninitialized_fill(times.begin(), times.end(), JobTimes());
-    const auto failures = run_isolated({"", [&] { Simulation(scenario, traffic, times).run(); }});
+    bool& chose_workers = static_cast<bool*>(shared)[bytes - 1];
+    const auto run = [&] {
+        Simulation simulation(scenario, traffic, times);
+        simulation.run();
+        chose_workers = simulation.chose_workers();
+    };
+    const auto failures = run_isolated({"", run});
     if (!failures) {
         return fail(failures.error());
     }
@@ -235,7 +243,7 @@ Result<std::vector<JobTimes>> simulate(const Scenario& scenario, const JobTraffi
         return fail(Errc::invalid_argument,
                     scenario.source.library.path + ": " + failures->front());
     }
-    return std::vector(times.begin(), times.end());
+    return SimulationResult{{times.begin(), times.end()}, chose_workers};
 }
 
 } // namespace queen::conformance

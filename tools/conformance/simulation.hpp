@@ -53,9 +53,14 @@ struct JobTimes {
     std::int64_t worker = 0; ///< the process of its last run
 };
 
-/// Runs in a child process. @return the times of each job
+struct SimulationResult {
+    std::vector<JobTimes> times; ///< of each job
+    bool chose_workers = false;  ///< the source has named a worker for some key
+};
+
+/// Runs in a child process.
 /// @errors invalid_argument: the plugin does not load, crashes, hangs or violates its contract
 /// @thread the only thread of the process
-Result<std::vector<JobTimes>> simulate(const Scenario& scenario, const JobTraffic& traffic);
+Result<SimulationResult> simulate(const Scenario& scenario, const JobTraffic& traffic);
 
 } // namespace queen::conformance

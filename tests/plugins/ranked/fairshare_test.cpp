@@ -53,7 +53,7 @@ protected:
         if (!times) {
             throw std::runtime_error(times.error().message);
         }
-        return std::move(*times);
+        return std::move(times->times);
     }
 
     /// The seconds for which each key's jobs ran in a period.
