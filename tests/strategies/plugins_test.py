@@ -24,6 +24,9 @@ class Plugins(Scenario):
             self.assertEqual({each["pid"] for each in self.events.wait("start", 5, n=n)}, {workers[region].pid})
         self.broker.enqueue(self.queue, steps(["anywhere"]), "acme")
         self.events.wait("start", n="anywhere")
+        queue = self.escaped_queue
+        eventually(lambda: {each["labels"] for each in self.broker.call(f"workers?queue={queue}")["workers"]}
+                   == {"gpu=yes,region=eu", "gpu=yes,region=us"})
 
     def test_after_the_wait_any_worker_runs_the_job(self):
         self.load("QUEEN_REGIONS_PLUGIN", wait="300ms")

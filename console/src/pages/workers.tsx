@@ -41,6 +41,7 @@ interface WorkerQueue {
 
 interface Worker extends WorkerName {
   library: string | null;
+  labels?: string | null;
   startedAt: string | null;
   seenAt: string;
   slots: number;
@@ -151,6 +152,7 @@ const columns: Column<Worker>[] = [
       <div class="lines">
         <b>{address(row)}</b>
         <small>{[row.app, row.library].filter(Boolean).join(', ')}</small>
+        {row.labels && <small class="wrap">{row.labels.replaceAll(',', ', ')}</small>}
       </div>
     ),
   },

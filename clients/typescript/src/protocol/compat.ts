@@ -136,7 +136,9 @@ export function ackFields(known: Features, { oldBroker }: QueueSettings, hasTask
 /** Returns `undefined` if the broker has no list of workers. */
 export function supportedDescription(known: Features, description: Description): Description | undefined {
   if (!known.includes('workers')) return undefined;
-  if (known.includes('workerHealth')) return description;
+  if (known.includes('workerHealth')) {
+    return known.includes('workerLabels') ? description : { ...description, labels: undefined };
+  }
   const hasSlots = known.includes('workerDetails');
   const queues = description.queues.map(({ name, tasks, slots }) => ({ name, tasks, ...(hasSlots && { slots }) }));
   return { app: description.app, slots: description.slots, queues };
@@ -365,6 +367,7 @@ export function reportsHooks(library?: string | null): boolean {
 export interface Description {
   readonly app?: string;
   readonly slots: number;
+  readonly labels?: string;
   readonly sharesSlots?: boolean;
   readonly queues: readonly {
     readonly name: string;

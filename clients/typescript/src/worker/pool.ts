@@ -30,7 +30,7 @@ const YIELD_AFTER_MS = 10;
 /** How long shared slots are kept for a queue whose requests do not get through. A guess. */
 const MAX_RESERVATION_MS = 5000;
 /** The jobs in the response to a cancelled pop stay leased, so a pop that is not waiting gets time to end. A guess. */
-const POP_LINGER_MS = 500;
+export const POP_LINGER_MS = 500;
 
 /** What the pools and fetchers of a worker share. */
 export interface Shared {

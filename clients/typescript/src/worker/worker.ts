@@ -19,14 +19,12 @@ import { JobLog } from './job-log.js';
 import { KeeperClient } from './keeper/client.js';
 import type { HealthOptions, HostApi } from './keeper/protocol.js';
 import { formatLabels } from './labels.js';
-import { Pool, type Shared } from './pool.js';
+import { Pool, POP_LINGER_MS, type Shared } from './pool.js';
 import { onStopRequest } from './signals.js';
 import { WorkerState } from './state.js';
 import { Supervisor } from './supervisor.js';
 import { Turns } from './turns.js';
 
-/** The jobs in the response to an aborted pop stay leased, so a pop that is not waiting gets time to end. A guess. */
-const POP_LINGER_MS = 500;
 /** How long the first job waits for the schedules. A broker with a full disk takes no timers. A guess. */
 const SCHEDULE_TIMEOUT_MS = 5000;
 /** How often the keeper gets the counts for its reports. Half their interval. */
@@ -82,6 +80,7 @@ export class Worker {
   readonly #app: Internals;
   readonly #options: WorkOptions;
   readonly #shared: Shared;
+  readonly #labels?: string;
   readonly #pools: Pool[];
   readonly #fetching: Promise<void>[] = [];
   #features: Features = [];
@@ -99,6 +98,7 @@ export class Worker {
     if (maxMemoryMb !== undefined) checkInteger('maxMemoryMb', maxMemoryMb, 1);
     if (maxMemoryMb !== undefined && !processes) throw new TypeError('maxMemoryMb needs processes');
     const consumerLabels = formatLabels(options.labels);
+    this.#labels = consumerLabels;
     const { registry, producer, log } = app;
     const subscriptions = select(registry.subscriptions, options.queues);
     const turns = toTurns(options, registry.subscriptions, subscriptions.length);
@@ -241,6 +241,7 @@ export class Worker {
     };
     const description = supportedDescription(this.#features, {
       app: this.#app.ownership.owner,
+      labels: this.#labels,
       slots: slotsOf(({ noticesOf }) => noticesOf === undefined),
       sharesSlots:
         this.#shared.turns.isShared && this.#pools.filter(({ subscription }) => !subscription.noticesOf).length > 1,

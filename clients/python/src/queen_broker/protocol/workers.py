@@ -11,6 +11,10 @@ def takes_groups(features: frozenset[str]) -> bool:
     return "workerGroups" in features
 
 
+def takes_labels(features: frozenset[str]) -> bool:
+    return "workerLabels" in features
+
+
 async def list_workers(queue: str, read: Callable[[str], Awaitable[Any]]) -> list[Any]:
     """Returns their reports, also those of workers that are not live. `read` requests a path."""
     reports: list[Any] = []

@@ -12,7 +12,7 @@ from typing import Any
 from ..base.arguments import to_json
 from ..errors import BrokerError, QueenError
 from ..protocol.compat import Features, after_upgrade, report_worker
-from ..protocol.workers import takes_groups
+from ..protocol.workers import takes_groups, takes_labels
 from ..version import __version__
 from .pool import Pool
 from .state import WorkerState
@@ -74,6 +74,8 @@ class Reports:
                       "startedAt": _to_text(time() - monotonic() + slot.created_at),
                       "timeoutMs": round(min(slot.handler.timeout, _MAX_TIMEOUT) * 1000)}
                      for slot in longest[:_MAX_JOBS]]}
+        if takes_labels(self._features):
+            report["labels"] = self._state.options.label_text
         return await report_worker(self._state.transport, self._features, report, monotonic())
 
     def _slots(self, pools: list[Pool]) -> int:
