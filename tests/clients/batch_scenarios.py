@@ -2,6 +2,7 @@
 import itertools
 import random
 import subprocess
+import time
 
 from harness.scenario import only, steps
 from harness.streams import AT_ONCE, MODES, StreamScenario
@@ -116,6 +117,90 @@ class Filling(BatchScenario):
         self.wait_for_report(proxy, name=None, waitsFor="slots")
         worker.open("go")
         self.assertEqual(self.calls(), [[0, 1]])
+
+
+class Expiry(BatchScenario):
+    """Each batch would wait for an hour."""
+
+    batch = {"size": 20, "waitMs": HOUR}
+
+    def push(self, n, **envelope):
+        self.broker.push(self.queue, [{"task": "many", "args": {"n": n}, **envelope}])
+
+    def test_jobs_that_end_without_a_call_do_not_hold_up_their_partition(self):
+        self.create_queue(**MODES["individual"])
+        for n in range(3):
+            self.push(n, expiresAt=1)
+            self.broker.push(self.queue, ["not a task"])
+        self.push(3)
+        self.worker(declare={"many": self.task(20, batch=self.batch)})
+        self.assertEqual(self.calls(), [[3]])
+
+    @only("typescript")
+    def test_expired_messages_do_not_put_off_the_next_pop(self):
+        self.broker.push(self.queue, steps(range(3)))
+        self.broker.sql(f"""update queen.log_segments set created_at = now() - interval '2 days'
+            where partition_id in (select k.id from queen.log_partition_keys k, queen.queues q
+                                   where q.id = k.queue_id and q.name = '{self.queue}')""")
+        self.broker.push(self.queue, steps([3]))
+        self.consume(batch=self.batch, expiresMs=24 * HOUR)
+        self.assertEqual(self.calls(), [[3]])
+
+    def test_a_job_with_its_own_expiry_does_not_wait_in_the_broker(self):
+        self.create_queue(**MODES["individual"])
+        self.push(0)
+        self.worker(declare={"many": self.task(20, batch=self.batch)})
+        self.wait_until_finished()
+        self.push(1, expiresAt=1000 * time.time() + HOUR / 2)
+        self.assertEqual(self.calls(2), [[0], [1]])
+
+    def test_a_wait_ends_before_a_job_expires(self):
+        tasks = {name: self.task(20, batch=self.batch) for name in ("many", "due", "declared")}
+        tasks["declared"]["expiresMs"] = 6000
+        self.create_queue()
+        self.broker.enqueue(self.queue, steps(["ready"]))
+        self.worker(tasks=[self.queue], declare=tasks)
+        self.events.wait("end")
+        self.push(0)
+        self.push(1, expiresAt=1000 * time.time() + 6000)
+        self.push(2, task="due", expiresInMs=6000)
+        self.push(3, task="declared")
+        self.assertCountEqual(self.calls(3), [[0, 1], [2], [3]])
+
+    def test_a_pop_comes_before_the_queue_removes_a_message(self):
+        names = ["ttl", "maxWaitTimeSeconds", "retentionSeconds"]
+        for name in names:
+            self.broker.configure(self.queue + name, retentionEnabled=True, **{name: 6})
+        self.worker(consumers=[{"queue": self.queue + name, "batch": self.batch} for name in names])
+        for n in (1, 2):
+            for name in names:
+                self.broker.push(self.queue + name, steps([n]))
+            self.assertEqual(self.calls(3 * n)[-3:], [[n]] * 3)
+
+
+class LostLeases(BatchScenario):
+    def check_losses(self, losses, size):
+        """No call ends, so all of them run at once."""
+        for mode, options in MODES.items():
+            self.broker.configure(self.queue + mode, **{"ordering": "none", **options})
+            for partition in "ab":
+                self.broker.push(self.queue + mode, steps([mode] * size, gate="never"), partition)
+        for _, mode, partition in itertools.product(range(losses), MODES, "ab"):
+            pop = f"pop/queue/{self.escaped_queue}{mode}/partition/{partition}"
+            eventually(lambda: self.broker.call(f"{pop}?batch=32&leaseSeconds=1").get("messages"),
+                       costly=True)
+        self.worker(consumers=[{"queue": self.queue + mode, "batch": {"size": 24}}
+                               for mode in MODES])
+        self.assertCountEqual(self.calls(6), [[mode] * size for mode in MODES] * 2)
+        for mode in MODES:
+            self.broker.push(self.queue + mode, steps(["new"]), "c")
+        self.events.wait("end", 3, n="new")
+
+    def test_one_halves_the_batches_and_blocks_nothing(self):
+        self.check_losses(1, 12)
+
+    def test_a_second_halves_them_again_and_blocks_nothing(self):
+        self.check_losses(2, 6)
 
 
 class Tasks(BatchScenario):

@@ -31,6 +31,7 @@ const FEATURES = {
   weights: ['weights'],
   workerDetails: [],
   workerHealth: [],
+  workerLabels: [],
   workers: [],
   workflows: [],
 };
@@ -189,11 +190,16 @@ export async function readQueue(
   const request = { ...options, expect: objectWith('options') };
   try {
     const suffix = oldBroker ? '?limit=1' : '/options';
-    type Response = QueueSettings & { options: QueueSettings & { retryBackoff?: number }; unsetOptions?: string[] };
+    type Numbers = Partial<Record<'retryBackoff' | 'ttl' | 'maxWaitTimeSeconds' | 'retentionSeconds', number>>;
+    type Stored = QueueSettings & Numbers & { retentionEnabled?: boolean };
+    type Response = QueueSettings & { options: Stored; unsetOptions?: string[] };
     const response = await transport.request<Response>(path + suffix, request);
     const { options: stored, unsetOptions = [], failureHooks, consumerGroups } = response;
     const hasRetryDelay = !unsetOptions.includes('retryDelay') || (stored.retryBackoff ?? 1) !== 1;
-    return { ...stored, hasRetryDelay, failureHooks, consumerGroups, oldBroker };
+    const ttl = !unsetOptions.includes('ttl') && stored.ttl;
+    const ages = [ttl, stored.maxWaitTimeSeconds, stored.retentionEnabled && stored.retentionSeconds];
+    const maxAgeMs = 1000 * Math.min(...ages.map((seconds) => seconds || Infinity));
+    return { ...stored, hasRetryDelay, maxAgeMs, failureHooks, consumerGroups, oldBroker };
   } catch (error) {
     if (isUnknownRoute(error) && !oldBroker) return readQueue(transport, path, options, error);
     if (hasStatus(error, 404)) return undefined;

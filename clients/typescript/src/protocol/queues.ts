@@ -141,6 +141,8 @@ export interface QueueSettings {
   readonly encryptionEnabled?: boolean;
   readonly maxRunning?: number;
   readonly maxInFlight?: number;
+  /** After this, the broker may remove a message that has not been consumed. */
+  readonly maxAgeMs?: number;
   readonly hasRetryDelay?: boolean;
   readonly failureHooks?: boolean;
   /** The first few named groups. */

@@ -1,7 +1,7 @@
 // Lets a batch fill in the broker, because a leased ordered partition delivers no more.
 //
-// After a batch that was not full, the next pop waits. It does not while jobs are expected that have waited already:
-// the rest of a backlog, or a retry.
+// After a batch that was not full, the next pop waits, provided that all its jobs complete. It does not while jobs are
+// expected that have waited already: the rest of a backlog, or a retry.
 import { now } from '../base/time.js';
 import type { Outcome } from '../jobs/outcome.js';
 import type { Delivery, Sequence } from './keeper/client.js';
@@ -42,7 +42,7 @@ export class Pacing {
   }
 
   /** The wait is shorter if the next batch will be full sooner, at the recent rate. */
-  noteBatch(deliveries: readonly Delivery[], fill: number): void {
+  noteBatch(deliveries: readonly Delivery[], fill: number, lifetimeMs: number): void {
     const arrivedAt = Math.min(...deliveries.map(({ arrival }) => arrival!.at));
     this.#batches += fill;
     if (now() - arrivedAt > SLACK_MS) for (const { message } of deliveries) this.#backlogs.add(message.partitionId);
@@ -50,16 +50,20 @@ export class Pacing {
       this.nextPop = Math.min(this.nextPop, now());
       return;
     }
-    this.nextPop = arrivedAt + Math.min(this.waitMs, (arrivedAt - this.#emptiedAt) / this.#batches);
+    this.nextPop = arrivedAt + Math.min(this.waitMs, lifetimeMs / 2, (arrivedAt - this.#emptiedAt) / this.#batches);
     this.#emptiedAt = arrivedAt;
     this.#batches = 0;
+  }
+
+  /** Puts off no pop until the partition has delivered, or should have. */
+  expect(partitionId: string, delayMs = 0): void {
+    this.#expected.set(partitionId, Math.max(this.#expected.get(partitionId) ?? 0, now() + delayMs + SLACK_MS));
   }
 
   noteEnd({ message: { partitionId, deliveryAttempt } }: Delivery, { status, delayMs }: Outcome): void {
     // A broker may deliver a repeated job without those behind it.
     if (this.#backlogs.delete(partitionId) || status !== 'completed' || deliveryAttempt > 1) {
-      const until = now() + (delayMs ?? (status === 'failed' ? QUEUE_RETRY_DELAY_MS : 0)) + SLACK_MS;
-      this.#expected.set(partitionId, Math.max(this.#expected.get(partitionId) ?? 0, until));
+      this.expect(partitionId, delayMs ?? (status === 'failed' ? QUEUE_RETRY_DELAY_MS : 0));
     }
   }
 }

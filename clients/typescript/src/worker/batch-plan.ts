@@ -24,6 +24,8 @@ export class Plan {
   parts: Delivery[][];
   /** Whether its jobs are suspected of a crash, so that the pool runs nothing else. */
   isIsolated = false;
+  /** How many of its deliveries have completed. */
+  completed = 0;
   resumeAt = 0;
   readonly #keeper: KeeperClient;
   #failedAlone = 0;
@@ -34,7 +36,7 @@ export class Plan {
   constructor(
     keeper: KeeperClient,
     readonly handler: Handler,
-    deliveries: Delivery[],
+    readonly deliveries: Delivery[],
     public tails: Sequence[],
   ) {
     this.#keeper = keeper;

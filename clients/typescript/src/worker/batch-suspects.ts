@@ -1,7 +1,8 @@
 // Finds the job that crashes its worker, among the jobs of a batch whose lease was lost.
 //
-// They return in smaller batches, and after a second loss one by one. The worker holds no other job meanwhile,
-// so a further crash counts only against those of the call.
+// A lost lease usually means a kill or an outage, so the first two only halve the batches. After that, the jobs are
+// suspects. They run in small calls, and then one by one. The worker holds no other job meanwhile, so a further crash
+// counts only against those of the call.
 import { now } from '../base/time.js';
 import type { Attempt } from '../jobs/attempt.js';
 import type { Handler, Policy } from '../jobs/job.js';
@@ -11,7 +12,9 @@ import { isCumulative, type QueueSettings } from '../protocol/queues.js';
 import { Plan } from './batch-plan.js';
 import type { Delivery, KeeperClient, Sequence } from './keeper/client.js';
 
-/** A job with this many lost leases has lost one in a call of its own. */
+/** Lost leases. A guess. */
+const TOLERATED = 2;
+/** A job with this many excess losses has lost one in a call of its own. */
 export const CRASHED_ALONE = 3;
 /** For this long, a new worker runs other jobs before such a one. A guess. */
 const HEAD_START_MS = 2000;
@@ -50,9 +53,21 @@ export class Suspects {
 
   losses(delivery: Delivery): number {
     const { deliveryAttempt, partitionId, failures = 0 } = delivery.message;
-    if (deliveryAttempt === 1 || deliveryAttempt <= (this.#failedAttempts.get(partitionId) ?? 0) + 1) return 0;
+    if (deliveryAttempt === 1) return 0;
     const counts = this.#handlerOf(delivery) && countsFailures(this.#queue.features, this.#queue.settings);
-    return counts ? Math.max(deliveryAttempt - 1 - failures, 0) : 0;
+    const failed = Math.max(failures, this.#failedAttempts.get(partitionId) ?? 0);
+    return counts ? Math.max(deliveryAttempt - 1 - failed, 0) : 0;
+  }
+
+  /** A low limit tolerates fewer, because the search must begin before the last delivery. */
+  excessLosses(delivery: Delivery): number {
+    const spare = Math.max((this.#queue.settings.maxDeliveries || Infinity) - CRASHED_ALONE, 0);
+    return Math.max(this.losses(delivery) - Math.min(spare, TOLERATED), 0);
+  }
+
+  /** The size of a batch of jobs like this one. */
+  shrink(size: number, delivery: Delivery): number {
+    return Math.max(size >> Math.min(this.losses(delivery), TOLERATED), 1);
   }
 
   /** If a pop has suspects, returns those to run now, if any, and releases its other jobs. */
@@ -60,13 +75,14 @@ export class Suspects {
     const { settings, drains } = this.#queue;
     this.maxJobs = this.maxPartitions = Infinity;
     this.#headStartEnds ??= drains ? -Infinity : now() + HEAD_START_MS;
-    const suspects = sequences.filter((each) => this.losses(each[0]!) > 0);
+    const suspects = sequences.filter((each) => this.excessLosses(each[0]!) > 0);
     if (suspects.length === 0) return undefined;
     const first = suspects.reduce((a, b) => (this.losses(b[0]!) < this.losses(a[0]!) ? b : a));
     const [handler, losses] = [this.#handlerOf(first[0]!)!, this.losses(first[0]!)];
     const plan = new Plan(this.#keeper, handler, [], []);
     plan.isIsolated = true;
-    const hasCrashed = losses >= CRASHED_ALONE;
+    const excess = this.excessLosses(first[0]!);
+    const hasCrashed = excess >= CRASHED_ALONE;
     const delayMs = Math.ceil(this.#headStartEnds - now());
     if (hasCrashed && delayMs > 0) {
       if (this.#keeper.hold(first[0]!)) this.#keeper.finish(first.shift()!, { status: 'postponed', delayMs }, []);
@@ -79,7 +95,8 @@ export class Suspects {
       const alike = suspects.filter(([each]) => this.losses(each!) === losses && this.#handlerOf(each!) === handler);
       const { size, maxBytes } = handler.policy.batch!;
       const full = Math.min(size, maxBytes / first[0]!.arrival!.meanBytes);
-      this.#take(plan, alike, losses === 1 ? Math.max(Math.floor(Math.sqrt(full)), 1) : 1);
+      const small = Math.min(Math.floor(Math.sqrt(full)), this.shrink(full, first[0]!));
+      this.#take(plan, alike, excess === 1 ? Math.max(small, 1) : 1);
     }
     this.#keeper.release(sequences.flat());
     return plan;

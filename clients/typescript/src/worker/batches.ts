@@ -6,6 +6,7 @@ import type { Envelope } from '../jobs/task-queue.js';
 import { Pacing } from './batch-pacing.js';
 import { Plan } from './batch-plan.js';
 import { Suspects, type Queue } from './batch-suspects.js';
+import { lifetimeMs } from './expiry.js';
 import type { Delivery, KeeperClient, Sequence } from './keeper/client.js';
 import { MAX_POP, MAX_WAIT_MS } from './prefetch.js';
 
@@ -35,6 +36,7 @@ class Collector {
   constructor(
     readonly handler: Handler,
     readonly owner: Owner,
+    readonly suspects: Suspects,
   ) {
     this.limits = handler.policy.batch!;
   }
@@ -42,7 +44,15 @@ class Collector {
   /** How many jobs like these fill a batch. */
   sizeFor([first]: Sequence): number {
     const byBytes = Math.max(Math.floor(this.limits.maxBytes / first!.arrival!.meanBytes), 1);
-    return Math.min(this.limits.size, byBytes, this.owner.settings.maxRunning || Infinity);
+    const size = Math.min(this.limits.size, byBytes, this.owner.settings.maxRunning || Infinity);
+    return this.suspects.shrink(size, first!);
+  }
+
+  /** From its entry into the queue until a job expires, or may be removed. */
+  lifetimeMs({ message }: Delivery): number {
+    const { subscription, settings } = this.owner;
+    const envelope = subscription.taskOf ? (message.data as Envelope) : {};
+    return Math.min(lifetimeMs(message, envelope, this.handler.policy.expiresMs), settings.maxAgeMs ?? Infinity);
   }
 
   /** Follows each change of the sequences. `added` are those that `dueAt` does not cover. */
@@ -53,12 +63,15 @@ class Collector {
     if (sequences.length === 0) return void (this.dueAt = Infinity);
     const blocked = this.fill + EPSILON < 1 && limits.waitMs > 0 && this.#blocked();
     if (!blocked || this.#blocksAll(blocked)) return void (this.dueAt = Math.min(this.dueAt, time));
-    for (const [first] of added) {
+    for (const sequence of added) {
+      const [first] = sequence;
       const { partition, createdAt } = first!.message;
       let since = hasWaited(first!) ? -Infinity : first!.arrival!.at;
       // It may have waited behind the last batch.
       if (blocked.has(partition)) since = Math.min(since, time - (Date.now() - Date.parse(createdAt)));
-      this.dueAt = Math.min(this.dueAt, Math.max(since + limits.waitMs, time));
+      const halfLives = sequence.map((each) => Date.parse(each.message.createdAt) + this.lifetimeMs(each) / 2);
+      const spareMs = Math.min(...halfLives) - Date.now();
+      this.dueAt = Math.min(this.dueAt, Math.max(Math.min(since + limits.waitMs, time + spareMs), time));
     }
   }
 
@@ -107,8 +120,8 @@ export class Batches {
     this.#owner = owner;
     this.#onDue = onDue;
     this.#jobsPerSlot = Math.min(...limits.map((each) => each?.size ?? 1));
-    // A pop that is put off would also delay the other tasks of its queue.
-    if (limits.length === 1 && limits[0]?.waitMs) this.#possiblePacing = new Pacing(limits[0].waitMs);
+    // A task's pop is never put off, because a job that is not here yet may expire at any time.
+    if (!owner.subscription.taskOf && limits[0]?.waitMs) this.#possiblePacing = new Pacing(limits[0].waitMs);
   }
 
   get isDue(): boolean {
@@ -192,9 +205,17 @@ export class Batches {
     this.#update();
   }
 
+  /** A job that has not completed, for whatever reason, may leave a backlog behind it. */
+  noteProgress({ completed, deliveries }: Plan): void {
+    const pacing = this.#pacing;
+    if (pacing && completed < deliveries.length)
+      for (const { message } of deliveries) pacing.expect(message.partitionId);
+  }
+
   noteEnd(plan: Plan, delivery: Delivery, outcome: Outcome): void {
     this.#pacing?.noteEnd(delivery, outcome);
-    if (outcome.status !== 'completed') this.#noteReturn(delivery);
+    if (outcome.status === 'completed') plan.completed++;
+    else this.#noteReturn(delivery);
     if (outcome.status === 'failed' && !plan.isIsolated) this.suspects.noteFailure(delivery);
   }
 
@@ -245,7 +266,8 @@ export class Batches {
   }
 
   #collectorOf(handler: Handler): Collector {
-    if (!this.#collectors.has(handler)) this.#collectors.set(handler, new Collector(handler, this.#owner));
+    if (!this.#collectors.has(handler))
+      this.#collectors.set(handler, new Collector(handler, this.#owner, this.suspects));
     return this.#collectors.get(handler)!;
   }
 
@@ -268,7 +290,7 @@ export class Batches {
     }
     sequences.splice(0, taken);
     if (knownPartitions.size > limits.size) this.#possiblePacing = undefined; // one job of each fills a batch
-    this.#pacing?.noteBatch(deliveries, Math.min(collector.fill + EPSILON, 1));
+    this.#pacing?.noteBatch(deliveries, Math.min(collector.fill + EPSILON, 1), collector.lifetimeMs(deliveries[0]!));
     collector.dueAt = Infinity;
     collector.update(sequences, this.#hasWaited);
     return new Plan(this.#keeper, handler, deliveries, tails);

@@ -18,6 +18,16 @@ export function expiryOf(message: PoppedMessage, envelope: Partial<Envelope>, ex
   return undefined;
 }
 
+/** The time from a job's entry into its queue until it expires. */
+export function lifetimeMs(message: PoppedMessage, envelope: Partial<Envelope>, expiresMs = Infinity): number {
+  const { expiresAt, expiresInMs } = envelope;
+  const deadline = Math.min(
+    typeof expiresAt === 'number' ? expiresAt : Infinity,
+    (typeof expiresInMs === 'number' && dueAt(message) + expiresInMs) || Infinity,
+  );
+  return Math.min(expiresMs, deadline - Date.parse(message.createdAt));
+}
+
 /** Nobody knows whether a job started in a delivery whose lease has expired. */
 function earliestStart({ deliveryAttempt, firstDeliveredAt, createdAt }: PoppedMessage): number {
   return deliveryAttempt === 1 ? Date.now() : Date.parse(firstDeliveredAt ?? createdAt);

@@ -42,7 +42,7 @@ export class Isolation {
     const first = plan.parts[0]?.[0];
     pool.isolating = true;
     pool.releaseWaiting();
-    if (first && pool.batches.suspects.losses(first) >= CRASHED_ALONE) {
+    if (first && pool.batches.suspects.excessLosses(first) >= CRASHED_ALONE) {
       state.log.warn(`${nameOf(pool, first)} keeps losing its lease and will run alone`);
       await this.#letOthersEnd(pool);
     }

@@ -466,6 +466,7 @@ export class Pool {
   }
 
   #continueBatch(plan: Plan): void {
+    this.batches.noteProgress(plan);
     if (plan.isIsolated && this.#queueHolds === 0 && !this.#shared.state.stopped) this.#shared.state.notify();
     else if (!this.#acceptsJobs || this.#shared.state.stopped) plan.release();
     else if (plan.parts.length > 0) this.batches.resume(plan);

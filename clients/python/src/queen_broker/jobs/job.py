@@ -170,8 +170,7 @@ class Job:
             raise StepError("a job with steps cannot emit; push the message in a step, with an id")
 
     def _time_in_payload(self, name: str) -> float | None:
-        value = self.payload.get(name) if self.task else None
-        return value / 1000 if type(value) in (int, float) and 0 <= value < 10**14 else None
+        return time_in(self.payload, name) if self.task else None
 
     @property
     def _is_invoked(self) -> bool:
@@ -440,6 +439,12 @@ def _step_options(retries: int, backoff: Backoff, timeout: Duration | None) -> S
     if not (length := limit("timeout", timeout)):
         raise ValueError("the timeout of a step must be positive")
     return StepOptions(retries, backoff, length if length < math.inf else None)
+
+
+def time_in(envelope: Any, name: str) -> float | None:
+    """Reads a member of a task's payload that is in milliseconds, and returns seconds."""
+    value = envelope.get(name)
+    return value / 1000 if type(value) in (int, float) and 0 <= value < 10**14 else None
 
 
 def task_name(payload: Any) -> str | None:

@@ -85,6 +85,8 @@ class QueueSettings:
     max_in_flight: int = 0
     groups: tuple[str, ...] = ()
     """The first few named groups."""
+    max_age: float = math.inf
+    """Seconds after which the broker may remove a message that has not been consumed."""
 
 
 async def load_settings(
@@ -182,6 +184,9 @@ def queue_path(queue: str) -> str:
 
 def _to_settings(options: Mapping[str, Any], is_current: bool, found: Any) -> QueueSettings:
     ordered = options["ordering"] != "none"
+    ages = [options.get("maxWaitTimeSeconds"),
+            options.get("retentionEnabled") and options.get("retentionSeconds"),
+            "ttl" not in found.get("unsetOptions", ()) and options.get("ttl")]
     return QueueSettings(
         ordered, options["leaseTime"], options["retryLimit"], options["maxDeliveries"],
         is_current=is_current, encrypted=options.get("encryptionEnabled", False),
@@ -190,4 +195,5 @@ def _to_settings(options: Mapping[str, Any], is_current: bool, found: Any) -> Qu
         has_retry_delay=("retryDelay" not in found.get("unsetOptions", ())
                          or options.get("retryBackoff", 1) != 1),
         max_running=options.get("maxRunning", 0), max_in_flight=options.get("maxInFlight", 0),
-        groups=tuple(found.get("consumerGroups", ())))
+        groups=tuple(found.get("consumerGroups", ())),
+        max_age=min(filter(None, ages), default=math.inf))

@@ -1,7 +1,7 @@
 """Lets a batch fill in the broker, because a leased ordered partition delivers no more.
 
-After a batch that was not full, the next pop waits. It does not while jobs are expected that have
-waited already: the rest of a backlog, or a retry.
+After a batch that was not full, the next pop waits, provided that all its jobs complete. It does
+not while jobs are expected that have waited already: the rest of a backlog, or a retry.
 """
 import math
 from time import monotonic
@@ -40,7 +40,7 @@ class Pacing:
         if is_full:
             self._backlogs.add(firsts[-1].partition_id)
 
-    def note_batch(self, jobs: list[Delivery], fill: float) -> None:
+    def note_batch(self, jobs: list[Delivery], fill: float, lifetime: float) -> None:
         """The wait is shorter if the next batch will be full sooner, at the recent rate."""
         arrived_at = min(job.lease.granted_at for job in jobs)
         self._batches += fill
@@ -50,8 +50,13 @@ class Pacing:
             self.next_pop = min(self.next_pop, monotonic())
             return
         time_to_fill = (arrived_at - self._emptied_at) / self._batches
-        self.next_pop = arrived_at + min(self.wait, time_to_fill)
+        self.next_pop = arrived_at + min(self.wait, lifetime / 2, time_to_fill)
         self._emptied_at, self._batches = arrived_at, 0
+
+    def expect(self, partition: str, delay: float = 0) -> None:
+        """Puts off no pop until the partition has delivered, or should have."""
+        self._expected[partition] = max(
+            self._expected.get(partition, 0), monotonic() + delay + _SLACK)
 
     def note_end(self, job: Delivery, outcome: Outcome) -> None:
         partition, status = job.partition_id, outcome["status"]
@@ -59,5 +64,4 @@ class Pacing:
         if status != "completed" or job.attempt > 1 or partition in self._backlogs:
             self._backlogs.discard(partition)
             delay = outcome.get("delayMs", 1000 * _QUEUE_RETRY_DELAY * (status == "failed")) / 1000
-            self._expected[partition] = max(
-                self._expected.get(partition, 0), monotonic() + delay + _SLACK)
+            self.expect(partition, delay)

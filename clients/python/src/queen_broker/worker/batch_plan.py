@@ -19,6 +19,9 @@ class Plan:
         self, handler: Handler, jobs: list[Delivery], tails: list[Sequence], acks: Acks
     ) -> None:
         self.handler = handler
+        self.jobs = jobs
+        self.completed = 0
+        """How many of them have completed."""
         self.parts = [jobs] if jobs else []
         """Each is one call. The next is the last."""
         self.tails = tails

@@ -1,6 +1,7 @@
 """Finds the job that crashes its worker, among the jobs of a batch whose lease was lost.
 
-They return in smaller batches, and after a second loss one by one. The worker holds no other job
+A lost lease usually means a kill or an outage, so the first two only halve the batches. After that,
+the jobs are suspects. They run in small calls, and then one by one. The worker holds no other job
 meanwhile, so a further crash counts only against those of the call.
 """
 import math
@@ -13,8 +14,9 @@ from .acks import Acks
 from .batch_plan import Plan
 from .delivery import Delivery, Sequence
 
+_TOLERATED = 2  # lost leases; a guess
 CRASHED_ALONE = 3
-"""A job with this many lost leases has lost one in a call of its own."""
+"""A job with this many excess losses has lost one in a call of its own."""
 _HEAD_START = 2  # seconds in which a new worker runs other jobs before such a one; a guess
 _MAX_PARTITIONS = 10_000  # that are remembered
 
@@ -40,15 +42,25 @@ class Suspects:
             self._failed_attempts[job.partition_id] = job.attempt
 
     def losses(self, job: Delivery) -> int:
-        if job.attempt <= self._failed_attempts.get(job.partition_id, 0) + 1:
-            return 0
-        return max(job.attempt - 1 - job.failures, 0) if self._handler_of(job) else 0
+        failures = max(job.failures, self._failed_attempts.get(job.partition_id, 0))
+        return max(job.attempt - 1 - failures, 0) if self._handler_of(job) else 0
+
+    def excess_losses(self, job: Delivery) -> int:
+        """A low limit tolerates fewer, because the search must begin before the last delivery."""
+        limit = job._settings.max_deliveries
+        tolerated = min(max(limit - CRASHED_ALONE, 0), _TOLERATED) if limit else _TOLERATED
+        return max(self.losses(job) - tolerated, 0)
+
+    def shrink(self, size: int, job: Delivery) -> int:
+        """The size of a batch of jobs like this one."""
+        return size if job.attempt == 1 else max(size >> min(self.losses(job), _TOLERATED), 1)
 
     def screen(self, sequences: list[Sequence], is_cut_short: bool) -> Plan | None:
         """If a pop has suspects, returns those to run now, if any, and releases its other jobs."""
         self.max_jobs = self.max_partitions = None
         self._head_start_ends = min(self._head_start_ends, monotonic() + _HEAD_START)
-        suspects = [each for each in sequences if each[-1].attempt > 1 and self.losses(each[-1])]
+        suspects = [each for each in sequences
+                    if each[-1].attempt > 1 and self.excess_losses(each[-1])]
         if not suspects:
             return None
         first = min(suspects, key=lambda each: self.losses(each[-1]))
@@ -56,7 +68,7 @@ class Suspects:
         assert handler and handler.batch
         plan = Plan(handler, [], [], self._acks)
         plan.is_isolated = True
-        has_crashed = losses >= CRASHED_ALONE
+        has_crashed = (excess := self.excess_losses(first[-1])) >= CRASHED_ALONE
         if has_crashed and (delay := self._head_start_ends - monotonic()) > 0:
             self._acks.add(first.pop(), {"status": "postponed", "delayMs": math.ceil(delay * 1000)})
         elif first[-1]._settings.cumulative and not self._has_popped_again and (
@@ -69,7 +81,8 @@ class Suspects:
             alike = [each for each in suspects
                      if self.losses(each[-1]) == losses and self._handler_of(each[-1]) is handler]
             full = min(handler.batch.size, handler.batch.max_bytes / first[-1].lease.mean_bytes)
-            self._take(plan, alike, max(int(math.sqrt(full)), 1) if losses == 1 else 1)
+            size = min(int(math.sqrt(full)), self.shrink(int(full), first[-1]))
+            self._take(plan, alike, max(size, 1) if excess == 1 else 1)
         for sequence in sequences:
             self._acks.release(reversed(sequence))
         return plan

@@ -23,8 +23,10 @@ _MAX_PARTITIONS = 10_000  # that are remembered
 class _Collector:
     """The jobs of one handler that wait for their batch."""
 
-    def __init__(self, handler: Handler) -> None:
+    def __init__(self, handler: Handler, suspects: Suspects) -> None:
         assert handler.batch
+        self._handler = handler
+        self._suspects = suspects
         self.batch = handler.batch
         self.wait = seconds("wait", self.batch.wait)
         self.sequences: deque[Sequence] = deque()
@@ -37,22 +39,26 @@ class _Collector:
     def size_for(self, job: Delivery) -> int:
         """How many jobs like this one fill a batch."""
         by_bytes = max(int(self.batch.max_bytes / job.lease.mean_bytes), 1)
-        return min(self.batch.size, by_bytes, job._settings.max_running or by_bytes)
+        size = min(self.batch.size, by_bytes, job._settings.max_running or by_bytes)
+        return self._suspects.shrink(size, job)
 
     def update(self, new: Iterable[Sequence], has_waited: Callable[[Delivery], bool]) -> None:
         """Follows each change of the sequences. `new` are those that `due_at` does not cover."""
-        self.fill = round(sum(len(each) / self.size_for(each[0]) for each in self.sequences), 6)
+        self.fill = round(sum(len(each) / self.size_for(each[-1]) for each in self.sequences), 6)
         now = monotonic()
         if not self.sequences:
             self.due_at = math.inf
         elif self.fill >= 1 or not self.wait or self._blocks_all(blocked := self._blocked()):
             self.due_at = min(self.due_at, now)
         else:
-            for job in (each[-1] for each in new):
+            for sequence in new:
+                job = sequence[-1]
                 since = -math.inf if has_waited(job) else job.lease.granted_at
                 if job.partition in blocked:  # it may have waited behind the last batch
                     since = min(since, now - job.time_in_queue)
-                self.due_at = min(self.due_at, max(since + self.wait, now))
+                spare = min(each.lifetime(self._handler) / 2 - each.time_in_queue
+                            for each in sequence)
+                self.due_at = min(self.due_at, max(min(since + self.wait, now + spare), now))
 
     def _blocked(self) -> set[str]:
         """A partition delivers no more while the worker holds all that it may."""
@@ -91,8 +97,8 @@ class Batches:
         self._jobs_per_slot = min(
             (each.batch.size if each.batch else 1 for each in handlers), default=1)
         self._max_pop: int | None = None
-        # A pop that is put off would also delay the other tasks of its queue.
-        batch = handlers.pop().batch if len(handlers) == 1 and not drains else None
+        # A task's pop is never put off, because a job that is not here yet may expire at any time.
+        batch = subscription.consumer.batch if subscription.consumer and not drains else None
         wait = seconds("wait", batch.wait) if batch else 0
         self._pacing = Pacing(wait) if wait else None
 
@@ -169,7 +175,14 @@ class Batches:
         self.plans.append(plan)
         self._update()
 
-    def note_completed(self, jobs: list[Delivery]) -> None:
+    def note_progress(self, plan: Plan) -> None:
+        """A job that has not completed, for whatever reason, may leave a backlog behind it."""
+        if plan.completed < len(plan.jobs) and (pacing := self._pacing_of(plan.jobs[0])):
+            for partition in {job.partition_id for job in plan.jobs}:
+                pacing.expect(partition)
+
+    def note_completed(self, plan: Plan, jobs: list[Delivery]) -> None:
+        plan.completed += len(jobs)
         if pacing := self._pacing_of(jobs[0]):
             for job in jobs:
                 pacing.note_end(job, COMPLETED)
@@ -177,7 +190,9 @@ class Batches:
     def note_end(self, plan: Plan, job: Delivery, outcome: Outcome) -> None:
         if pacing := self._pacing_of(job):
             pacing.note_end(job, outcome)
-        if outcome["status"] != "completed":
+        if outcome["status"] == "completed":
+            plan.completed += 1
+        else:
             self._note_return(job)
         if outcome["status"] == "failed" and not plan.is_isolated:
             self.suspects.note_failure(job)
@@ -229,13 +244,13 @@ class Batches:
 
     def _collector(self, handler: Handler) -> _Collector:
         if handler not in self._collectors:
-            self._collectors[handler] = _Collector(handler)
+            self._collectors[handler] = _Collector(handler, self.suspects)
         return self._collectors[handler]
 
     def _cut(self, handler: Handler, collector: _Collector) -> Plan:
         jobs: list[Delivery] = []
         tails, room, sequences = [], 1.000001, collector.sequences
-        while sequences and (size := collector.size_for(sequences[0][0])) * room >= 1:
+        while sequences and (size := collector.size_for(sequences[0][-1])) * room >= 1:
             sequence, before = sequences.popleft(), len(jobs)
             if len(collector.known_partitions) <= collector.batch.size:
                 collector.known_partitions.add(sequence[0].partition)
@@ -249,7 +264,7 @@ class Batches:
         if len(collector.known_partitions) > collector.batch.size:
             self._pacing = None  # one job of each fills a batch
         if pacing := self._pacing_of(jobs[0]):
-            pacing.note_batch(jobs, min(collector.fill, 1))
+            pacing.note_batch(jobs, min(collector.fill, 1), jobs[0].lifetime(handler))
         collector.due_at = math.inf
         collector.update(sequences, self._has_waited)
         return Plan(handler, jobs, tails, self._acks)

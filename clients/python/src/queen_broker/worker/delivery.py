@@ -1,10 +1,11 @@
 """A leased message."""
+import math
 from functools import lru_cache
 from time import monotonic, time
 from typing import Any
 
 from ..base.iso import parse_time
-from ..jobs.job import Handler, Job
+from ..jobs.job import Handler, Job, time_in
 from ..protocol.compat import unstarted_fields
 from ..protocol.identity import first_ids
 from ..protocol.queues import QueueSettings
@@ -76,6 +77,16 @@ class Delivery(Job):
     @property
     def time_in_queue(self) -> float:
         return max(time() - _timestamp(self._created_at), 0)
+
+    def lifetime(self, handler: Handler) -> float:
+        """Seconds from its entry into the queue until the job expires, or may be removed."""
+        limits = [self._settings.max_age, math.inf if handler.expires is None else handler.expires]
+        if handler.task:
+            if (at := time_in(self.payload, "expiresAt")) is not None:
+                limits.append(at - _timestamp(self._created_at))
+            if (within := time_in(self.payload, "expiresInMs")) is not None:
+                limits.append(self._due_at() + within - _timestamp(self._created_at))
+        return min(limits)
 
     def expiry(self, handler: Handler) -> str | None:
         """Returns the reason if the job must not start any more."""

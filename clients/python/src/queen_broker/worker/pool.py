@@ -355,8 +355,8 @@ class Pool:
             await asyncio.wait_for(alone, _MAX_ISOLATION_WAIT)
 
     async def _run_batch_alone(self, plan: Plan) -> None:
-        state = self._state
-        if plan.parts and self.batches.suspects.losses(job := plan.parts[-1][0]) >= CRASHED_ALONE:
+        state, suspects = self._state, self.batches.suspects
+        if plan.parts and suspects.excess_losses(job := plan.parts[-1][0]) >= CRASHED_ALONE:
             log.warning("%s keeps losing its lease and will run alone", job)
             await self._let_others_end()
         while True:
@@ -403,6 +403,7 @@ class Pool:
         self.turns.runner.start(slot, self._returned)
 
     def _continue_batch(self, plan: Plan) -> None:
+        self.batches.note_progress(plan)
         if plan.is_isolated and not self.acks.queue_holds:
             self._state.notify()
         elif not self.accepts_jobs:
@@ -481,7 +482,7 @@ class Pool:
         outcomes = outcome.get("each", [outcome] * len(jobs))
         if outcomes.count(COMPLETED) == len(jobs):
             self.acks.complete(jobs)
-            self.batches.note_completed(jobs)
+            self.batches.note_completed(plan, jobs)
         elif len(jobs) > 1 and is_failure(outcome):
             # Each half with a job that never returns would take another slot for good.
             plan.split(jobs, 1 if slot.is_abandoned else math.ceil(len(jobs) / 2))
