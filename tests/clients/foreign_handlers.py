@@ -1,6 +1,7 @@
 """The worker that runs a command, or calls an endpoint, for each job."""
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -162,6 +163,29 @@ class Commands(Foreign):
         (self.folder / "gate").write_text("")
         self.assertIsNone(self.ended("j", "completed"))
         self.assertRegex(self.log.read_bytes().decode(), r"(?m)^red \\x1b\[2J\\x9b\nhalf é\n\Z")
+
+    def flood_an_unread_log(self, *options: str) -> Any:
+        """Returns the worker and the reader of its log, after a job has logged 8,000 long lines."""
+        os.mkfifo(self.log)
+        reader = self.enterContext(open(os.open(self.log, os.O_RDONLY | os.O_NONBLOCK), "rb"))
+        self.push("j")
+        worker = self.work(*options, "--exec", "sh", "--", "-c", "seq -f %0999g. 8000 >&2")
+        self.ended("j", "completed")
+        return worker, reader
+
+    def test_a_stalled_log_drops_lines_and_counts_them(self) -> None:
+        (_, reader), text = self.flood_an_unread_log(), bytearray()
+
+        def report() -> Any:
+            text.extend(reader.read() or b"")
+            return re.search(rb"dropped (\d+) lines", text[-1000:])
+
+        dropped = int(eventually(report)[1])
+        self.assertEqual(len(re.findall(rb"(?m)^\d{999}\.$", text)) + dropped, 8000)
+
+    def test_a_stalled_log_does_not_prevent_the_exit(self) -> None:
+        worker, _ = self.flood_an_unread_log("--drain")
+        self.assertEqual(worker.wait(60), 0)
 
     def test_an_error_has_the_end_of_both_outputs(self) -> None:
         self.work("--exec", "sh", "--log-jobs", "--", "-c",

@@ -43,6 +43,10 @@ With --exec or --http:
 
 The exit status is 0 after a signal or a drain, 1 after a failure, and 2 for invalid arguments.`;
 
+/** How long an exit waits for the reader of the commands' log. A guess. */
+const COMMAND_LOG_WAIT_MS = 2000;
+let runsCommands = false;
+
 function parseLabel(text: string): [string, string] {
   const [name, value, ...rest] = text.split('=');
   if (!name || !value || rest.length > 0) throw new UsageError(`--label must be NAME=VALUE, not ${text}`);
@@ -143,6 +147,7 @@ async function main(): Promise<number> {
       console.log(command);
       return 0;
     }
+    runsCommands = typeof command.target !== 'string' && !!command.target.exec;
     const app = await work(command.target, command.options);
     process.on('SIGTERM', () => undefined); // the process is already exiting, and may still have jobs to send
     await app.close();
@@ -155,5 +160,6 @@ async function main(): Promise<number> {
 }
 
 const status = await main();
+if (runsCommands) setTimeout(() => process.exit(status), COMMAND_LOG_WAIT_MS);
 // The application's connections, or a handler that never returns, would keep the process alive.
 process.stdout.write('', () => process.stderr.write('', () => process.exit(status)));

@@ -45,7 +45,7 @@ export class Command {
     });
     const ended = this.#groups.supervise(child, job.signal); // before the command has its job
     const [output, errors] = [new Output(child.stdout), new Output(child.stderr)];
-    copyToLog(child, this.#namesJobs ? `${subject}: ` : '');
+    copyToLog(child.stderr, this.#namesJobs ? `${subject}: ` : '');
     child.stdin.on('error', () => undefined).end(toInput(job)); // a command need not read its input
     const wasInterrupted = await ended;
     const { exitCode, signalCode } = child;
