@@ -19,7 +19,7 @@ std::string percent(double share) {
 
 reports::Table summary_table(const Study& study) {
     reports::Table table{{"set-up", std::string(kTypicalWait), "workers busy", "backlog ends"}};
-    for (const auto& [label, prediction, target] : study.alternatives) {
+    for (const auto& [label, prediction, placement, target] : study.alternatives) {
         const auto& ends = prediction.backlog_ends;
         table.push_back({label, format_time(prediction.typical_wait_ms), percent(prediction.busy),
                          !ends                ? "not within a day"
@@ -59,7 +59,7 @@ std::vector<std::string> findings_on(const Study& study, const Alternative& alte
 }
 
 void write_alternative(json::Writer& json, const Study& study, const Alternative& alternative) {
-    const auto& [label, prediction, target] = alternative;
+    const auto& [label, prediction, placement, target] = alternative;
     json.begin_object().key("label").string(label);
     if (&alternative != &study.present()) {
         const Comparison comparison = compare(study, alternative);
