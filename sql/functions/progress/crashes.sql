@@ -1,7 +1,8 @@
 -- Finds the message that keeps ending its consumers. It needs no task name, unlike the rule in _conditions.
 
 -- The condition `crashing` for the message whose lease has expired most often, or null. Of equal ones, it names the one
--- that shares its lease with the fewest others.
+-- that shares its lease with the fewest others. A worker may postpone such a message between two crashes, so it need
+-- not be leased now.
 CREATE OR REPLACE FUNCTION queen._crashing_json(p_group text, p_pids uuid[], p_now timestamptz) RETURNS jsonb
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
@@ -11,12 +12,13 @@ DECLARE
 BEGIN
     SELECT * INTO v_found
     FROM (SELECT r.partition_id AS pid, lower(r.offsets) AS pos, queen._size(r.offsets) AS size,
-                 r.expiries + (r.visible_at <= p_now)::integer AS expiries
-          FROM queen._first_runs(p_pids, p_group, 'leased', '-infinity') r
+                 r.expiries + (r.state = 'leased' AND r.visible_at <= p_now)::integer AS expiries
+          FROM unnest('{leased,released}'::text[]) s, queen._first_runs(p_pids, p_group, s, '-infinity') r
           UNION ALL
-          SELECT u.pid, c.committed + 1, (c.whole).batch_end - c.committed,
-                 (c.whole).expiries + ((c.whole).lease_expires_at <= p_now)::integer
-          FROM unnest(p_pids) AS u (pid), queen._cursor(u.pid, p_group) c WHERE (c.whole).batch_end > c.committed) l
+          SELECT u.pid, c.committed + 1, coalesce((c.whole).batch_end - c.committed, 1),
+                 (c.whole).expiries + ((c.whole).batch_end IS NOT NULL AND (c.whole).lease_expires_at <= p_now)::integer
+          FROM unnest(p_pids) AS u (pid), queen._cursor(u.pid, p_group) c
+          WHERE (c.whole).attempt_offset = c.committed + 1) l
     WHERE l.expiries >= c_least ORDER BY l.expiries DESC, l.size, l.pid, l.pos LIMIT 1;
     IF NOT FOUND THEN
         RETURN NULL;
