@@ -44,6 +44,9 @@ TEST(Usage, AJobMayHaveEndedIfThePopAsksForMoreThanTheFreeSlots) {
     EXPECT_FALSE(usage.has_its_slots(entry, 0.5, kBegin + 6s));
     EXPECT_TRUE(usage.has_its_slots(entry, 0.5, kBegin + 1s));
     EXPECT_DOUBLE_EQ(usage.count(entry, {.finished = 1, .duration = 8s}, kBegin + 8s), 2);
+
+    usage.prepare({.batch = 3, .unordered = true, .keys = &host, .slots = 2}); // a batch handler
+    EXPECT_FALSE(usage.has_its_slots(entry, 0.5, kBegin + 1s));
 }
 
 TEST(Turns, TheLeastServedShareIsNextAndTheOldestKeyBecomesOverdue) {

@@ -60,7 +60,7 @@ private:
         }
         const Usage& usage = state_.usage;
         // A worker does not poll while all its slots are busy.
-        const std::chrono::duration<double> busy(kSlackJobs * usage.job_cost(*fair.account));
+        const std::chrono::duration<double> busy(2 * usage.job_cost(*fair.account));
         const auto since =
             now_ - state_.policy.consumer_timeout() - std::chrono::ceil<Nanoseconds>(busy);
         const auto is_own = [&](const Entry& entry) {
@@ -74,7 +74,7 @@ private:
         if (own == nullptr || own->level != fair.level || own->account->resumes_at) {
             return nullptr;
         }
-        const double job = std::max(usage.job_cost(*own->account), usage.job_cost(*fair.account));
+        const double job = std::min(usage.job_cost(*own->account), usage.job_cost(*fair.account));
         return shares_.lead(*own->account, *fair.account) <= kSlackJobs * job ? own : nullptr;
     }
 

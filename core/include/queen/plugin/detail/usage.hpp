@@ -38,6 +38,9 @@ public:
         if (!duration.known()) {
             return reaches(entry.running + entry.reserved, part);
         }
+        if (runs_batches(now)) {
+            return false;
+        }
         const auto prefetched = static_cast<std::uint64_t>(static_cast<double>(slots_) *
                                                            kPrefetched / duration.value_or(1));
         return reaches(std::max(least_held(entry, now), prefetched) - prefetched, part);
@@ -109,6 +112,12 @@ private:
     static bool has_short_jobs(const Entry& entry) {
         return entry.account->duration.value_or(JobLedger::kShortJob) < JobLedger::kShortJob;
     }
+    /// Late acks and the prefetching of long jobs cannot explain this many, so a slot runs several.
+    /// A bound would then mix the keys in each batch, whose jobs all report the same duration.
+    bool runs_batches(SteadyTime now) const {
+        constexpr std::chrono::seconds kPrefetchMemory{5}; // a guess
+        return 2 * surplus_ > 3 * slots_ && short_job_at_ < now - kPrefetchMemory;
+    }
     bool reaches(std::uint64_t jobs, double part) const {
         constexpr double kRounding = 1e-9;
         return static_cast<double>(jobs) + kRounding >= static_cast<double>(slots_) * part;
@@ -132,6 +141,9 @@ private:
                 // Its other jobs were priced like those of other keys.
                 correction.seconds += entry.ledger.reprice(*correction.took, now);
             }
+            if (*correction.took < JobLedger::kShortJob) {
+                short_job_at_ = now;
+            }
             duration_.observe(*correction.took);
             duration_by_class_[entry.account->weight_class].observe(*correction.took);
             entry.account->duration.observe(*correction.took);
@@ -146,6 +158,7 @@ private:
     std::map<std::size_t, UsualDuration> duration_by_class_;
     Nanoseconds last_duration_ = std::chrono::seconds(1); ///< a guess before the first
     std::uint64_t running_ = 0;                           ///< of all entries
+    SteadyTime short_job_at_ = SteadyTime::min();         ///< when the latest one ended
     std::uint64_t slots_ = 0;
     std::uint64_t surplus_ = 0; ///< with the pop, the jobs that find no slot
     bool charges_time_ = false;
