@@ -14,7 +14,7 @@ def load_model(customer: str) -> float:
     return time.time()
 
 
-@app.task(queue="models", key=lambda customer: customer, track=True)
+@app.task(queue="models", key=lambda customer, **_: customer, track=True)
 def predict(customer: str) -> dict[str, float]:
     started = time.time()
     was_loaded = load_model(customer) <= started

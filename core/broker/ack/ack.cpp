@@ -4,6 +4,7 @@
 #include "base/text/text.hpp"
 #include "broker/ack/cursor_acks.hpp"
 #include "broker/ack/failed_messages.hpp"
+#include "broker/ack/finished_jobs.hpp"
 #include "broker/ack/logged_acks.hpp"
 #include "broker/claims/consumer_batches.hpp"
 #include "store/row_batcher.hpp"
@@ -322,7 +323,8 @@ private:
         }
         if (row) {
             tally.add(*row);
-            parts_.announcer.completed(request_.tenant, row->queue, request_.group, finished);
+            parts_.announcer.completed(request_.tenant, row->queue, request_.group, finished.count,
+                                       finished.seconds);
             logged.write(parts_.activity.deliveries, *row);
         }
         tally.requests.acks = set.positions.front() == 0 ? 1U : 0U;

@@ -123,9 +123,9 @@ void Announcer::finished(std::string_view tenant, std::string_view queue, std::s
 }
 
 void Announcer::completed(std::string_view tenant, std::string_view queue, std::string_view group,
-                          const FinishedJobs& jobs) {
-    if (jobs.count > 0) {
-        sources_.count_finished({{{}, tenant, queue}, group}, jobs.count, jobs.seconds);
+                          double jobs, double seconds) {
+    if (jobs > 0) {
+        sources_.count_finished({{{}, tenant, queue}, group}, jobs, seconds);
     }
 }
 

@@ -1,5 +1,4 @@
 #pragma once
-#include "broker/ack/finished_jobs.hpp"
 #include "broker/candidates/sources.hpp"
 #include "broker/cluster/full_queues.hpp"
 #include "broker/cluster/meshes.hpp"
@@ -51,9 +50,9 @@ public:
     /// Some leased messages of a partition are no longer running.
     void finished(std::string_view tenant, std::string_view queue, std::string_view group,
                   const plugin::Running& change);
-    /// Jobs have completed, whose times an experiment may compare.
+    /// Jobs have completed, `seconds` in all after their enqueues. An experiment may compare that.
     void completed(std::string_view tenant, std::string_view queue, std::string_view group,
-                   const FinishedJobs& jobs);
+                   double jobs, double seconds);
     /// A worker has reported that it has stopped.
     void consumer_stopped(std::string_view tenant, std::string_view queue,
                           std::string_view consumer);

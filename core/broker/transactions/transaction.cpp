@@ -1,6 +1,7 @@
 #include "broker/transactions/transaction.hpp"
 
 #include "base/text/text.hpp"
+#include "broker/ack/finished_jobs.hpp"
 #include "broker/ack/logged_acks.hpp"
 #include "broker/push/lost_race.hpp"
 #include "broker/timers/timers.hpp"
@@ -231,7 +232,8 @@ private:
                            std::ranges::count(acks.filed, i) + std::ranges::count(acks.dropped, i) >
                                0);
             }
-            parts_.announcer.completed(request_.tenant, acks.effect.queue, acks.group, finished);
+            parts_.announcer.completed(request_.tenant, acks.effect.queue, acks.group,
+                                       finished.count, finished.seconds);
             logged.write(parts_.activity.deliveries, acks.effect);
             tally.requests.dead_letters += acks.filed.size();
             tally.dropped += acks.dropped.size();
