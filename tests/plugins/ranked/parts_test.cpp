@@ -49,6 +49,21 @@ TEST(Usage, AJobMayHaveEndedIfThePopAsksForMoreThanTheFreeSlots) {
     EXPECT_FALSE(usage.has_its_slots(entry, 0.5, kBegin + 1s));
 }
 
+TEST(Usage, AnAckThatACountHasOvertakenEndsNoNewerJobs) {
+    RankedEntry::Account account;
+    RankedEntry entry;
+    entry.account = &account;
+    Usage usage;
+    usage.set_charges_time(true);
+    const SteadyTime now = kBegin + 6s;
+    usage.start(entry, {.kind = VerdictKind::took_acked, .frames = 10, .until = now}, 0, 0, kBegin);
+    usage.start(entry, {.kind = VerdictKind::took_acked, .frames = 5, .until = now}, 0, 0, now);
+    double cost = usage.count(entry, {.jobs = 5}, now);
+    cost += usage.count(entry, {.finished = 10, .duration = 60s, .leased_for = 6s}, now);
+    EXPECT_EQ(entry.running, 5U);
+    EXPECT_DOUBLE_EQ(cost, 15 * 6);
+}
+
 TEST(Turns, TheLeastServedShareIsNextAndTheOldestKeyBecomesOverdue) {
     Turns turns(30s, false);
     RankedEntry old{.name = "old", .ready_at = kBegin};

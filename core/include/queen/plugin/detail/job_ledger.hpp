@@ -42,6 +42,7 @@ public:
     struct Correction {
         double seconds = 0;           ///< to charge; negative for a refund
         std::optional<double> took{}; ///< the duration of a job that an ack has ended
+        std::uint64_t counted = 0;    ///< jobs of the ack that a count has already left out
     };
 
     bool empty() const { return batches_.empty(); }
@@ -53,7 +54,7 @@ public:
 
     /// Applies an ack. It concerns the oldest jobs, unless it says when they were delivered.
     Correction finish(const Running& ack, SteadyTime now) {
-        Correction correction;
+        Correction correction{.counted = reopen(ack, now)};
         for (auto jobs = ack.finished; jobs > 0 && !empty();) {
             const auto batch =
                 ack.leased_for ? delivered_at(now - *ack.leased_for) : batches_.begin();
@@ -77,7 +78,14 @@ public:
         Correction correction;
         while (open_ > running) {
             const double seen = in_seconds(confirmed_at_ - batches_.front().at - kLongestPrefetch);
-            close(batches_.begin(), open_ - running, std::max(usual, seen), correction);
+            Batch batch = batches_.front();
+            batch.jobs =
+                close(batches_.begin(), open_ - running, std::max(usual, seen), correction);
+            batch.charged = std::max(std::max(usual, seen) - batch.waived, 0.0);
+            if (in_seconds(now - batch.at) >= kShortJob) {
+                missing_ = batch;
+                missed_at_ = now;
+            }
         }
         confirmed_at_ = now;
         correction.seconds += charge_until(now);
@@ -141,6 +149,22 @@ private:
     };
     using Place = std::list<Batch>::iterator;
 
+    /// A count can overtake the report of the ack that it reflects. That ack must not end newer
+    /// jobs instead, so its own jobs are opened again. @return their number
+    std::uint64_t reopen(const Running& ack, SteadyTime now) {
+        constexpr std::chrono::milliseconds kMoment{50}; // a guess
+        if (missing_.jobs == 0 || !ack.leased_for || now - missed_at_ > kMoment ||
+            std::chrono::abs(now - *ack.leased_for - missing_.at) > kMoment ||
+            (!empty() && batches_.front().at == missing_.at)) {
+            return 0;
+        }
+        Batch& batch = batches_.emplace_front(missing_);
+        batch.jobs = std::min(batch.jobs, ack.finished);
+        missing_.jobs -= batch.jobs;
+        open_ += batch.jobs;
+        return batch.jobs;
+    }
+
     Place delivered_at(SteadyTime time) {
         return std::ranges::min_element(
             batches_, {}, [time](const Batch& batch) { return std::chrono::abs(batch.at - time); });
@@ -161,6 +185,8 @@ private:
     std::list<Batch> batches_; ///< the oldest first
     std::uint64_t open_ = 0;
     SteadyTime confirmed_at_{};
+    Batch missing_{{}, 0, 0, 0}; ///< the last long jobs that a count has lacked
+    SteadyTime missed_at_{};
 };
 
 } // namespace queen::plugin::detail

@@ -95,7 +95,6 @@ public:
             entry.ended_at = now;
         }
         if (running.finished > 0) {
-            set_running(entry, entry.running - std::min(entry.running, running.finished));
             return finish(entry, running, now);
         }
         set_running(entry, running.jobs);
@@ -135,6 +134,8 @@ private:
 
     double finish(Entry& entry, const Running& ack, SteadyTime now) {
         auto correction = entry.ledger.finish(ack, now);
+        set_running(entry,
+                    entry.running - std::min(entry.running, ack.finished - correction.counted));
         if (correction.took) {
             if (!entry.account->duration.known()) {
                 first_duration_.observe(*correction.took);
