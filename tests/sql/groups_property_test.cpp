@@ -53,6 +53,7 @@ public:
     std::map<std::string, ModelPartition> partitions;
     std::map<std::string, double> records;                              ///< by group
     std::map<std::pair<std::string, std::string>, ModelCursor> cursors; ///< partition, group
+    std::map<std::string, double> seeks; ///< by group: the target of its last seek of the queue
 
     ModelCursor& create(const std::string& partition, const std::string& group) {
         const auto [at, made] = cursors.try_emplace({partition, group});
@@ -65,6 +66,7 @@ public:
         return at->second;
     }
     void enlist(const std::string& group, double from) {
+        from = seeks.contains(group) ? std::min(from, seeks.at(group)) : from;
         if (records.try_emplace(group, from).second) {
             for (const auto& [name, of] : partitions) {
                 cursors.try_emplace({name, group}, ModelCursor{.committed = of.before(from)});
@@ -292,6 +294,7 @@ protected:
                 const std::string said = end ? seek_end(group) : seek(to, group);
                 log += what + "seek " + (end ? "end" : std::to_string(to)) + ": " + said + "\n";
                 if (!model.partitions.empty()) {
+                    model.seeks[group] = end ? model.now : std::min(to, model.now);
                     for (const auto& [name, unused] : model.partitions) {
                         model.seek(name, group, end ? std::nullopt : std::optional(to));
                     }
@@ -312,6 +315,7 @@ protected:
                 log += what + "delete " + remove(group, metadata) + "\n";
                 std::erase_if(model.cursors,
                               [&](const auto& c) { return c.first.second == group; });
+                model.seeks.erase(group);
                 if (metadata) {
                     model.records.erase(group);
                 }
