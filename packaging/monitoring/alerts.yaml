@@ -181,7 +181,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            The leases of {{ with $labels.task }}the task {{ . }}{{ else }}a message{{ end }}
+            The leases of the task {{ $labels.task | reReplaceAll "^$" "without a name" }}
             keep expiring in {{ $labels.queue }}.
           description: >-
             Its jobs crash or block their workers. Read the workers' logs, and check for out-of-memory kills.
