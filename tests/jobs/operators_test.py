@@ -55,6 +55,12 @@ class Workers(Case):
         report(queue, stopped=True)
         self.assertEqual(column(workers(queue), "state"), ["stopped"])
 
+    def test_labels_and_groups_of_another_type_are_left_out(self):
+        queue = Queue(broker)
+        for groups in "g", ["g"]:
+            self.assertEqual(report(queue, labels={"a": 1}, queues=[{"name": queue.name, "groups": groups}])[0], 200)
+            self.assertEqual(workers(queue)[0]["queues"][0]["groups"], [])
+
     def test_a_worker_may_list_the_workers_of_its_own_queues(self):
         queue = Queue(broker)
         worker = broker.using("produce-consume", [queue.name])
@@ -173,8 +179,8 @@ class Schedules(Case):
         self.assertEqual(column(first["schedules"] + last["schedules"], "timerKey"), ["a/b", *keys])
         listed = broker.ctl("schedules", self.queue.name).stdout.splitlines()
         self.assertEqual([line.split()[1] for line in listed[2:]], keys)
-        for cursor in "x", "1:9:q", "1:1:q%FF":
-            self.assertEqual(broker.call("GET", f"/schedules?after={cursor}")[0], 400)
+        for other in "x", "1:9:q":
+            self.assertEqual(broker.get("/schedules", queue=self.queue.name, limit=1000, after=other), first)
 
     def test_a_pause_survives_a_deploy(self):
         broker.ctl("schedules", "pause", self.queue.name, "a/b")
