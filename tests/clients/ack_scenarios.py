@@ -1,5 +1,6 @@
 """When acks are sent, and what they say about a job's run."""
 from typing import Any
+from urllib.parse import parse_qs, urlsplit
 
 from harness.programs import HOUR
 from harness.proxy import Proxy
@@ -45,3 +46,30 @@ class Acks(Scenario):
         self.wait_until_finished()
         self.assertEqual([("durationMs" in ack, "started" in ack) for ack in acks_of(proxy)],
                          [(False, False)])
+
+
+class Gather(Scenario):
+    def gather_of_pop(self, proxy: Proxy, **work: int) -> list[str] | None:
+        self.worker(via=proxy, work=work)
+        eventually(lambda: any("/pop/" in path for path in proxy.paths))
+        pop = next(path for path in proxy.paths if "/pop/" in path)
+        return parse_qs(urlsplit(pop).query).get("gather")
+
+    def test_a_pop_has_the_option_unless_it_is_off(self) -> None:
+        self.assertEqual(self.gather_of_pop(self.proxy()), ["25"])
+        self.assertEqual(self.gather_of_pop(self.proxy(), gatherMs=1000), ["1000"])
+        self.assertIsNone(self.gather_of_pop(self.proxy(), gatherMs=0))
+
+    def test_an_older_broker_does_not_get_the_option(self) -> None:
+        proxy = self.proxy()
+        proxy.announce("workflows", "limits")
+        self.assertIsNone(self.gather_of_pop(proxy))
+
+    def test_a_busy_queue_acknowledges_the_neighbours_of_a_long_job(self) -> None:
+        worker = self.worker(work={"gatherMs": 200})
+        worker.send([{"args": {"n": 0, "gate": "go"}}])
+        for n in range(1, 40):
+            worker.send(calls([n]))
+        eventually(lambda: max(self.broker.depth(self.queue)) == 1, costly=True)
+        worker.open("go")
+        self.assert_each_ran_once(range(40))

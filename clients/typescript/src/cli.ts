@@ -10,7 +10,7 @@ import type { Checked } from './base/options.js';
 import { internalsOf } from './client/internals.js';
 import { UsageError, workWith, type ForeignHandler } from './command/foreign.js';
 import { VERSION } from './version.js';
-import type { WorkOptions } from './worker/worker.js';
+import { MAX_GATHER_MS, type WorkOptions } from './worker/worker.js';
 
 const USAGE = `Usage: queen-broker worker MODULE[:EXPORT] [OPTION...]
        queen-broker worker --queue NAME --exec COMMAND [OPTION...] [-- ARGUMENT...]
@@ -26,6 +26,7 @@ each job as JSON to a command's standard input, or in a POST request.
   --queue NAME         restricts the worker to this queue; repeatable
   --label NAME=VALUE   a label by which the broker's source may choose this worker; repeatable
   --grace SECONDS      how long running jobs may continue after the signal (20)
+  --gather SECONDS     how long the jobs of a busy queue wait to share a pop or an ack; 0 is off (25ms)
   --drain              exits when the queues have been empty for a second
   --processes N        runs the handlers in N child processes, one job in each
   --max-memory MB      ends the job of a child process that uses more; needs --processes
@@ -72,6 +73,7 @@ function parse(): { target: string | ForeignHandler; options: Checked<WorkOption
       queue: { type: 'string', multiple: true },
       label: { type: 'string', multiple: true },
       grace: text,
+      gather: text,
       drain: { type: 'boolean' },
       processes: text,
       'max-memory': text,
@@ -95,7 +97,9 @@ function parse(): { target: string | ForeignHandler; options: Checked<WorkOption
     if (!form.test(String(values[name]))) throw new UsageError(`--${name} cannot be ${String(values[name])}`);
     return Number(values[name]) * factor;
   };
-  const duration = (name: 'grace' | 'timeout') => parseDuration(values[name]) ?? number(name, /^\d+(\.\d+)?$/, 1000);
+  const duration = (name: 'grace' | 'gather' | 'timeout') =>
+    parseDuration(values[name]) ?? number(name, /^\d+(\.\d+)?$/, 1000);
+  if ((duration('gather') ?? 0) > MAX_GATHER_MS) throw new UsageError('--gather must be at most 1s, such as 25ms');
   if (values['max-memory'] && !values.processes) throw new UsageError('--max-memory needs --processes');
   const options = {
     concurrency: number('concurrency'),
@@ -104,6 +108,7 @@ function parse(): { target: string | ForeignHandler; options: Checked<WorkOption
     queues: values.queue,
     labels: values.label && Object.fromEntries(values.label.map(parseLabel)),
     graceMs: duration('grace'),
+    gatherMs: duration('gather'),
     drain: values.drain,
     processes: number('processes'),
     maxMemoryMb: number('max-memory'),

@@ -1,7 +1,11 @@
 // How long acks wait for each other. No timer fires between microtasks, so these tests do not depend on time.
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { Gathering } from '../../dist/worker/keeper/gathering.js';
+import { setTimeout } from 'node:timers/promises';
+import { Gathering, SHORT_WAIT_MS } from '../../dist/worker/keeper/gathering.js';
+import { summarize } from '../../dist/worker/keeper/summary.js';
+
+const LONG_MS = 3_600_000;
 
 /** @param {Promise<void>} wait */
 async function isOver(wait) {
@@ -12,23 +16,23 @@ async function isOver(wait) {
 }
 
 /** Receives `jobs` more jobs, and ends one. */
-function endOneOf(jobs, gathering = new Gathering(), urgent = false) {
+function endOneOf(jobs, gathering = new Gathering(), waitMs = SHORT_WAIT_MS) {
   gathering.received(jobs);
-  gathering.ended(urgent);
+  gathering.ended(waitMs);
   return gathering.wait();
 }
 
 export default function () {
   it('delays neither a lone job nor a failure', async () => {
     assert.ok(await isOver(endOneOf(1)));
-    assert.ok(await isOver(endOneOf(3, new Gathering(), true)));
+    assert.ok(await isOver(endOneOf(3, new Gathering(), 0)));
   });
 
   it('waits until the last neighbour has ended', async () => {
     const gathering = new Gathering();
     const wait = endOneOf(3, gathering);
     for (const expected of [false, true]) {
-      gathering.ended(false);
+      gathering.ended(SHORT_WAIT_MS);
       assert.equal(await isOver(wait), expected);
     }
   });
@@ -37,7 +41,48 @@ export default function () {
     const gathering = new Gathering();
     await endOneOf(2, gathering);
     assert.ok(await isOver(endOneOf(1, gathering)));
-    gathering.ended(false);
+    gathering.ended(SHORT_WAIT_MS);
     assert.ok(!(await isOver(endOneOf(2, gathering))));
+  });
+
+  it('waits long for the jobs that have outlasted a short wait', async () => {
+    const gathering = new Gathering();
+    await endOneOf(2, gathering);
+    const wait = endOneOf(1, gathering, LONG_MS);
+    assert.ok(!(await isOver(wait)));
+    gathering.ended(LONG_MS);
+    assert.ok(await isOver(wait));
+  });
+
+  it('ends a long wait for a flush or a shorter wait', async () => {
+    const gathering = new Gathering();
+    for (const end of [() => gathering.flush(), () => gathering.ended(0), () => gathering.ended(SHORT_WAIT_MS)]) {
+      const wait = endOneOf(3, gathering, LONG_MS);
+      assert.ok(!(await isOver(wait)) && gathering.isWaitingLong);
+      end();
+      assert.ok(!gathering.isWaitingLong);
+      await wait;
+    }
+  });
+
+  it('begins a long wait when its job ends', async () => {
+    const gathering = new Gathering();
+    gathering.received(2);
+    gathering.ended(10);
+    await setTimeout(10); // timers of one length fire in order
+    assert.ok(await isOver(gathering.wait()));
+  });
+
+  it('allows a long wait only if nothing depends on the ack', () => {
+    const mayWait = ({ message = {}, body = {}, request = {} }) => {
+      const messages = [{ deliveryAttempt: 1, ...message }];
+      return summarize({ gather: true, messages, ...body }, request).gathers?.[0] === 1;
+    };
+    const prompt = [
+      ...[{ jobId: 'a' }, { deliveryAttempt: 2 }, { lastDelivery: true }].map((message) => ({ message })),
+      ...[{ gather: undefined }, { limited: true }].map((body) => ({ body })),
+      ...[{ ordered: true }, { needsPromptAcks: true }].map((request) => ({ request })),
+    ];
+    assert.deepEqual([{}, ...prompt].filter(mayWait), [{}]);
   });
 }

@@ -25,7 +25,7 @@ from .protocol.brokers import Brokers, Tls, Token
 from .protocol.limits import Limit, check_weights, to_options
 from .protocol.message import Debounce, Id, NewJob, Receipt
 from .protocol.sql import SqlConnection
-from .worker import DEFAULT_GRACE, Worker, WorkerOptions
+from .worker import DEFAULT_GATHER, DEFAULT_GRACE, Worker, WorkerOptions
 from .worker.options import concurrency_of
 
 P = ParamSpec("P")
@@ -437,6 +437,7 @@ class App(_Parts):
         health_host: str | None = None, log_jobs: bool | None = None,
         labels: Mapping[str, str] | None = None,
         slots: int | None = None, queue_order: Sequence[str] | None = None,
+        gather: Duration = DEFAULT_GATHER,
     ) -> None:
         """Runs the declared tasks and consumers until SIGTERM or SIGINT. Raises if it fails.
 
@@ -446,6 +447,8 @@ class App(_Parts):
         queue_order: A free slot goes to the first of these queues that has jobs.
         queues: Restricts the worker to these queues.
         grace: The time for which running jobs may continue after the worker is stopped.
+        gather: How long the jobs of a busy queue wait to share a pop or an ack, up to 1 s.
+            0 is off.
         drain: Stops the worker when all its queues have been empty for a second.
         health_file: Is touched every second while the worker is healthy.
         health_port: Responds to HTTP requests with 200 while the worker is healthy.
@@ -456,6 +459,7 @@ class App(_Parts):
         self._worker(WorkerOptions(
             concurrency_of(concurrency, slots), queues, grace, drain, health_file, health_port,
             health_host, log_jobs=log_jobs, labels=labels, slots=slots, queue_order=queue_order,
+            gather=gather,
         )).run()
 
     async def work_async(
@@ -463,11 +467,12 @@ class App(_Parts):
         grace: Duration = DEFAULT_GRACE, drain: bool = False, stop: asyncio.Event | None = None,
         log_jobs: bool | None = None, labels: Mapping[str, str] | None = None,
         slots: int | None = None, queue_order: Sequence[str] | None = None,
+        gather: Duration = DEFAULT_GATHER,
     ) -> None:
         """Like `work`, in the caller's event loop. If `stop` is given, it replaces the signals."""
         options = WorkerOptions(
             concurrency_of(concurrency, slots), queues, grace, drain, log_jobs=log_jobs,
-            labels=labels, slots=slots, queue_order=queue_order)
+            labels=labels, slots=slots, queue_order=queue_order, gather=gather)
         await self._worker(options).run_async(stop)
 
     def running(
@@ -475,11 +480,12 @@ class App(_Parts):
         grace: Duration = DEFAULT_GRACE, log_jobs: bool | None = None,
         labels: Mapping[str, str] | None = None,
         slots: int | None = None, queue_order: Sequence[str] | None = None,
+        gather: Duration = DEFAULT_GATHER,
     ) -> AbstractAsyncContextManager[Worker]:
         """Runs a worker for the duration of an `async with`, and leaves signals to its host."""
         return self._worker(WorkerOptions(
             concurrency_of(concurrency, slots), queues, grace, log_jobs=log_jobs, labels=labels,
-            slots=slots, queue_order=queue_order))
+            slots=slots, queue_order=queue_order, gather=gather))
 
     def close(self) -> None:
         """Waits for the pushes in progress and closes the connections. It also runs at exit."""

@@ -14,6 +14,7 @@ import { LONGEST_WAIT_MS, MAX_WAIT_MS, type StepResponse, type Suspension, type 
 const FEATURES = {
   allJobs: [],
   declarations: [],
+  gather: [],
   groups: [],
   interruptions: [],
   jobCounts: [],
@@ -122,6 +123,11 @@ export function requireRepair(known: Features, { restart, force }: RetryOptions)
 /** A broker whose notices have no `id` would reject the report that their hooks have started. */
 export function recordsHooks(notice: { id?: string | null }): boolean {
   return Boolean(notice.id);
+}
+
+/** The `gather` of a waiting pop, or 0 if it must have none. */
+export function supportedGather(known: Features, gatherMs: number): number {
+  return known.includes('gather') ? Math.ceil(gatherMs) : 0;
 }
 
 /** What an ack may say about its job's run. */

@@ -2,7 +2,7 @@
 import { BrokerError, describe } from '../base/errors.js';
 import { now, pause } from '../base/time.js';
 import { MAX_BATCH_SIZE } from '../jobs/job.js';
-import { ackFields, mayPollSettings } from '../protocol/compat.js';
+import { ackFields, mayPollSettings, supportedGather } from '../protocol/compat.js';
 import { IMPLICIT_QUEUE, isCumulative, type Queues } from '../protocol/queues.js';
 import type { Drain } from './drain.js';
 import type { Isolation } from './isolation.js';
@@ -132,6 +132,8 @@ export class Fetcher {
       batch,
       partitions: Math.min(batch, partitions, batches.suspects.maxPartitions),
       leaseSeconds: Math.min(settings.leaseTime, MAX_LEASE_SECONDS),
+      gatherMs: supportedGather(features, this.#shared.gatherMs),
+      needsPromptAcks: Boolean(settings.keyed || settings.maxInFlight || subscription.noticesOf),
       // A pop that outlasts a lease in an outage would take a workflow's job before its save.
       waitMs: Math.min(
         this.#pool.hasBacklog ? 0 : this.#drain ? DRAIN_WAIT_MS : WAIT_MS,

@@ -39,6 +39,7 @@ export interface Shared {
   readonly runner: Runner;
   readonly turns: Turns;
   readonly graceMs: number;
+  readonly gatherMs: number;
   readonly jobLog?: JobLog;
 }
 

@@ -29,6 +29,7 @@ import { Turns } from './turns.js';
 const SCHEDULE_TIMEOUT_MS = 5000;
 /** How often the keeper gets the counts for its reports. Half their interval. */
 const DESCRIBE_MS = 4000;
+export const MAX_GATHER_MS = 1000; // the broker's limit
 
 /** The workers that this process has created. */
 let created = 0;
@@ -45,6 +46,8 @@ export interface WorkOptions extends HealthOptions {
   queues?: readonly string[];
   /** How long running jobs may continue after the worker is stopped. The default is 20 s. */
   graceMs?: Duration;
+  /** How long the jobs of a busy queue wait to share a pop or an ack, up to 1 s. The default is 25 ms, and 0 is off. */
+  gatherMs?: Duration;
   /** Stops the worker when all its queues have been empty for a second. */
   drain?: boolean;
   /** Stops the worker. Without it, SIGTERM and SIGINT do. */
@@ -65,6 +68,7 @@ export const WORK: Table<WorkOptions> = {
   queueOrder: 'list',
   queues: 'list',
   graceMs: 'ms',
+  gatherMs: 'ms',
   drain: 'boolean',
   signal: 'object',
   processes: 'number',
@@ -89,11 +93,12 @@ export class Worker {
   /** With `numberTag`, handlers receive the numbers that JavaScript would round as tagged strings. */
   constructor(app: Internals, options: Checked<WorkOptions>, numberTag?: string) {
     const { processes, maxMemoryMb, concurrency = options.slots ?? processes ?? 10, graceMs = 20_000 } = options;
-    const { healthFile, healthPort, healthHost } = options;
+    const { healthFile, healthPort, healthHost, gatherMs = 25 } = options;
     if (processes !== undefined) checkInteger('processes', processes, 1);
     if (options.slots !== undefined) checkInteger('slots', options.slots, 1);
     checkInteger('concurrency', concurrency, 1);
     checkRange('graceMs', graceMs, 0, MAX_TIMER_MS);
+    checkRange('gatherMs', gatherMs, 0, MAX_GATHER_MS);
     if (healthPort !== undefined) checkInteger('healthPort', healthPort, 1, 65_535);
     if (maxMemoryMb !== undefined) checkInteger('maxMemoryMb', maxMemoryMb, 1);
     if (maxMemoryMb !== undefined && !processes) throw new TypeError('maxMemoryMb needs processes');
@@ -113,7 +118,7 @@ export class Worker {
     const health = { healthFile, healthPort, healthHost };
     const keeper = new KeeperClient({ transport, holdMs, consumerId, consumerLabels, ...health }, this.#host(), state);
     const jobLog = (options.logJobs ?? process.stderr.isTTY) ? new JobLog(log) : undefined;
-    this.#shared = { state, keeper, runner, turns, graceMs, jobLog };
+    this.#shared = { state, keeper, runner, turns, graceMs, gatherMs, jobLog };
     this.#pools = subscriptions.map((each) => {
       const slots = Math.min(registry.concurrencyOf(sourceOf(each)) ?? concurrency, turns.slots);
       return new Pool(this.#shared, each, slots, new HooklessTasks(producer.transport, state, each));
@@ -286,6 +291,7 @@ export class Worker {
     const { state, keeper, graceMs } = this.#shared;
     const pools = this.#pools;
     if (state.failure) keeper.channel.notify('setUnhealthy');
+    keeper.channel.notify('stopGathering');
     for (const pool of pools) pool.askToStop();
     state.log.info(`stopping; running jobs have ${graceMs / 1000} s to finish`);
     for (const pool of pools) pool.releaseWaiting();

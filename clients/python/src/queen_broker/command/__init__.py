@@ -16,7 +16,7 @@ from ..app import App
 from ..base.durations import seconds
 from ..client.handle import BEFORE_BLOCKING
 from ..errors import QueenError
-from ..worker import DEFAULT_CONCURRENCY, DEFAULT_GRACE, WorkerOptions
+from ..worker import DEFAULT_CONCURRENCY, DEFAULT_GATHER, DEFAULT_GRACE, WorkerOptions
 from ..worker.execution import CLEANUP_TIME
 from ..worker.host import exit_now
 from ..worker.options import Processes, concurrency_of
@@ -52,6 +52,9 @@ def add_worker_arguments(parser: argparse.ArgumentParser) -> None:
         help="a label by which the broker's source may choose this worker; may be repeated")
     add("--grace", type=duration, default=DEFAULT_GRACE, metavar="SECONDS",
         help="time for running jobs after SIGTERM (default: %(default)s)")
+    add("--gather", type=duration, default=DEFAULT_GATHER, metavar="SECONDS",
+        help="time for which the jobs of a busy queue wait to share a pop or an ack; 0 is off "
+             "(default: %(default)s)")
     add("--drain", action="store_true", help="exit when all queues have been empty for a second")
     add("--processes", type=int, metavar="N",
         help="run handlers in N child processes, one job at a time in each")
@@ -109,7 +112,7 @@ def _to_options(target: str, arguments: argparse.Namespace) -> WorkerOptions:
         arguments.grace, arguments.drain, arguments.health_file, arguments.health_port,
         arguments.health_host, processes, arguments.log_jobs,
         labels=dict(label.partition("=")[::2] for label in arguments.labels),
-        slots=arguments.slots, queue_order=arguments.queue_order)
+        slots=arguments.slots, queue_order=arguments.queue_order, gather=arguments.gather)
 
 
 def configure_logging(level: str) -> None:

@@ -26,6 +26,7 @@ Features = frozenset[str]
 ALL_FEATURES: Features = frozenset([
     "allJobs",
     "declarations",
+    "gather",
     "groups",
     "interruptions",
     "jobCounts",
@@ -144,6 +145,11 @@ def has_holds(known: Features) -> bool:
 def unstarted_fields(known: Features) -> str:
     """Returns the members of an ack that refund the rate of a job that has not started."""
     return ',"started":false' if "refunds" in known else ""
+
+
+def gather_query(known: Features, gather: float) -> dict[str, int]:
+    """Returns the parameter with which the broker may hold a waiting pop for `gather` seconds."""
+    return {"gather": math.ceil(gather * 1000)} if gather and "gather" in known else {}
 
 
 def keeps_interruptions(known: Features) -> bool:

@@ -5,6 +5,6 @@ handlers do. It passes each job to a runner: `local` has threads and the caller'
 `processes` has child processes, each with a local runner.
 """
 from .host import Worker
-from .options import DEFAULT_CONCURRENCY, DEFAULT_GRACE, WorkerOptions
+from .options import DEFAULT_CONCURRENCY, DEFAULT_GATHER, DEFAULT_GRACE, WorkerOptions
 
-__all__ = ["DEFAULT_CONCURRENCY", "DEFAULT_GRACE", "Worker", "WorkerOptions"]
+__all__ = ["DEFAULT_CONCURRENCY", "DEFAULT_GATHER", "DEFAULT_GRACE", "Worker", "WorkerOptions"]

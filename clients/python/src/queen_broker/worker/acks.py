@@ -19,7 +19,7 @@ from ..jobs.steps.journal import lacks_key
 from ..protocol.compat import ack_members, keeps_interruptions
 from ..protocol.transport import parse
 from .delivery import Delivery
-from .gathering import Gathering
+from .gathering import SHORT_WAIT, Gathering
 from .outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, failed, without_result
 from .state import LEASE_PAUSE, WorkerState
 
@@ -46,10 +46,13 @@ class Acks:
         self.with_pop: Callable[[Send], Awaitable[object]] = lambda send: send("")
         """The fetcher replaces this, so that a pop can share the request."""
         self.pop_must_wait: Callable[[], bool] | None = None
+        self.may_gather: Callable[[], bool] = lambda: False
+        """Whether acks may wait for the worker's `gather` now. The pool replaces this."""
         self._state = state
         self._group = group
         self._unsent: deque[Ack] = deque()
         self._gathering = Gathering()
+        self._long_wait = max(state.options.gather_seconds, SHORT_WAIT)
         self._next_warning = monotonic()
 
     def expect(self, jobs: int) -> None:
@@ -57,12 +60,13 @@ class Acks:
         self._gathering.received(jobs)
 
     def add(self, job: Delivery, outcome: Outcome) -> None:
-        self._gathering.ended(urgent=outcome["status"] != "completed")
+        self._gathering.ended(self._longest_wait(job, outcome))
         self._submit(job, outcome)
 
     def complete(self, jobs: list[Delivery]) -> None:
         """Like `add`, for many jobs that have completed without a result."""
-        self._gathering.ended(urgent=False, jobs=len(jobs))
+        waits_long = all(self._longest_wait(job, COMPLETED) > SHORT_WAIT for job in jobs)
+        self._gathering.ended(self._long_wait if waits_long else SHORT_WAIT, len(jobs))
         self._unsent += [(job, COMPLETED) for job in jobs]
         self.pending += len(jobs)
         self._start_sending()
@@ -70,6 +74,16 @@ class Acks:
     def release(self, jobs: Iterable[Delivery]) -> None:
         for job in jobs:
             self.add(job, RELEASED)
+
+    def flush(self) -> None:
+        """Sends the acks so far without waiting for others."""
+        self._gathering.flush()
+
+    def _longest_wait(self, job: Delivery, outcome: Outcome) -> float:
+        if outcome["status"] != "completed":
+            return 0
+        is_prompt = not job.lease.is_busy or "emits" in outcome or job.needs_prompt_ack
+        return SHORT_WAIT if is_prompt or not self.may_gather() else self._long_wait
 
     def _submit(self, job: Delivery, outcome: Outcome) -> None:
         self.pending += 1
@@ -93,6 +107,7 @@ class Acks:
         while self._unsent:
             await self._gathering.wait()
             batch = take(self._unsent, _size, _MAX_CHARACTERS)
+            has_rest = bool(self._unsent)  # it has waited already
             await self._state.steps.progress.flush(job for job, _ in batch)
             rest = batch
             if any("emits" in outcome or job.lease.stopped_partitions for job, outcome in batch):
@@ -105,6 +120,8 @@ class Acks:
             for job, outcome in batch:
                 self.queue_holds -= outcome.get("hold") == "queue"
                 job.lease.finish_one()
+            if has_rest:
+                self.flush()
             self.pending -= len(batch)
             self._state.notify()
         self.sending = False
@@ -122,6 +139,7 @@ class Acks:
                                      "StepError", permanent=status == "rejected"))
         else:
             self._submit(job, RELEASED)
+        self.flush()
         self.pending -= 1
         self._state.notify()
 

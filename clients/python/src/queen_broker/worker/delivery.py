@@ -52,6 +52,13 @@ class Delivery(Job):
     def may_start(self) -> bool:
         return self.lease.live and not (self.job_id and self.cancelled)
 
+    @property
+    def needs_prompt_ack(self) -> bool:
+        """Whether a caller or another job may wait for it, or it may be suspected of a crash."""
+        settings = self._settings
+        return bool(self.job_id or self.attempt > 1 or self.last_delivery or self.lease.is_limited
+                    or settings.ordered or settings.keyed or settings.max_in_flight)
+
     def renewed(self) -> "Delivery":
         """Returns the same delivery for another call of its handler."""
         message = self.lease.original(self.partition_id, self.offset)

@@ -106,6 +106,9 @@ class Fetcher:
                 wait = min(wait, pop["leaseSeconds"] / 4)
             query = {**pop, **self._pool.subscription.start, "wait": "true",
                      "timeout": round(wait * 1000)}
+            if wait:
+                gather = self._state.options.gather_seconds
+                query |= compat.gather_query(self._settings.features, gather)
             if group := self._pool.subscription.group:
                 query["consumerGroup"] = group
             response = await self._state.transport.request(

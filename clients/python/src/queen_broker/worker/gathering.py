@@ -1,44 +1,68 @@
 """Decides how long acks wait for the other jobs of their subscription, to share a request."""
 import asyncio
+import math
 
 # Seconds; about the duration of a request. A longer wait would leave more of a limit unused.
-_MAX_WAIT = 0.003
+SHORT_WAIT = 0.003
 _ENOUGH = 100  # acks, with which the fixed cost of a request no longer matters; a guess
 
 
 class Gathering:
-    """A lone job does not wait, and long jobs delay the acks of short ones only once."""
+    """A lone job does not wait, and long jobs cause a short wait only once.
+
+    The request is sent when the first wait ends. A long wait begins when its job ends. A short one
+    begins after the previous request, so that the jobs which that request has popped can join it.
+    """
 
     def __init__(self) -> None:
         self._open = 0  # the jobs that have no outcome yet
-        self._slow = 0  # how many of them have outlasted a wait in which no job ended
+        self._slow = 0  # how many of them have outlasted a short wait in which no job ended
         self._gathered = 0
-        self._urgent = False
-        self._wait_ended = asyncio.Event()
+        self._wait = math.inf  # the shortest wait of the gathered acks
+        self._timers: list[asyncio.TimerHandle] = []
+        self._changed = asyncio.Event()
 
     def received(self, jobs: int) -> None:
         self._open += jobs
 
-    def ended(self, urgent: bool, jobs: int = 1) -> None:
+    def ended(self, wait: float, jobs: int = 1) -> None:
+        """`wait` is 0, `SHORT_WAIT` or the worker's `gather`."""
         self._open -= jobs
         if self._slow > self._open:
             self._slow = self._open
         self._gathered += jobs
-        self._urgent |= urgent
-        if not self._wait_ended.is_set() and self._is_complete:
-            self._wait_ended.set()
+        if wait < self._wait:
+            self._wait = wait
+            self._changed.set()
+            if wait > SHORT_WAIT:
+                self._timers.append(asyncio.get_running_loop().call_later(wait, self.flush))
+        elif not self._changed.is_set() and self._is_complete:
+            self._changed.set()
+
+    def flush(self) -> None:
+        """Ends the wait of the acks so far."""
+        if self._gathered:
+            self._wait = 0
+            self._changed.set()
 
     async def wait(self) -> None:
         """Returns when the next request should be sent."""
-        if (before := self._gathered) and not self._is_complete:
-            self._wait_ended.clear()
-            timer = asyncio.get_running_loop().call_later(_MAX_WAIT, self._wait_ended.set)
-            await self._wait_ended.wait()
-            timer.cancel()
-            if self._gathered == before:
-                self._slow = self._open
-        self._gathered, self._urgent = 0, False
+        while self._gathered and not self._is_complete:
+            if self._wait <= SHORT_WAIT:
+                self._timers.append(asyncio.get_running_loop().call_later(
+                    SHORT_WAIT, self._end_short_wait, self._gathered))
+            self._changed.clear()
+            await self._changed.wait()
+        while self._timers:
+            self._timers.pop().cancel()
+        self._gathered, self._wait = 0, math.inf
+
+    def _end_short_wait(self, gathered_before: int) -> None:
+        if self._gathered == gathered_before:
+            self._slow = self._open
+        self.flush()
 
     @property
     def _is_complete(self) -> bool:
-        return self._urgent or self._open == self._slow or self._gathered >= _ENOUGH
+        awaited = self._open if self._wait > SHORT_WAIT else self._open - self._slow
+        return self._wait == 0 or awaited == 0 or self._gathered >= _ENOUGH

@@ -37,6 +37,8 @@ class Lease:
         """How many of its jobs the broker has rejected as no longer held, in transactions."""
         self.is_limited: bool = response.get("limited", False)
         """Whether the queue has a limit."""
+        self.is_busy: bool = response.get("gather", False)
+        """Whether the group is busy and has caught up, so that acks may wait for `gather`."""
         self._text: str = response.get("text", "")
         self._originals: dict[tuple[str, int], str] = {}
         self.mean_bytes = len(self._text) / len(response["messages"])

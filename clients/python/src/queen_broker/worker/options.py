@@ -9,7 +9,9 @@ from ..base.durations import Duration, limit, seconds
 
 DEFAULT_CONCURRENCY = 10
 DEFAULT_GRACE = 20
+DEFAULT_GATHER = 0.025
 
+_MAX_GATHER = 1  # the broker's limit
 _LABEL_PART = re.compile(r"[^=,\x00-\x1f\x7f]+")
 
 
@@ -58,6 +60,7 @@ class WorkerOptions:
     labels: Mapping[str, str] | None = None
     slots: int | None = None
     queue_order: Sequence[str] | None = None
+    gather: Duration = DEFAULT_GATHER
 
     def __post_init__(self) -> None:
         if self.slots is not None and self.slots < 1:
@@ -67,6 +70,7 @@ class WorkerOptions:
         if self.concurrency < 1:
             raise ValueError(f"concurrency must be positive, not {self.concurrency}")
         limit("grace", self.grace)
+        seconds("gather", self.gather, _MAX_GATHER)
         for label in (self.labels or {}).items():
             if not all(isinstance(part, str) and _LABEL_PART.fullmatch(part) for part in label):
                 raise ValueError(f"a label needs a name and a value without = or , not {label}")
@@ -76,6 +80,10 @@ class WorkerOptions:
     @property
     def label_text(self) -> str:
         return ",".join(f"{name}={value}" for name, value in (self.labels or {}).items())
+
+    @property
+    def gather_seconds(self) -> float:
+        return seconds("gather", self.gather)
 
     @property
     def grace_seconds(self) -> float:

@@ -110,6 +110,8 @@ class Pool:
     ) -> None:
         self.subscription = subscription
         self.acks = Acks(state, subscription.group)
+        self.acks.may_gather = lambda: self.accepts_jobs and not (
+            self.limited or self._has_released or subscription.source)
         self.turns = turns
         self.link = state.steps.link
         self._state = state
@@ -252,6 +254,8 @@ class Pool:
         self._state.spawn(self._run_batch_alone(plan))
 
     def release_waiting(self) -> None:
+        """Gives up the jobs that have not started, and sends the acks of the finished ones."""
+        self.acks.flush()
         self.batches.release()
         while sequence := self._take():
             self._release(sequence)

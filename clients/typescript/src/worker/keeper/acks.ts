@@ -8,7 +8,7 @@ import { afterSuspension, RELEASED, UNDECRYPTABLE, withoutResult, type Outcome }
 import { listOf, objectWith } from '../../protocol/http/shapes.js';
 import { sendHalves, takeBatch } from '../../protocol/request-size.js';
 import { members } from '../../protocol/steps.js';
-import { Gathering } from './gathering.js';
+import { Gathering, SHORT_WAIT_MS } from './gathering.js';
 import type { Context, Lease } from './lease.js';
 import type { PopBody, PopRequest } from './protocol.js';
 
@@ -47,13 +47,23 @@ export class Acks {
     return this.#pending;
   }
 
+  /** Whether a request is in flight, or about to be sent. */
+  get isSending(): boolean {
+    return this.#pending > 0 && !this.#gathering.isWaitingLong;
+  }
+
+  /** Sends the acks so far without waiting for others. */
+  flush(): void {
+    this.#gathering.flush();
+  }
+
   /** Announces the jobs of a pop. Each of them must be added once. */
   expect(jobs: number): void {
     this.#gathering.received(jobs);
   }
 
   add(ack: Ack): void {
-    this.#gathering.ended(ack.outcome.status !== 'completed');
+    this.#gathering.ended(longestWaitOf(ack));
     this.#unsent.push(ack);
     if (++this.#pending === 1) void this.#run();
   }
@@ -61,8 +71,11 @@ export class Acks {
   async #run(): Promise<void> {
     await setImmediate(); // collects the acks of this turn of the event loop
     while (this.#unsent.length > 0) {
-      await this.#gathering.wait();
+      const gathered = this.#gathering.wait();
+      if (!this.isSending) this.#context.state.notify();
+      await gathered;
       const batch = takeBatch(this.#unsent, lengthOf);
+      const hasRest = this.#unsent.length > 0; // it has waited already
       await this.#context.progress.flush(batch);
       const waits = batch.some(({ outcome }) => outcome.wait);
       let acks = waits ? (await Promise.all(batch.map((ack) => this.#suspend(ack)))).flat() : batch;
@@ -73,6 +86,7 @@ export class Acks {
         lease.unacknowledged--;
         next?.resolve();
       }
+      if (hasRest) this.flush();
       this.#pending -= batch.length;
       this.#context.state.notify();
     }
@@ -214,6 +228,11 @@ export class Acks {
     const { jobId, transactionId } = lease.messages[index]!;
     return `job ${jobId ?? transactionId} of queue ${this.#queue}`;
   }
+}
+
+function longestWaitOf({ lease, index, outcome, next }: Ack): number {
+  if (outcome.status !== 'completed') return 0;
+  return outcome.emits || next ? SHORT_WAIT_MS : Math.max(lease.gatherMsOf(index), SHORT_WAIT_MS);
 }
 
 function isRelease({ status, delayMs }: Outcome): boolean {

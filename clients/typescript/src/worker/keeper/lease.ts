@@ -46,6 +46,8 @@ export interface Context {
   readonly progress: Progress;
   readonly policies: ReadonlyMap<number, Policy>;
   readonly holdMs: number;
+  /** Whether acks may wait for `gatherMs`. */
+  readonly gathers: boolean;
   readonly consumerId: string;
   readonly consumerLabels?: string;
   /** Whether a pop might take a job from this worker, whose save the broker then rejects. */
@@ -170,6 +172,11 @@ export class Lease {
     return this.#request.ordered;
   }
 
+  /** The worker's `gatherMs` if the ack of this job may wait that long after a success, or else 0. */
+  gatherMsOf(index: number): number {
+    return this.#summary.gathers?.[index] && this.#context.gathers ? this.#request.gatherMs : 0;
+  }
+
   /** Marks the successors of a job whose emitted messages may not have been stored. */
   stopAfter(index: number): void {
     while (this.#continues(++index)) this.stopped.add(index);
@@ -216,7 +223,7 @@ export class Lease {
     this.collect();
     const expired = time >= this.#expiresAt;
     // While acks do not get through, a released job would run neither here nor elsewhere.
-    const canRelease = this.#acks.pending === 0;
+    const canRelease = !this.#acks.isSending;
     for (const index of this.#open) {
       const cell = this.cells[index]!;
       if (cell > 0) {

@@ -61,12 +61,18 @@ export interface PopRequest {
   readonly partitions: number;
   readonly leaseSeconds: number;
   readonly waitMs: number;
+  /** How long the broker may hold the pop, and the longest wait of its acks. */
+  readonly gatherMs: number;
+  /** Whether other jobs may depend on the acks, even without ordering. */
+  readonly needsPromptAcks: boolean;
 }
 
 export interface PopBody {
   leaseId: string;
   messages: PoppedMessage[];
   limited?: boolean;
+  /** Whether the group is busy and has caught up. */
+  gather?: boolean;
   errors?: { detail: string }[];
 }
 
@@ -104,6 +110,8 @@ export interface KeeperApi {
   flush(only?: Pick<PopRequest, 'queue' | 'group'>): Promise<void>;
   /** Makes the open pop of one subscription return no jobs. */
   cancelPop(of: Pick<PopRequest, 'queue' | 'group'>): void;
+  /** Ends the long waits of acks, and allows no more. */
+  stopGathering(): void;
   abortPops(): void;
   setUnhealthy(): void;
   /** Sends the last acks, for a limited time. */

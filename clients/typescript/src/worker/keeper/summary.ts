@@ -16,9 +16,13 @@ export interface Summary {
   readonly continues: Uint8Array;
   /** When the job entered its queue, or 0 if it has started before. */
   readonly queuedAt: Float64Array;
+  /** 1 if the job's ack may wait for `gatherMs`. Missing if none may. */
+  readonly gathers?: Uint8Array;
 }
 
-export function summarize({ leaseId, messages }: PopBody, { reportsTasks, aliases, ordered }: PopRequest): Summary {
+export function summarize(body: PopBody, request: PopRequest): Summary {
+  const { leaseId, messages } = body;
+  const { reportsTasks, aliases, ordered } = request;
   const labels: string[] = [];
   const labelIndexes = new Uint32Array(messages.length);
   const offsets = new Float64Array(messages.length);
@@ -41,5 +45,13 @@ export function summarize({ leaseId, messages }: PopBody, { reportsTasks, aliase
     if (ordered && partitionId === previous?.partitionId) continues[index] = 1;
     if (isFirstStart(message)) queuedAt[index] = time;
   });
-  return { leaseId, labels, labelIndexes, offsets, continues, queuedAt };
+  return { leaseId, labels, labelIndexes, offsets, continues, queuedAt, gathers: gathersOf(body, request) };
+}
+
+/** A caller may await a tracked job, and a job that has been delivered before may be suspected of a crash. */
+function gathersOf({ gather, limited, messages }: PopBody, request: PopRequest): Uint8Array | undefined {
+  if (!gather || limited || request.ordered || request.needsPromptAcks) return undefined;
+  return Uint8Array.from(messages, ({ jobId, deliveryAttempt, lastDelivery }) =>
+    Number(jobId === undefined && deliveryAttempt === 1 && !lastDelivery),
+  );
 }

@@ -60,6 +60,7 @@ class Keeper implements KeeperApi, Context {
   readonly holdMs: number;
   readonly consumerId: string;
   readonly consumerLabels?: string;
+  gathers = true;
   readonly #options: KeeperOptions;
   /** The leases of the handlers that are left behind, by `leaseId/index`. Their steps may still finish. */
   readonly #leftBehind = new Map<string, Lease>();
@@ -112,7 +113,7 @@ class Keeper implements KeeperApi, Context {
   }
 
   async #pop(request: PopRequest, signal: AbortSignal): Promise<PopResult | undefined> {
-    const { queue, group, batch, partitions, leaseSeconds, waitMs } = request;
+    const { queue, group, batch, partitions, leaseSeconds, waitMs, gatherMs } = request;
     const { state } = this;
     const acks = this.#acksOf(request);
     await state.until(() => state.stopped || acks.pending <= MAX_PREFETCH);
@@ -122,6 +123,7 @@ class Keeper implements KeeperApi, Context {
       leaseSeconds: `${leaseSeconds}`,
       wait: 'true',
       timeout: `${waitMs}`,
+      ...(waitMs > 0 && gatherMs > 0 && { gather: `${gatherMs}` }),
       consumerId: this.consumerId,
       ...(this.consumerLabels && { consumerLabels: this.consumerLabels }),
       ...request.start,
@@ -207,14 +209,21 @@ class Keeper implements KeeperApi, Context {
     return lease ? this.steps.send(lease, index, ...request) : { status: 'lost' };
   }
 
-  flush(only?: Pick<PopRequest, 'queue' | 'group'>): Promise<void> {
+  async flush(only?: Pick<PopRequest, 'queue' | 'group'>): Promise<void> {
     this.collect();
-    if (only) return this.state.until(() => this.#acksOf(only).pending === 0);
-    return this.state.until(() => [...this.#acks.values()].every((acks) => acks.pending === 0));
+    const chosen = only ? [this.#acksOf(only)] : [...this.#acks.values()];
+    for (const acks of chosen) acks.flush();
+    // The acks that wait long from now on belong to later jobs.
+    await this.state.until(() => chosen.every((acks) => !acks.isSending));
   }
 
   cancelPop(of: Pick<PopRequest, 'queue' | 'group'>): void {
     this.#pops.get(keyOf(of))?.abort();
+  }
+
+  stopGathering(): void {
+    this.gathers = false;
+    for (const acks of this.#acks.values()) acks.flush();
   }
 
   abortPops(): void {
