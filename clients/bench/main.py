@@ -54,12 +54,28 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--streams", type=int, nargs="?", const=300_000, metavar="N",
                         help="only measure batch consumers, with a backlog of N messages (default: "
                              "%(const)s); with --memory, also their memory with large messages")
-    light = parser.add_argument_group("jobs that arrive one at a time")
+    light = parser.add_argument_group(
+        "jobs that arrive one at a time, in every combination of the lists; --plot applies too")
     light.add_argument("--light-load", action="store_true", help="measure only these")
     light.add_argument("--systems", nargs="+", choices=light_load.SYSTEMS,
-                       default=light_load.SYSTEMS, help="default: both")
-    light.add_argument("--loads", nargs="+", choices=light_load.LOADS, default=[*light_load.LOADS],
-                       help="20 or 200 jobs a second, or 20 enqueued in SQL (default: all)")
+                       default=[*light_load.SYSTEMS], help="default: all")
+    light.add_argument("--loads", nargs="+", type=light_load.load, metavar="[KIND:]N",
+                       default=light_load.DEFAULT_LOADS,
+                       help="N jobs a second, which are plain, enqueued in sql, keyed or ordered; "
+                            "N chains of jobs that each enqueue the next; or N callers that await "
+                            "results (default: 20 200 sql:20)")
+    light.add_argument("--job-ms", nargs="+", type=int, default=[0], metavar="N",
+                       help="jobs take from 0 to N ms (default: 0)")
+    light.add_argument("--arrivals", nargs="+", choices=["even", "random"], default=["even"],
+                       help="random ones are a Poisson process (default: even)")
+    light.add_argument("--workers", nargs="+", type=int, default=[1], metavar="N",
+                       help="worker processes, of which the first also enqueues (default: 1)")
+    light.add_argument("--baseline-queend", type=Path, metavar="PATH",
+                       help="the broker of the system baseline")
+    light.add_argument("--baseline-library", type=Path, metavar="FOLDER",
+                       help="its built TypeScript package (default: this version's)")
+    light.add_argument("--baseline-name", default="Baseline", metavar="TEXT",
+                       help="its name in the chart")
     light.add_argument("--duration", type=int, default=10, metavar="SECONDS",
                        help=f"of a run, after {light_load.WARM_UP} s of warm-up "
                             f"(default: %(default)s)")
@@ -95,6 +111,16 @@ def parse_arguments() -> argparse.Namespace:
         parser.error("--keys must be at least 30, and --held must be positive")
     if arguments.streams is not None and (arguments.streams < 1000 or arguments.streams % 1000):
         parser.error("--streams must be a positive multiple of 1000")
+    if min(arguments.workers) < 1 or min(arguments.job_ms) < 0:
+        parser.error("--workers must be positive, and --job-ms cannot be negative")
+    library = arguments.baseline_library
+    if (library or arguments.systems == ["baseline"]) and not arguments.baseline_queend:
+        parser.error("a baseline needs --baseline-queend")
+    for file in (arguments.baseline_queend, library and library / "dist/index.js"):
+        if file and not file.is_file():
+            parser.error(f"{file} does not exist")
+    if arguments.light_load and arguments.plot and "plain" not in dict(arguments.loads):
+        parser.error("--plot needs a plain load")
     if arguments.rate < 1:
         parser.error("--rate must be positive")
     if arguments.plot and not (arguments.plot.suffix == ".svg" and arguments.plot.parent.is_dir()):
@@ -206,8 +232,7 @@ def main() -> None:
                                   Queen("Untracked", "node", broker, database)]
             compare(dict.fromkeys(both, arguments.jobs), MIN_TRACKED_RATIO, arguments.rounds)
         elif arguments.light_load:
-            light_load.report(broker, database, arguments.systems, arguments.loads,
-                              arguments.duration, arguments.rounds)
+            light_load.report(queend, folder, arguments)
         else:
             report_backlogs(arguments, broker, database, folder)
     print("Every job ran exactly once.")

@@ -1,6 +1,8 @@
 """The systems that are compared: how to fill their queues, and how to start their workers."""
 import http.client
 import json
+import math
+import re
 import subprocess
 import sys
 import uuid
@@ -21,21 +23,47 @@ ROOT = Path(__file__).resolve().parents[2]
 PYTHON_WORKERS = ROOT / "clients/bench/workers"
 NODE_WORKERS = ROOT / "build/clients-bench/node"
 CONCURRENCY = "24"
+_STATEMENT_METRICS = {
+    "claims": "queen_source_claims_total",
+    "empty_claims": "queen_source_empty_claims_total",
+    "acks": 'queen_store_statements_total{statement="ack',
+}
 
 
 @dataclass(frozen=True)
 class Load:
-    """The last argument of a Node worker in the mode "paced"."""
+    """A steady load, which workers/pace.mjs produces."""
 
-    path: str
-    """Either "api", or "sql" for a transaction on `database`."""
-    rate: int
-    warm_up: int
-    """The number of jobs that are not measured."""
-    database: str
+    kind: str
+    size: int
+    """The jobs per second, or the number of chains or callers."""
+    job_ms: int
+    """A job takes from 0 to this many milliseconds."""
+    arrivals: str
+    workers: int
+    seconds: float
+    """With the warm-up."""
 
-    def __str__(self) -> str:
-        return json.dumps(asdict(self))
+    @property
+    def is_closed(self) -> bool:
+        """Whether each job waits for an earlier one, so that the rate is a result."""
+        return self.kind in ("chains", "callers")
+
+    @property
+    def slots(self) -> int:
+        """Of each worker. On average, an open load takes at most a quarter of them."""
+        needed = self.size if self.is_closed else self.size * self.job_ms / 1000
+        return max(int(CONCURRENCY), math.ceil(2 * needed / self.workers))
+
+    @property
+    def title(self) -> str:
+        pace = "" if self.is_closed else f", {self.arrivals} arrivals"
+        jobs = f"jobs of 0-{self.job_ms} ms" if self.job_ms else "empty jobs"
+        workers = f"{self.workers} workers" if self.workers > 1 else "1 worker"
+        return f"{self.kind}:{self.size}{pace}, {jobs}, {workers}"
+
+    def to_json(self, database: Server) -> str:
+        return json.dumps({**asdict(self), "database": database.url})
 
 
 def call(broker: Server, method: str, path: str, body: object = None) -> Any:
@@ -64,12 +92,14 @@ class System(Protocol):
 
 class Queen:
     def __init__(
-        self, name: str, kind: str, broker: Server, database: Server, track: bool = False
+        self, name: str, kind: str, broker: Server, database: Server, track: bool = False,
+        library: Path | None = None,
     ) -> None:
         """`kind` is "node", or the kind of Python handler: "plain" or "async"."""
         self.name = name
         self.servers = [broker, database]
         self._kind = kind
+        self._library = library or NODE_WORKERS / "node_modules/queen-broker"
         self._options: dict[str, Any] = {"track": True} if track else {}
         self._broker = broker
         self._queue = ""
@@ -95,6 +125,19 @@ class Queen:
         if self._kind == "node":
             return ["node", str(NODE_WORKERS / "queen.mjs"), *arguments]
         return [sys.executable, str(PYTHON_WORKERS / "queen.py"), *arguments, self._kind]
+
+    def paced_worker(self, load: Load) -> list[str]:
+        library = (self._library / "dist/index.js").resolve().as_uri()
+        return ["node", str(NODE_WORKERS / "pace-queen.mjs"), library, self._broker.url,
+                self._queue, str(load.slots), load.to_json(self.servers[-1])]
+
+    def statements(self) -> dict[str, float]:
+        """Returns the broker's counts so far."""
+        with closing(http.client.HTTPConnection(urlsplit(self._broker.url).netloc)) as connection:
+            connection.request("GET", "/metrics/prometheus")
+            text = connection.getresponse().read().decode()
+        return {name: sum(map(float, re.findall(rf"^{re.escape(start)}.* (\S+)$", text, re.M)))
+                for name, start in _STATEMENT_METRICS.items()}
 
     def finished(self) -> bool:
         depth = call(self._broker, "GET", f"resources/queues/{self._queue}/depth")
@@ -123,6 +166,13 @@ class Graphile:
 
     def worker(self, mode: str, jobs: int) -> list[str]:
         return ["node", str(NODE_WORKERS / "graphile.mjs"), mode, str(jobs), self._url, CONCURRENCY]
+
+    def paced_worker(self, load: Load) -> list[str]:
+        return ["node", str(NODE_WORKERS / "graphile.mjs"), "paced", "0", self._url,
+                str(load.slots), load.to_json(self.servers[-1])]
+
+    def statements(self) -> dict[str, float]:
+        return {}
 
     def finished(self) -> bool:
         query = "SELECT 1 FROM graphile_worker._private_jobs ORDER BY id DESC LIMIT 1"

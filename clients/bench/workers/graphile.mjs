@@ -5,6 +5,8 @@ import { Logger, run, runMigrations } from 'graphile-worker';
 import { Pace } from './pace.mjs';
 import { Tally } from './tally.mjs';
 
+const CONNECTIONS = 25; // of all workers together
+
 const [mode, jobs, connectionString, concurrency, load] = process.argv.slice(2);
 // The default logger writes a line for each job.
 const logger = new Logger(() => (level, message) => {
@@ -15,35 +17,29 @@ if (mode === 'migrate') {
   await runMigrations({ connectionString, logger });
 } else {
   const tally = new Tally(Number(jobs));
-  const pace = new Pace();
+  /** @type {import('./pace.mjs').Enqueue} */
+  const enqueue = (job, connection) =>
+    connection?.query("SELECT graphile_worker.add_job('paced', $1)", [job]) ?? runner.addJob('paced', job);
+  const pace = mode === 'paced' ? new Pace(load, enqueue) : undefined;
   const stopped = once(process, 'SIGTERM');
   const runner = await run({
     logger,
     noHandleSignals: true,
-    taskList: {
-      empty: async (payload) => {
-        const { n } = /** @type {{ n: number }} */ (payload);
-        pace.started(n);
-        tally.count(n);
-      },
-    },
+    taskList: pace
+      ? { paced: (job) => pace.handle(/** @type {import('./pace.mjs').Job} */ (job)) }
+      : { empty: async (payload) => tally.count(/** @type {{ n: number }} */ (payload).n) },
     preset: {
       worker: {
         connectionString,
         concurrentJobs: Number(concurrency),
-        maxPoolSize: Number(concurrency) + 1,
+        maxPoolSize: Math.ceil(CONNECTIONS / (pace?.load.workers ?? 1)),
         localQueue: { size: 1000 },
         completeJobBatchDelay: 0,
         failJobBatchDelay: 0,
       },
     },
   });
-  if (mode === 'paced') {
-    await pace.run(Number(jobs), load, {
-      api: (n) => runner.addJob('empty', { n }),
-      sql: (n, connection) => connection.query("SELECT graphile_worker.add_job('empty', $1)", [{ n }]),
-    });
-  }
+  pace?.listen();
   await stopped;
   await runner.stop();
   tally.report();
