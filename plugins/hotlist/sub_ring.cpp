@@ -23,6 +23,14 @@ std::uint32_t plus(std::uint32_t batch, std::uint32_t frames) noexcept {
     return batch > UINT32_MAX - frames ? UINT32_MAX : batch + frames;
 }
 
+/// The messages that a slot has received during a claim, less those that the claim has seen. It is
+/// never 0, because that would let an ack clear the slot.
+std::uint32_t marked_since(const CheckedOut& entry, std::uint32_t batch,
+                           std::uint64_t taken) noexcept {
+    const std::uint64_t seen = std::max<std::uint64_t>(entry.batch, taken);
+    return batch > seen ? static_cast<std::uint32_t>(batch - seen) : 1;
+}
+
 } // namespace
 
 SubRing::~SubRing() {
@@ -143,7 +151,7 @@ void SubRing::take(Wanted& wanted, std::int64_t no_younger_than, std::uint16_t s
         ++one.visit;
         one.released = false;
         ages.add(std::max(Nanoseconds(0), now - SteadyTime(Nanoseconds(one.at))));
-        out.push_back({one.epoch, local, one.visit, shard});
+        out.push_back({one.epoch, local, one.visit, shard, one.batch});
         wanted.first = false;
         --wanted.names;
         wanted.messages -= std::min<std::uint64_t>(wanted.messages, thought(one));
@@ -159,15 +167,14 @@ void SubRing::settle(const CheckedOut& entry, SteadyTime taken_at, const Verdict
     if (one.state != State::in_flight || one.visit != entry.visit) {
         return; // a reseed has made the slot ready since this checkout, so the verdict is void
     }
-    const bool quiet = one.epoch == entry.epoch;
+    const bool has_news = one.epoch != entry.epoch;
+    const bool quiet = !has_news && !one.released;
     const bool rechecked = one.rechecking;
     one.rechecking = rechecked && verdict.kind == VerdictKind::requeue;
     switch (verdict.kind) {
     case VerdictKind::took_leased:
     case VerdictKind::took_acked:
-        if (quiet) {
-            one.batch = 0;
-        }
+        one.batch = has_news ? marked_since(entry, one.batch, verdict.frames) : 0;
         one.first_mark = one.last_news = count(now);
         one.drained = verdict.drained;
         one.walked = false;
@@ -181,7 +188,7 @@ void SubRing::settle(const CheckedOut& entry, SteadyTime taken_at, const Verdict
         } else if (rules.only_window()) {
             // A batch was just delivered, so a new window starts for the next messages.
             park(local, now + rules.window, in_ms(rules.window));
-        } else if (verdict.drained && quiet && !rules.deferred()) {
+        } else if (verdict.drained && !has_news && !rules.deferred()) {
             clear(one);
         } else {
             make_ready(local, now, 0, order);
@@ -310,7 +317,8 @@ bool SubRing::released(Local local, bool covered, SteadyTime now, ReadyOrder& or
         }
         break;
     case State::in_flight:
-        ++one.epoch; // whoever has it out must not clear it
+        // A full ack adds no message, so a claim that drains the partition may still clear it.
+        one.epoch += covered ? 0 : 1;
         break;
     case State::idle:
         // A release without a full ack leaves messages behind. The slot can be idle here if a late

@@ -17,7 +17,8 @@
 // A push can commit after a claim has read the partition but before its verdict arrives. Each slot
 // therefore has an epoch, which is incremented by every mark, and by a release while the slot is in
 // flight. A take records the epoch. If it has changed when the verdict arrives, the verdict may be
-// stale, and an empty one makes the slot ready again.
+// stale, and an empty one makes the slot ready again. A covered release voids only an empty
+// verdict, so it sets a flag and leaves the epoch.
 //
 // A slot is cleared (set to IDLE) in only two cases: an empty verdict with an unchanged epoch, and
 // a covered release of a drained claim with no mark since. In every doubtful case the slot is kept,
@@ -112,6 +113,7 @@ struct CheckedOut {
     Local local;
     std::uint16_t visit; ///< distinguishes this checkout from later ones of the same slot
     std::uint16_t shard;
+    std::uint32_t batch = 0; ///< the marked messages at checkout
 };
 
 /// The slots, ready list and wheel of one shard of a ring.

@@ -50,10 +50,7 @@ broken_schedule(keeps_what_a_dying_pop_held sub_ring.cpp
   "make_ready(local, now, one.held_ms, order); // what matured stays so" ""
   HotListSchedule.F6_WhatADyingPopHeldIsOfferedAtOnce)
 broken_schedule(takes_pushes_during_a_claim_for_served sub_ring.cpp
-  "        if (quiet) {
-            one.batch = 0;"
-  "        {
-            one.batch = 0;"
+  "one.batch = has_news ?" "one.batch = false ?"
   HotListSchedule.Hl3_APushDuringTheClaimIsNotCountedAsServed)
 broken_schedule(remembers_what_was_drained sub_ring.cpp
   "        one.drained = false;
@@ -71,7 +68,7 @@ broken_schedule(clears_after_auto_ack sub_ring.cpp
     case VerdictKind::empty:"
   HotListSchedule.Hl4_AutoAckGoesOnThroughABacklog)
 broken_schedule(loses_a_release_during_a_claim sub_ring.cpp
-  "++one.epoch; // whoever has it out must not clear it" ""
+  "one.epoch += covered ? 0 : 1;" "one.released = false;"
   HotListSchedule.Hl5_AReleaseDuringAClaimVoidsItsEmptyVerdict)
 broken_schedule(promotes_no_nack_of_what_is_idle sub_ring.cpp
   "        if (!covered) {
@@ -93,7 +90,7 @@ broken_schedule(forgets_what_a_scan_found hotlist.cpp
 # ---- marks and clears ----
 
 broken_schedule(ignores_the_epoch sub_ring.cpp
-  "const bool quiet = one.epoch == entry.epoch;" "const bool quiet = true;"
+  "const bool has_news = one.epoch != entry.epoch;" "const bool has_news = false;"
   HotListSchedule.AMarkDuringAClaimVoidsItsEmptyVerdict
   HotListSchedule.Hl5_AReleaseDuringAClaimVoidsItsEmptyVerdict)
 broken_schedule(raises_no_epoch_in_flight sub_ring.cpp
@@ -227,7 +224,7 @@ queen_broken_copy(hotlist_store_says_locked_is_empty TEST_OBJECTS queen_schedule
 # ---- what the seeded scheduler finds by itself ----
 
 broken_schedules(any_epoch_clears sub_ring.cpp
-  "const bool quiet = one.epoch == entry.epoch;" "const bool quiet = true;"
+  "const bool has_news = one.epoch != entry.epoch;" "const bool has_news = false;"
   NoMarkedPartitionIsLostWithoutAFloor)
 broken_schedules(dying_pops_keep sub_ring.cpp
   "make_ready(local, now, one.held_ms, order); // what matured stays so" "clear(one);"

@@ -55,6 +55,23 @@ TEST_F(SubRingTest, AnAckedTookThatDrainsNeedsNoEmptyClaim) {
     EXPECT_TRUE(take().slots.empty());
 }
 
+TEST_F(SubRingTest, OnlyAPartialAckDuringAClaimCausesAnotherClaim) {
+    for (const bool covered : {true, false}) {
+        const Taken taken = make_in_flight();
+        released(covered);
+        settle(taken, VerdictKind::took_acked, true);
+        EXPECT_EQ(state(), covered ? Is::idle : Is::ready);
+    }
+}
+
+TEST_F(SubRingTest, OnlyTheMarksDuringAClaimStayInTheCount) {
+    mark(20);
+    const Taken taken = take();
+    mark(3);
+    settle(taken, VerdictKind::took_acked, true);
+    EXPECT_EQ(ring.ready_messages(), 3U);
+}
+
 TEST_F(SubRingTest, AnAckedTookOnAWindowedQueueWaitsForAnotherWindow) {
     rules.window = 2s;
     const Taken taken = make_in_flight();
