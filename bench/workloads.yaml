@@ -35,6 +35,7 @@
 #   consumers           0        Connections that pop and acknowledge, per group and stage.
 #   pop_batch           1        Maximum messages per pop.
 #   pop_partitions      1        Maximum partitions per pop.
+#   gather              0s       The longest hold that a waiting pop allows.
 #   poll_interval       0s       If set, pops do not wait, and a consumer pauses this long after an
 #                                empty one.
 #   work_time           0s       Time that a consumer holds each batch before it acknowledges it.

@@ -151,6 +151,9 @@ Consumer::Consumer(ClientContext& context, const Endpoint& endpoint, Group& grou
                           "&subscriptionMode=all&batch=" + std::to_string(options_.batch) +
                           "&partitions=" + std::to_string(options_.partitions) +
                           (options_.draining ? "&leaseSeconds=60" : "") + consumer_id() +
+                          (options_.gather.count() > 0
+                               ? "&gather=" + std::to_string(options_.gather.count())
+                               : "") +
                           (options_.poll_interval.count() > 0
                                ? "&wait=false"
                                : "&wait=true&timeout=" + std::to_string(options_.wait.count()))),

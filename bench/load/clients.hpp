@@ -139,6 +139,7 @@ public:
         bool ack_each = false;         ///< see Workload
         bool ack_next = false;
         bool transact = false;
+        std::chrono::milliseconds gather{};
         bool draining = false; ///< takes long leases for its large batches, and withholds no ack
     };
 

@@ -159,16 +159,18 @@ bool Traffic::burst(Nanoseconds duration, Nanoseconds grace, std::uint64_t seed)
 
 void Traffic::start_consumers() {
     consuming_ = true;
-    const Consumer::Options options{.batch = workload_.pop_batch,
-                                    .partitions = workload_.pop_partitions,
-                                    .ack_last_only = workload_.ack_last_only,
-                                    .wait = 500ms,
-                                    .poll_interval = workload_.poll_interval,
-                                    .work_time = workload_.work_time,
-                                    .noisy_work_time = workload_.noisy_work_time,
-                                    .ack_each = workload_.ack_each,
-                                    .ack_next = workload_.ack_next,
-                                    .transact = workload_.transact};
+    const Consumer::Options options{
+        .batch = workload_.pop_batch,
+        .partitions = workload_.pop_partitions,
+        .ack_last_only = workload_.ack_last_only,
+        .wait = 500ms,
+        .poll_interval = workload_.poll_interval,
+        .work_time = workload_.work_time,
+        .noisy_work_time = workload_.noisy_work_time,
+        .ack_each = workload_.ack_each,
+        .ack_next = workload_.ack_next,
+        .transact = workload_.transact,
+        .gather = std::chrono::ceil<std::chrono::milliseconds>(workload_.gather)};
     for (Group& group : groups_) {
         if (!timed(group)) {
             continue;

@@ -99,6 +99,7 @@ const std::map<std::string_view, Setter>& setters() {
         {"consumers", integer(&Workload::consumers, 0, kMaxConnections)},
         {"pop_batch", integer(&Workload::pop_batch, 1, 10'000)},
         {"pop_partitions", integer(&Workload::pop_partitions, 1, 1'000)},
+        {"gather", delay(&Workload::gather)},
         {"poll_interval", delay(&Workload::poll_interval)},
         {"work_time", delay(&Workload::work_time)},
         {"noisy_work_time", delay(&Workload::noisy_work_time)},

@@ -39,6 +39,7 @@ struct Workload {
     std::int64_t consumers = 0;
     std::int64_t pop_batch = 1;
     std::int64_t pop_partitions = 1;
+    Nanoseconds gather{};
     Nanoseconds poll_interval{};
     Nanoseconds work_time{}, noisy_work_time{};
     bool ack_last_only = false;

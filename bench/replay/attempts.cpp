@@ -146,7 +146,8 @@ std::vector<Attempt> join_attempts(std::span<const DeliveryEvent> events) {
     return attempts;
 }
 
-conformance::WorkerPool infer_workers(std::span<const Attempt> attempts, bool limited) {
+conformance::WorkerPool infer_workers(std::span<const Attempt> attempts, bool limited,
+                                      bool acks_may_wait) {
     conformance::WorkerPool pool;
     std::vector<std::pair<WallTime, int>> changes;
     std::vector<microseconds> trips;
@@ -179,6 +180,11 @@ conformance::WorkerPool infer_workers(std::span<const Attempt> attempts, bool li
         trips.resize(trips.size() - trips.size() / 100);
         pool.round_trip =
             std::max(std::accumulate(trips.begin(), trips.end(), 0us) / std::ssize(trips), 0us);
+        if (acks_may_wait) {                 // the quickest have not waited
+            constexpr auto kUsualWait = 3ms; // of an ack on which a slot depends
+            pool.round_trip = std::min<Nanoseconds>(
+                pool.round_trip, std::max(trips[trips.size() / 20], 0us) + kUsualWait);
+        }
     }
     return pool;
 }

@@ -31,6 +31,8 @@ std::vector<Attempt> join_attempts(std::span<const DeliveryEvent> events);
 
 /// What the attempts show of the workers. The slots are the most that were busy at once.
 /// @param limited the queue has limits, so its workers do not prefetch
-conformance::WorkerPool infer_workers(std::span<const Attempt> attempts, bool limited);
+/// @param acks_may_wait the workers may gather acks, which keeps no slot waiting
+conformance::WorkerPool infer_workers(std::span<const Attempt> attempts, bool limited,
+                                      bool acks_may_wait);
 
 } // namespace queen::bench::replay

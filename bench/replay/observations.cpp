@@ -129,8 +129,11 @@ void add_observations(Recording& recording, Observations seen) {
 
     std::erase_if(attempts,
                   [&](const Attempt& attempt) { return attempt.delivery->at < seen.opened; });
+    const bool limited = recording.rules.limited();
+    const bool acks_may_wait =
+        recording.delivery == DeliveryMode::unordered && !recording.rules.keyed && !limited;
     const auto reported =
-        std::exchange(recording.workers, infer_workers(attempts, recording.rules.limited()));
+        std::exchange(recording.workers, infer_workers(attempts, limited, acks_may_wait));
     recording.workers_estimated = reported.slots == 0;
     if (reported.slots > 0) {
         recording.workers = {.slots = reported.slots,

@@ -21,6 +21,8 @@ queen_library(broker
     claims/consumer_batches.cpp
     claims/pop_size.cpp
     cluster/announce.cpp
+    cluster/gathering.cpp
+    cluster/hold_trial.cpp
     cluster/meshes.cpp
     cluster/parking.cpp
     cluster/readiness.cpp
@@ -43,6 +45,7 @@ queen_library(broker
     pop/discovery_poll.cpp
     pop/fill_wait.cpp
     pop/first_deliveries.cpp
+    pop/gathering_poll.cpp
     pop/keyed_queues.cpp
     pop/long_poll.cpp
     pop/pending_probe.cpp

@@ -285,7 +285,7 @@ inline constexpr Family kProbes{"queen_pop_probes_total", Kind::counter, "pendin
 inline constexpr Family kFirstContacts{"queen_pop_first_contacts_total", Kind::counter, "",
     "Pop attempts by a consumer group whose registration was not cached on this broker."};
 inline constexpr Family kFillWaits{"queen_pop_fill_wait_total", Kind::counter, "",
-    "Times a pop waited for a fuller batch, because its queue has a `minPopWaitTime`."};
+    "Times a pop waited for a fuller batch, because of `minPopWaitTime` or `gather`."};
 inline constexpr Family kFillWaitSeconds{"queen_pop_fill_wait_seconds_total", Kind::counter, "",
     "Total time that pops waited for a fuller batch."};
 inline constexpr Family kFillWaitMicros{"queen_pop_fill_wait_microseconds_total", Kind::counter, "",

@@ -23,12 +23,13 @@ struct PopRequest {
     std::chrono::milliseconds timeout{30'000}; ///< of a waiting pop, already capped
     std::int32_t lease_seconds = 0;            ///< 0: the queue's
     Subscription subscription;
-    std::optional<bool> conflation;     ///< nullopt: the group's setting
-    std::optional<Autopilot> autopilot; ///< the sizes that the broker chooses
-    bool creates_queue = true;          ///< false: a wildcard pop finds a missing queue empty
-    std::string consumer_id{};          ///< chosen by the client; may be empty
-    std::string consumer_labels{};      ///< see plugin::Labels
-    bool dates_lost_deliveries = true;  ///< see date_lost_deliveries()
+    std::optional<bool> conflation;      ///< nullopt: the group's setting
+    std::optional<Autopilot> autopilot;  ///< the sizes that the broker chooses
+    bool creates_queue = true;           ///< false: a wildcard pop finds a missing queue empty
+    std::string consumer_id{};           ///< chosen by the client; may be empty
+    std::string consumer_labels{};       ///< see plugin::Labels
+    bool dates_lost_deliveries = true;   ///< see date_lost_deliveries()
+    std::chrono::milliseconds gather{0}; ///< the longest hold that it allows; see GatheringGroup
 };
 
 } // namespace queen::broker

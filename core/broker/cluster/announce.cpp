@@ -34,6 +34,9 @@ void Announcer::arrived(std::string_view tenant, std::string_view queue, plugin:
             entry.source->prioritized(named, {}, priorities);
         }
     }
+    if (!priorities.empty()) {
+        gathering_.hurry(key);
+    }
     if (origin == plugin::Origin::peer) { // it may stand for freed()
         full_queues_.note_room(key);
     }
@@ -64,8 +67,15 @@ void Announcer::released(std::string_view tenant, std::string_view queue,
                          std::string_view group, bool covered) {
     const auto key = queue_key(tenant, queue);
     const plugin::Queue named{key, tenant, queue};
+    const auto gathering = gathering_.find(key, group);
+    const auto ordered = gathering ? gathering->ordered_source() : nullptr;
+    const auto ready = [&] { return ordered ? ordered->peek({named, group}).partitions : 0; };
+    const auto ready_before = ready();
     for (const auto& entry : sources_.all()) {
         entry.source->released(named, group, partition_id, covered);
+    }
+    if (ready() > ready_before) { // messages have waited for this lease
+        gathering->hurry();
     }
     parking_.wake(key, group, {&partition, 1}, 1, Parking::Urgency::at_once);
     parking_.wake(discovery_gate(tenant), group, {}, 1, Parking::Urgency::at_once);

@@ -1,6 +1,7 @@
 #pragma once
 #include "broker/candidates/sources.hpp"
 #include "broker/cluster/full_queues.hpp"
+#include "broker/cluster/gathering.hpp"
 #include "broker/cluster/meshes.hpp"
 #include "broker/cluster/parking.hpp"
 
@@ -60,6 +61,7 @@ public:
     using Unannounced = std::set<std::array<std::string, 3>>;
     Unannounced take_unannounced();
     FullQueues& full_queues() noexcept { return full_queues_; }
+    GatheringGroups& gathering() noexcept { return gathering_; }
     /// Passes a queue's new settings to every source. Then it wakes one waiter of each scope of the
     /// queue, and of each discovery scope, to poll again.
     void configured(std::string_view tenant, std::string_view queue,
@@ -82,6 +84,7 @@ private:
     Parking& parking_;
     Meshes* meshes_;
     FullQueues full_queues_;
+    GatheringGroups gathering_;
     std::mutex mutex_; ///< a leaf, for unannounced_
     Unannounced unannounced_;
 };

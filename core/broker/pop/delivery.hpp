@@ -47,6 +47,7 @@ public:
         bool conflict = false;         ///< and the pop asked for the opposite
         std::optional<PopSize> chosen; ///< the sizes that autopilot used
         bool limited = false;          ///< the queue or its keys have limits
+        bool gathers = false;          ///< the group is busy and has caught up, so acks may wait
         bool paused = false;           ///< nothing was taken because pops are paused
     };
     struct Partition {

@@ -1,4 +1,4 @@
-// broker/pop/fill_wait.hpp - minPopWaitTime: a pop that found less than its batch waits for more.
+// broker/pop/fill_wait.hpp - a pop that found less than its batch waits for more.
 #pragma once
 #include "metrics/activity.hpp"
 
@@ -9,8 +9,8 @@
 
 namespace queen::broker {
 
-/// Delays one pop so that its batch can fill (minPopWaitTime). The wait begins when some messages
-/// are ready, but fewer than a batch. It ends when the batch is full, the queue's wait time has
+/// Delays one pop so that its batch can fill (minPopWaitTime or gather). The wait begins when some
+/// messages are ready, but fewer than a batch. It ends when the batch is full, the wait time has
 /// elapsed or the caller's deadline arrives, whichever comes first. The pop then claims whatever is
 /// available.
 /// @thread one poll at a time
@@ -21,8 +21,9 @@ public:
 
     /// Whether it waits already.
     bool waits() const noexcept { return since_.has_value(); }
+    bool began_before(SteadyTime time) const noexcept { return since_ && *since_ < time; }
     /// Something is ready. @return until when the pop waits for more; nullopt: it claims now
-    /// @param time the queue's; zero: none
+    /// @param time the longest wait; zero: none
     /// @param batch of the pop; one message is always full
     /// @param ready messages, as far as known; nullopt: nobody can tell, so the time is waited out
     std::optional<SteadyTime> until(Nanoseconds time, std::int32_t batch,

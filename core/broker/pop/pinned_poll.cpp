@@ -12,8 +12,8 @@ Polled poll_partition(PopState& pop, bool again) {
         co_return *parked;
     }
 
-    const bool fills = pop.fill.waits() || (request.wait && context.configs.min_pop_wait(pop.key) >
-                                                                Nanoseconds::zero());
+    const Nanoseconds wait = context.configs.min_pop_wait(pop.key);
+    const bool fills = pop.fill.waits() || (request.wait && wait > Nanoseconds::zero());
     if (!pop.fill.waits() && (fills || (again && context.options.pending_gate))) {
         QUEEN_TRY(const bool pending, context.probe.pending(request));
         if (!pending) {
@@ -21,7 +21,7 @@ Polled poll_partition(PopState& pop, bool again) {
         }
     }
     // Nothing counts the pending messages here, so minPopWaitTime is waited out in full.
-    if (const auto hold = fills ? poll.hold_for_fuller_batch(std::nullopt) : std::nullopt) {
+    if (const auto hold = fills ? poll.hold_for_fuller_batch(wait, std::nullopt) : std::nullopt) {
         co_return *hold;
     }
 

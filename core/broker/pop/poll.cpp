@@ -43,10 +43,10 @@ void Poll::choose_size(const std::optional<plugin::Readiness>& ready, bool confl
     }
 }
 
-std::optional<PollOutcome> Poll::hold_for_fuller_batch(std::optional<std::uint64_t> ready) {
-    const auto until = request.wait ? pop.fill.until(context.configs.min_pop_wait(pop.key),
-                                                     size.batch, ready, context.clock.now())
-                                    : std::nullopt;
+std::optional<PollOutcome> Poll::hold_for_fuller_batch(Nanoseconds time,
+                                                       std::optional<std::uint64_t> ready) {
+    const auto until =
+        request.wait ? pop.fill.until(time, size.batch, ready, context.clock.now()) : std::nullopt;
     if (!until) {
         return std::nullopt;
     }

@@ -32,7 +32,8 @@ public:
     std::optional<PollOutcome> hold_while_loading() const;
     /// The outcome of the poll, if the pop should wait for a fuller batch.
     /// @param ready the number of pending messages, if it is known
-    std::optional<PollOutcome> hold_for_fuller_batch(std::optional<std::uint64_t> ready);
+    std::optional<PollOutcome> hold_for_fuller_batch(Nanoseconds time,
+                                                     std::optional<std::uint64_t> ready);
     /// The outcome of the poll, if the queue is at its limit. Only a waiting pop goes by what other
     /// pops have found.
     std::optional<PollOutcome> wait_for_room() const;

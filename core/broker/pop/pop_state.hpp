@@ -2,6 +2,7 @@
 #include "base/burst_workers.hpp"
 #include "base/response_budget.hpp"
 #include "broker/claims/consumer_batches.hpp"
+#include "broker/cluster/announce.hpp"
 #include "broker/pop/consumers.hpp"
 #include "broker/pop/fill_wait.hpp"
 #include "broker/pop/keyed_queues.hpp"
@@ -67,6 +68,11 @@ struct PopState {
     const std::shared_ptr<GroupWatch> watch =
         request.shape == PopRequest::Shape::wildcard
             ? context.guard.watch(request.tenant, request.queue, request.group)
+            : nullptr;
+    /// Of a waiting wildcard pop with `gather`.
+    const GatheringGroups::Group gathering =
+        request.shape == PopRequest::Shape::wildcard && request.wait && request.gather.count() > 0
+            ? context.announcer.gathering().find_or_add(key, request.group, context.clock.now())
             : nullptr;
     std::int64_t max_bytes = context.options.max_bytes;
     std::optional<ResponseBudget::Reservation> memory; ///< from a claim until the pop parks or ends

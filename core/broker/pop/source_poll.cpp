@@ -2,7 +2,7 @@
 // verdicts to the source.
 #include "broker/candidates/counted_source.hpp"
 #include "broker/candidates/selection.hpp"
-#include "broker/pop/poll.hpp"
+#include "broker/pop/gathering_poll.hpp"
 
 #include <algorithm>
 #include <limits>
@@ -82,7 +82,7 @@ public:
             }
         }
         if (ready.state != ReadyState::cold && !known_pending_) {
-            if (const auto hold = hold_for_fuller_batch(messages_in(ready))) {
+            if (const auto hold = gathering_.hold(messages_in(ready), may_gather(ready))) {
                 co_return *hold;
             }
         }
@@ -94,8 +94,16 @@ public:
         QUEEN_RETURN(claim_candidates());
     }
 
+    void finish() const { gathering_.finish(traits_.unordered ? nullptr : serving_->source); }
+
 private:
     using Turn = GroupWatch::Turn;
+
+    /// A hold would leave a part of a limit unused. In a split, it would count against one arm.
+    bool may_gather(const plugin::Readiness& ready) const {
+        return !traits_.limited && !withholds_ && !serving_->experiment && !serving_->history &&
+               std::cmp_less_equal(ready.partitions, size.partitions);
+    }
 
     void choose_source() {
         serving_ = context.sources.serving(scope(), traits_.keyed);
@@ -219,7 +227,8 @@ private:
             }
             co_return empty;
         }
-        if (const auto open = context.shared.open(scope()); !open.empty()) {
+        if (const auto open = context.shared.open(scope());
+            !open.empty() && !gathering_.has_caught_up()) {
             QUEEN_TRY(auto result, claim_among(open, terms()));
             record(result, Pick::names);
             if (!result.partitions.empty()) {
@@ -412,6 +421,7 @@ private:
     }
 
     QueueTraits traits_ = context.configs.traits(pop.key);
+    GatheringPoll gathering_{*this};
     ServingPtr serving_;
     plugin::CandidateSource* source_ = nullptr;
     bool withholds_ = false;
@@ -428,7 +438,9 @@ private:
 
 Polled poll_queue(PopState& pop, bool known_pending) {
     SourcePoll poll(pop, known_pending);
-    QUEEN_RETURN(poll.run());
+    QUEEN_AWAIT(auto outcome, poll.run());
+    poll.finish();
+    co_return outcome;
 }
 
 } // namespace queen::broker

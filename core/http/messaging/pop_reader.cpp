@@ -17,6 +17,8 @@ namespace {
 
 using std::chrono::milliseconds;
 
+constexpr std::int32_t kMaxGatherMs = 1000;
+
 // Clients report a rejected pop as an empty one, so a number out of range is not an error.
 Result<std::optional<std::int32_t>> clamped(const Query& query, std::string_view name,
                                             std::int32_t min, std::int32_t max) {
@@ -58,6 +60,9 @@ Result<void> read_numbers(const Query& query, const settings::Settings& settings
     request.lease_seconds = lease->value_or(0);
     request.timeout = *timeout ? milliseconds{**timeout} : settings.pop.default_timeout;
     request.timeout = std::min(request.timeout, settings.limits.max_wait);
+    // Released brokers ignore this parameter, so no value of it is an error.
+    const auto gather = clamped(query, "gather", 0, kMaxGatherMs);
+    request.gather = milliseconds{gather ? gather->value_or(0) : 0};
     return {};
 }
 

@@ -108,6 +108,9 @@ void write_tail(json::Writer& writer, const Delivery::Info& info, const Rendered
     if (info.limited) {
         writer.key("limited").boolean(true);
     }
+    if (info.gathers) {
+        writer.key("gather").boolean(true);
+    }
     if (info.chosen) {
         writer.key("autopilot").begin_object();
         writer.key("partitions").integer(info.chosen->partitions);

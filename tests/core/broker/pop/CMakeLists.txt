@@ -1,5 +1,6 @@
 queen_suite(pop_test PROGRAM engine_test LABELS unit
-  SOURCES pop_fill_test.cpp pop_test.cpp reseed_pages_test.cpp source_order_test.cpp)
+  SOURCES pop_fill_test.cpp pop_gather_test.cpp pop_test.cpp reseed_pages_test.cpp
+    source_order_test.cpp)
 
 queen_property(broker_waiting_property SOURCES waiting_property_test.cpp DEPENDS queen::broker
   RUNS "seed=1 max_success=20000 max_size=60")

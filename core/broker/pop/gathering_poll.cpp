@@ -1,0 +1,51 @@
+#include "broker/pop/gathering_poll.hpp"
+
+namespace queen::broker {
+
+GatheringPoll::GatheringPoll(Poll& poll) : poll_(poll) {
+    if (poll.pop.gathering) {
+        view_ = poll.pop.gathering->view(poll.context.clock.now());
+    }
+}
+
+std::optional<PollOutcome> GatheringPoll::hold(std::optional<std::uint64_t> ready,
+                                               bool may_gather) {
+    PopState& pop = poll_.pop;
+    ready_ = ready.value_or(0);
+    const Nanoseconds of_queue = pop.context.configs.min_pop_wait(pop.key);
+    if (of_queue > Nanoseconds::zero() || !may_gather || !ready || !view_.holds) {
+        return poll_.hold_for_fuller_batch(of_queue, ready);
+    }
+    if (pop.fill.began_before(*view_.caught_up_at)) { // another pop has taken those messages
+        pop.fill.end(view_.at);
+    }
+    const bool follows_a_pause = view_.at - *view_.caught_up_at > 2 * pop.request.gather;
+    if (follows_a_pause && !pop.fill.waits()) {
+        return std::nullopt;
+    }
+    const auto outcome = poll_.hold_for_fuller_batch(pop.request.gather, ready);
+    if (outcome) {
+        pop.gathering->note_hold();
+    }
+    return outcome;
+}
+
+void GatheringPoll::finish(std::shared_ptr<plugin::CandidateSource> ordered_source) const {
+    PopState& pop = poll_.pop;
+    if (!pop.gathering || pop.partitions.empty()) {
+        return;
+    }
+    std::uint64_t messages = 0;
+    bool drained = true;
+    for (const ClaimedPartition& partition : pop.partitions) {
+        messages += partition.messages();
+        drained = drained && partition.drained;
+    }
+    pop.info.gathers =
+        pop.gathering->note_claim(view_, {.messages = messages,
+                                          .took_all = drained && messages >= ready_,
+                                          .gather = pop.request.gather,
+                                          .ordered_source = std::move(ordered_source)});
+}
+
+} // namespace queen::broker

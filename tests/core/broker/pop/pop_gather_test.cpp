@@ -1,0 +1,180 @@
+// gather: the messages of a steady load share a claim.
+#include "core/broker/pop/pop_fixture.hpp"
+
+#include <random>
+
+namespace queen::broker {
+namespace {
+
+class GatheringPops : public PopFixture {
+protected:
+    GatheringPops() {
+        configure(R"({"ordering":"none"})");
+        source_->offers = [this](std::uint32_t) {
+            const bool is_ready = std::exchange(source_->readiness, {}).partitions > 0;
+            return is_ready ? Names{"p"} : Names{};
+        };
+    }
+    void open_pop(std::int32_t batch = 10, std::chrono::milliseconds gather = 25ms) {
+        auto wanted = waiting(batch);
+        wanted.gather = gather;
+        pop(wanted);
+    }
+    void report_ready(std::uint64_t messages) {
+        source_->readiness = {plugin::ReadyState::ready, 1, messages};
+    }
+    void arrive(int messages = 1, std::int32_t priority = 0) {
+        push("p", messages);
+        report_ready(source_->readiness.messages + static_cast<std::uint64_t>(messages));
+        const Arrival arrival{.partition = "p", .partition_id = {}, .priority = priority};
+        announcer_.arrived(kDefaultTenant, queue_, plugin::Origin::transaction, {&arrival, 1});
+        run();
+    }
+    /// Delivers messages every 50 ms, for as long as the broker needs to measure their rate.
+    void load(int messages) {
+        for (int i = 0; i < 6; ++i) {
+            pass(i == 0 ? 1s : 50ms);
+            open_pop();
+            arrive(messages);
+        }
+        EXPECT_EQ(std::exchange(results_, {}).size(), 6U);
+    }
+    bool holds_the_next_message() {
+        results_.clear();
+        open_pop();
+        arrive();
+        return results_.empty();
+    }
+};
+
+TEST_F(GatheringPops, TheMessagesOfABusyQueueShareOneClaim) {
+    load(5);
+    const auto before = claims();
+    for (int worker = 0; worker < 3; ++worker) {
+        open_pop();
+    }
+    arrive();
+    pass(24ms);
+    arrive(2);
+    EXPECT_EQ(results_, Names{});
+    pass(1ms);
+    EXPECT_EQ(results_, Names{"p*3"});
+    EXPECT_EQ(claims(), before + 1);
+    EXPECT_TRUE(deliveries_.back().info().gathers);
+}
+
+TEST_F(GatheringPops, AQuietQueueHoldsNothing) {
+    load(1);
+    EXPECT_FALSE(holds_the_next_message());
+    EXPECT_FALSE(deliveries_.back().info().gathers);
+}
+
+TEST_F(GatheringPops, TheFirstMessageAfterAPauseIsNotHeld) {
+    load(5);
+    pass(60ms);
+    EXPECT_FALSE(holds_the_next_message());
+}
+
+TEST_F(GatheringPops, APopWithoutTheParameterIsNotHeld) {
+    load(5);
+    open_pop(10, 0ms);
+    arrive();
+    EXPECT_EQ(results_, Names{"p*1"});
+    EXPECT_FALSE(deliveries_.back().info().gathers);
+}
+
+TEST_F(GatheringPops, APriorityEndsTheHold) {
+    load(5);
+    ASSERT_TRUE(holds_the_next_message());
+    arrive(1, 3);
+    EXPECT_EQ(results_, Names{"p*2"});
+    EXPECT_TRUE(holds_the_next_message());
+}
+
+TEST_F(GatheringPops, TheRestOfABacklogIsNotHeld) {
+    load(5);
+    open_pop();
+    arrive(12);
+    report_ready(2);
+    open_pop();
+    EXPECT_EQ(results_, (Names{"p*10", "p*2"}));
+}
+
+TEST_F(GatheringPops, AQueueWithALimitHoldsNothing) {
+    configure(R"({"ordering":"none","maxRunning":1000})");
+    load(5);
+    EXPECT_FALSE(holds_the_next_message());
+}
+
+TEST_F(GatheringPops, ASourceThatDoesNotCountCausesNoHold) {
+    load(5);
+    push("p");
+    report_ready(0);
+    open_pop();
+    EXPECT_EQ(results_, Names{"p*1"});
+}
+
+TEST_F(GatheringPops, TheQueuesOwnWaitAppliesUnchanged) {
+    load(5);
+    pops_.configured(kDefaultTenant, queue_, {{0s, 0s, clock_.now()}, 5s});
+    ASSERT_TRUE(holds_the_next_message());
+    arrive(1, 3);
+    pass(5s - 1ms);
+    EXPECT_EQ(results_, Names{});
+    pass(1ms);
+    EXPECT_EQ(results_, Names{"p*2"});
+}
+
+/// Feeds a trial with claims, at one rate while it holds and at another while it does not.
+class HoldTrials : public testing::Test {
+protected:
+    /// @return the share of the time with holds
+    double run(double with_holds, double without, std::chrono::seconds length,
+               bool at_random = false) {
+        Nanoseconds held{};
+        for (const SteadyTime end = now_ + length; now_ < end; now_ += kGather) {
+            if (trial_.holds()) {
+                trial_.note_hold();
+                held += kGather;
+            }
+            const double mean = (trial_.holds() ? with_holds : without) * kGather / 1s;
+            arrived_ += at_random ? std::poisson_distribution(mean)(random_) : mean;
+            if (const auto messages = static_cast<std::uint64_t>(arrived_); messages > 0) {
+                trial_.note_claim(messages, kGather, now_ + kGather);
+                arrived_ -= static_cast<double>(messages);
+            }
+        }
+        return std::chrono::duration<double>(held) / length;
+    }
+
+private:
+    static constexpr std::chrono::milliseconds kGather{25};
+    HoldTrial trial_;
+    SteadyTime now_{1h};
+    double arrived_ = 0;
+    std::mt19937 random_{1};
+};
+
+TEST_F(HoldTrials, IndependentArrivalsAreHeld) {
+    EXPECT_GT(run(100, 100, 60s), 0.9);
+    EXPECT_GT(run(100, 100, 600s, true), 0.65);
+    EXPECT_GT(run(1000, 1000, 600s, true), 0.9);
+}
+
+TEST_F(HoldTrials, SlowArrivalsAreNeverHeld) {
+    EXPECT_EQ(run(50, 50, 60s), 0);
+}
+
+TEST_F(HoldTrials, ArrivalsThatWaitForTheConsumersAreHeldOnlyOnTrial) {
+    EXPECT_LT(run(40, 150, 60s), 0.06);
+    EXPECT_LT(run(500, 570, 60s), 0.06);
+}
+
+TEST_F(HoldTrials, TheDecisionFollowsAChangeOfTheLoad) {
+    run(300, 300, 60s);
+    EXPECT_LT(run(380, 570, 60s), 0.15);
+    EXPECT_GT(run(300, 300, 60s), 0.65);
+}
+
+} // namespace
+} // namespace queen::broker
