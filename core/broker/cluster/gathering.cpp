@@ -22,7 +22,7 @@ bool GatheringGroup::note_claim(const View& before, const Claim& claim) {
     claimed_at_ = std::max(claimed_at_, before.at);
     caught_up_ = claim.took_all && before.version == version_;
     ordered_source_ = claim.ordered_source;
-    trial_.note_claim(claim.messages, claim.gather, claimed_at_);
+    trial_.note_claim(claim.messages, claim.took_all, claim.gather, claimed_at_);
     return claim.took_all && trial_.is_busy();
 }
 

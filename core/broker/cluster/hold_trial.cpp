@@ -1,6 +1,7 @@
 #include "broker/cluster/hold_trial.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace queen::broker {
 namespace {
@@ -9,49 +10,57 @@ namespace {
 constexpr double kPeriod = 10;
 /// A little under two, so that chance rarely ends the holds at a rate just above two.
 constexpr double kBusyRate = 1.6;
-/// One period in this many goes against the decision. It costs at most that share of the rate of a
-/// chain, or of the saving.
-constexpr int kPeriodsPerTrial = 20;
-constexpr double kToleratedLoss = 0.08;
-/// Bounds what one comparison counts, because the load itself may have changed. A guess.
-constexpr double kMaxEffect = 0.5;
-constexpr double kFading = 0.8; ///< with each comparison; a guess
+/// Trials then cost a twentieth of the rate of a chain, or of the saving. They are more frequent
+/// at first, unless the loss is clear.
+constexpr int kLongestInterval = 19;
+constexpr double kToleratedLoss = 0.07;
+constexpr double kClearLoss = 0.25;
+constexpr double kFading = 0.6; ///< with each trial; a guess
 
 } // namespace
 
-void HoldTrial::note_claim(std::uint64_t messages, Nanoseconds gather, SteadyTime now) {
+void HoldTrial::note_claim(std::uint64_t messages, bool took_all, Nanoseconds gather,
+                           SteadyTime now) {
     current_.messages += messages;
     const double length = std::chrono::duration<double>(now - current_.start) / gather;
-    if (length < kPeriod) {
+    if (length < kPeriod || !took_all) {
         return;
     }
-    if (length > kPeriod * kPeriodsPerTrial) { // the next load may be of another kind
-        effects_ = weights_ = 0;
-    }
     const double rate = static_cast<double>(current_.messages) / length;
-    // A pause or a backlog says nothing about holds.
-    const bool is_typical = length < 2 * kPeriod && current_.holds == current_.has_held;
-    if (is_typical && previous_rate_ && streak_ == 0) {
-        compare(current_.holds ? rate : *previous_rate_, current_.holds ? *previous_rate_ : rate);
+    if (length > kPeriod * kLongestInterval) { // the next load may be of another kind
+        *this = {};
+    } else if (length < 2 * kPeriod && current_.holds == current_.has_held) {
+        current_.rate = rate; // it had no pause and no backlog
     }
-    previous_rate_ = is_typical ? std::optional(rate) : std::nullopt;
     busy_ = rate >= kBusyRate;
-
-    const bool is_trial = streak_ + 2 >= kPeriodsPerTrial;
-    const bool holds = busy_ && is_typical && (is_trial ? !current_.holds : !holds_slow_arrivals());
-    streak_ = holds == current_.holds ? std::min(streak_ + 1, kPeriodsPerTrial) : 0;
+    evaluate_trial();
+    const bool holds = next_period_holds();
+    streak_ = holds == current_.holds ? std::min(streak_ + 1, kLongestInterval) : 1;
+    before_ = std::exchange(previous_, current_);
     current_ = {.start = now, .holds = holds};
 }
 
-void HoldTrial::compare(double rate_with_holds, double rate_without) {
-    const double effect =
-        (rate_with_holds - rate_without) / std::max(rate_with_holds, rate_without);
-    effects_ = kFading * effects_ + std::clamp(effect, -kMaxEffect, kMaxEffect);
+/// The load itself may have changed, so only the difference from both neighbours counts.
+void HoldTrial::evaluate_trial() {
+    if (!before_.rate || !previous_.rate || !current_.rate || previous_.holds == before_.holds ||
+        previous_.holds == current_.holds) {
+        return;
+    }
+    const double tried = *previous_.rate;
+    const double usual = std::clamp(tried, std::min(*before_.rate, *current_.rate),
+                                    std::max(*before_.rate, *current_.rate));
+    const double gain = (tried - usual) / std::max(tried, usual);
+    effects_ = kFading * effects_ + (previous_.holds ? gain : -gain);
     weights_ = kFading * weights_ + 1;
+    interval_ = effects_ < -kClearLoss * weights_ ? kLongestInterval
+                                                  : std::min(3 * interval_, kLongestInterval);
+    previous_.rate.reset(); // the period after a trial is not a trial
 }
 
-bool HoldTrial::holds_slow_arrivals() const noexcept {
-    return effects_ < -kToleratedLoss * weights_;
+bool HoldTrial::next_period_holds() const noexcept {
+    const bool decision = weights_ > 0 && effects_ > -kToleratedLoss * weights_;
+    const bool is_trial = current_.holds == decision && streak_ >= interval_;
+    return busy_ && current_.rate && decision != is_trial;
 }
 
 } // namespace queen::broker

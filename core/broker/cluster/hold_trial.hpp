@@ -11,7 +11,7 @@ namespace queen::broker {
 /// A hold pays only while messages arrive quickly. It does harm if the producers wait for the
 /// consumers, as a chain of jobs or a caller that awaits a result does. No message shows that, so
 /// this class measures it: it divides time into periods, runs an occasional one against its own
-/// decision, and compares the rates of neighbouring periods.
+/// decision, and compares that period's rate with those before and after it.
 /// @thread one at a time
 class HoldTrial {
 public:
@@ -20,9 +20,9 @@ public:
     bool holds() const noexcept { return current_.holds; }
 
     void note_hold() noexcept { current_.has_held = true; }
-    /// A period ends with a claim, so that no message is left waiting at its border.
+    /// @param took_all only such a claim ends a period, so that no message waits at its border
     /// @param gather the longest hold that the pop allows
-    void note_claim(std::uint64_t messages, Nanoseconds gather, SteadyTime now);
+    void note_claim(std::uint64_t messages, bool took_all, Nanoseconds gather, SteadyTime now);
 
 private:
     struct Period {
@@ -30,16 +30,17 @@ private:
         bool holds = false;
         bool has_held = false;
         std::uint64_t messages = 0;
+        std::optional<double> rate{}; ///< once it has ended, unless it says nothing about holds
     };
 
-    void compare(double rate_with_holds, double rate_without);
-    bool holds_slow_arrivals() const noexcept;
+    void evaluate_trial();
+    bool next_period_holds() const noexcept;
 
-    Period current_;
+    Period before_, previous_, current_;
     bool busy_ = false;
-    int streak_ = 0;                      ///< earlier periods in a row with the current setting
-    std::optional<double> previous_rate_; ///< nullopt: the last period showed nothing
-    double effects_ = 0, weights_ = 0;    ///< of the comparisons; older ones fade
+    int streak_ = 1;                   ///< periods in a row with the current setting
+    int interval_ = 1;                 ///< the periods between two trials
+    double effects_ = 0, weights_ = 0; ///< of the trials; older ones fade
 };
 
 } // namespace queen::broker

@@ -129,8 +129,7 @@ TEST_F(GatheringPops, TheQueuesOwnWaitAppliesUnchanged) {
 class HoldTrials : public testing::Test {
 protected:
     /// @return the share of the time with holds
-    double run(double with_holds, double without, std::chrono::seconds length,
-               bool at_random = false) {
+    double run(double with_holds, double without, Nanoseconds length, bool at_random = false) {
         Nanoseconds held{};
         for (const SteadyTime end = now_ + length; now_ < end; now_ += kGather) {
             if (trial_.holds()) {
@@ -140,7 +139,7 @@ protected:
             const double mean = (trial_.holds() ? with_holds : without) * kGather / 1s;
             arrived_ += at_random ? std::poisson_distribution(mean)(random_) : mean;
             if (const auto messages = static_cast<std::uint64_t>(arrived_); messages > 0) {
-                trial_.note_claim(messages, kGather, now_ + kGather);
+                trial_.note_claim(messages, true, kGather, now_ + kGather);
                 arrived_ -= static_cast<double>(messages);
             }
         }
@@ -159,6 +158,15 @@ TEST_F(HoldTrials, IndependentArrivalsAreHeld) {
     EXPECT_GT(run(100, 100, 60s), 0.9);
     EXPECT_GT(run(100, 100, 600s, true), 0.65);
     EXPECT_GT(run(1000, 1000, 600s, true), 0.9);
+}
+
+TEST_F(HoldTrials, AFallingLoadIsNotTakenForTheirEffect) {
+    double held = 0;
+    for (int i = 0; i < 16; ++i) {
+        const double rate = 10'000 * std::pow(0.8, i);
+        held += run(rate, rate, 250ms) / 16;
+    }
+    EXPECT_GT(held, 0.7);
 }
 
 TEST_F(HoldTrials, SlowArrivalsAreNeverHeld) {
