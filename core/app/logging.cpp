@@ -2,7 +2,7 @@
 
 #include "app/log_writer.hpp"
 #include "base/json/json.hpp"
-#include "base/text/text.hpp"
+#include "base/text/one_line.hpp"
 
 #include <Poco/AutoPtr.h>
 #include <Poco/Channel.h>
@@ -41,10 +41,7 @@ public:
         out.append("time=").append(time_of(message));
         out.append(" level=").append(level_name(message.getPriority()));
         out.append(" source=").append(message.getSource());
-        out.append(" ");
-        for (const char c : message.getText()) { // one message, one line
-            out.append(c == '\n' ? "\\n" : std::string(1, c));
-        }
+        out.append(" ").append(one_line(message.getText()));
     }
 };
 
