@@ -24,12 +24,13 @@ class ArgumentFilter::Visitor final : public json::Events {
 public:
     explicit Visitor(std::span<const Condition> conditions) : conditions_(conditions) {}
 
-    std::optional<std::string> result() {
+    std::optional<Match> result() {
         const bool is_call = task_ && has_args_;
-        if ((is_call ? met_in_args_ : met_).count() < conditions_.size()) {
+        Met& met = is_call ? met_in_args_ : met_;
+        if (met.paths.size() < conditions_.size()) {
             return std::nullopt;
         }
-        return is_call ? std::move(task_) : "";
+        return Match{is_call ? std::move(*task_) : "", std::move(met.paths)};
     }
 
     bool null(std::size_t /*begin*/, std::size_t /*end*/) override { return visit("null", false); }
@@ -67,13 +68,27 @@ public:
     bool end_array(std::size_t /*end*/) override { return true; }
 
 private:
+    struct Met {
+        void add(std::size_t condition, std::string_view path) {
+            if (!conditions.test(condition)) {
+                conditions.set(condition);
+                paths.emplace_back(path.substr(path.empty() ? 0 : 1));
+            }
+        }
+
+        std::bitset<kMaxConditions> conditions;
+        std::vector<std::string> paths;
+    };
+
     bool visit(std::string_view text, bool is_number) {
         for (std::size_t i = 0; i < conditions_.size(); ++i) {
             const std::string_view value = conditions_[i].value;
             if (text == (is_number ? without_zero_fraction(value) : value) &&
                 is_at(conditions_[i].name)) {
-                met_.set(i);
-                met_in_args_.set(i, in_args_ || met_in_args_.test(i));
+                met_.add(i, path_);
+                if (in_args_) {
+                    met_in_args_.add(i, path_);
+                }
             }
         }
         return true;
@@ -89,10 +104,10 @@ private:
     std::vector<std::size_t> parents_; ///< the length of the path at each open object
     std::optional<std::string> task_;
     bool has_args_ = false, in_args_ = false;
-    std::bitset<kMaxConditions> met_, met_in_args_;
+    Met met_, met_in_args_;
 };
 
-std::optional<std::string> ArgumentFilter::match(std::string_view payload) const {
+std::optional<ArgumentFilter::Match> ArgumentFilter::match(std::string_view payload) const {
     Visitor visitor(conditions_);
     return json::parse(payload, visitor) ? visitor.result() : std::nullopt;
 }

@@ -20,8 +20,12 @@ public:
     }
     bool empty() const noexcept { return conditions_.empty(); }
 
-    /// @return nullopt unless the payload meets all conditions; otherwise its task, or ""
-    std::optional<std::string> match(std::string_view payload) const;
+    struct Match {
+        std::string task;               ///< empty unless the payload is a call
+        std::vector<std::string> paths; ///< the first that met each condition, such as args.user.id
+    };
+    /// @return nullopt unless the payload meets all conditions
+    std::optional<Match> match(std::string_view payload) const;
 
 private:
     struct Condition {

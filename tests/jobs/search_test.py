@@ -5,6 +5,7 @@ from collections import Counter
 from typing import Any
 
 from harness import HOUR, Broker, Case, Queue, column
+from support.waiting import eventually
 
 Json = dict[str, Any]
 
@@ -106,6 +107,42 @@ class Search(Case):
             self.assertEqual(remove(queue, args={"order": 7}, dryRun=dry_run), [removed, 4, 3])
         self.assertEqual((queue.state("waiting"), len(find(queue, state="removed")), queue.pop()), ("removed", 2, []))
 
+    def test_a_removal_of_unfinished_jobs_leaves_only_the_running_ones(self) -> None:
+        for queue in in_every_state(), in_every_state(encryptionEnabled=True, keyed=True):
+            broker.post("/push", items=[call(queue, {"order": 8}), call(queue, {"order": 8}, delayMs=HOUR)])
+            for dry_run in True, False:
+                done = pages(queue, "remove-matching", args={"order": 7}, unfinished=True, dryRun=dry_run)
+                self.assertEqual(sum(map(Counter, column(done, "states")), Counter()),
+                                 {"waiting": 2, "scheduled": 2, "retrying": 2, "suspended": 1})
+                self.assertEqual(sum(column(done, "cancelled")), 1)
+            self.assertEqual(remove(queue, args={"order": 7}, unfinished=True), [0, 2, 0])
+            self.assertEqual([queue.state(job) for job in ("waiting", "scheduled", "retrying", "suspended", "running")],
+                             ["removed", "removed", "removed", "cancelled", "running"])
+            self.assertCountEqual(map(state_of, find(queue, args={"order": 8})), ["waiting", "scheduled"])
+
+    def test_a_workflow_that_has_woken_is_cancelled(self) -> None:
+        queue = Queue(broker)
+        broker.post("/push", items=[call(queue, {}, job="j")])
+        broker.wait(queue.take(), "approval")
+        broker.post(f"/jobs/{queue.name}/j/signals/approval", value=1)
+        eventually(lambda: queue.state() == "waiting")
+        self.assertEqual(remove(queue, taskName="t", unfinished=True), [1, 0, 0])
+        self.assertEqual((queue.state(), queue.pop()), ("cancelled", []))
+
+    def test_removing_a_retry_frees_its_ordered_key(self) -> None:
+        queue = Queue(broker, ordering="partition", ackMode="individual")
+        broker.post("/push", items=[call(queue, {}, "a")])
+        broker.ack(queue.take(), "failed", delayMs=HOUR)
+        broker.post("/push", items=[call(queue, {}, "b")])
+        self.assertEqual(remove(queue, taskName="a", unfinished=True), [1, 0, 0])
+        self.assertEqual(queue.take()["data"]["task"], "b")
+
+    def test_a_removal_names_the_paths_that_match(self) -> None:
+        queue = Queue(broker)
+        broker.post("/push", items=[call(queue, {"id": 7}), call(queue, {"user": {"id": 7}})])
+        for name, paths in ("id", ["args.id", "args.user.id"]), ("args.id", ["args.id"]):
+            self.assertEqual(pages(queue, "remove-matching", args={name: 7}, dryRun=True)[0]["paths"], paths)
+
     def test_bad_requests_and_other_roles_are_rejected(self) -> None:
         queue = in_every_state()
         for body in ({}, {"args": {}}, {"task": "t"}, {"args": {"a": [1]}}, {"args": "order=7"},
@@ -129,7 +166,11 @@ class Commands(Case):
         self.assertEqual(broker.ctl("jobs", name, "--arg", "order=8", "--cancel").returncode, 2)
         self.assertEqual(broker.ctl("jobs", "remove", name, "--task", "t", "--count").stdout, "2\n")
         self.assertIn("jobs removed: 2; left: 4 started, 3", broker.ctl("jobs", "remove", name, "--task", "t").stdout)
+        rest = broker.ctl("jobs", "remove", name, "--arg", "order=7", "--unfinished")
+        self.assertIn("(0 waiting, 2 scheduled, 2 retrying, 1 suspended) that match at args.order", rest.stderr)
+        self.assertIn("jobs removed: 5; left: 2 started, 0", rest.stdout)
         self.assertIn("queenctl jobs remove", broker.ctl("jobs", name, "--task", "t", "--cancel").stderr)
+        self.assertIn("queenctl jobs list QUEUE", broker.ctl("jobs", "list").stderr)
 
     def test_a_verb_can_still_be_the_name_of_a_queue(self) -> None:
         queue = Queue(broker, "cancel")

@@ -220,7 +220,7 @@ class ShortPaths(Case):
                      **delivery_state(queue)}
             with site.database.transaction(force_rollback=True):
                 expected = site.rows(
-                    "select coalesce(sum((queen._remove_waiting(q, p.id, queen._clock(), 0, 99, null, false))"
+                    "select coalesce(sum((queen._remove_waiting(q, p.id, queen._clock(), 0, 99, null, false, false))"
                     ".o_count), 0) "
                     f"from queen.queues q, {queue.partitions} p where q.id = {queue.id}"), site.texts(state)
             with site.database.transaction(force_rollback=True):

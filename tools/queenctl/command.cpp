@@ -272,10 +272,11 @@ std::span<const Command> commands() {
             "Only --all and --arg include untracked jobs. They combine with --state and --task.\n"
             "A change shows its progress, and is safe to interrupt and repeat.",
             kJobsFlags, jobs},
-        Command{
-            "remove-waiting", "QUEUE", "Remove waiting jobs by task or argument, tracked or not.",
-            "It counts them first. Jobs that have started or are scheduled stay, and no hook runs.",
-            kRemoveWaitingFlags, remove_waiting},
+        Command{"remove-waiting", "QUEUE", "Remove jobs by task or argument, tracked or not.",
+                "It counts them first, and removes those that are due and have never "
+                "started.\nWith --unfinished, only running jobs and recurring schedules stay. A "
+                "job with saved steps\nis then cancelled, so that its failure hook runs.",
+                kRemoveWaitingFlags, remove_waiting},
         Command{"failures",
                 "QUEUE",
                 "Group retries and dead letters by task, error type and place.",
@@ -443,7 +444,8 @@ std::span<const Command> commands() {
         Command{"plugin new", "NAME", "Create a project for a new plugin.",
                 "The project is written to the new directory NAME.", kPluginNewFlags, plugin_new},
         Command{"plugin test", "FILE", "Run the conformance checks on a plugin.",
-                "FILE is a library, or the name of a shipped plugin.\nExit status: 0 all checks "
+                "FILE is a library, a .lua script, or the name of a shipped plugin.\nExit status: "
+                "0 all checks "
                 "passed, 1 some failed.",
                 kPluginTestFlags, plugin_test},
         Command{"plugin inspect",

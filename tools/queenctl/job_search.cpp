@@ -7,11 +7,14 @@
 #include "queenctl/text_table.hpp"
 
 #include <array>
+#include <set>
 
 namespace queen::ctl {
 namespace {
 
-constexpr std::array kRemoveWaitingOptions{kTaskFilter, kArgumentFilter, kCountOnly, kYes};
+constexpr Flag kUnfinished{"unfinished", "", "Also remove scheduled, retrying and suspended jobs."};
+constexpr std::array kRemoveWaitingOptions{kTaskFilter, kArgumentFilter, kUnfinished, kCountOnly,
+                                           kYes};
 
 /// Posts the filters to a route that scans a queue, page after page, and shows the progress.
 class PagedScan {
@@ -43,6 +46,9 @@ private:
         std::string text;
         json::Writer out(text);
         out.begin_object().key(option).raw(value);
+        if (session_.arguments.has(kUnfinished.name)) {
+            out.key("unfinished").boolean(true);
+        }
         for (const auto& [name, filter] : selection_of(session_.arguments)) {
             if (name != "after") {
                 out.key(name).string(filter);
@@ -87,9 +93,78 @@ Result<std::string> collect_jobs(Session& session, std::int64_t limit) {
     return text;
 }
 
+constexpr std::array kRemovedStates{"waiting", "scheduled", "retrying", "suspended"};
+
 struct RemovalTotals {
-    std::int64_t removed = 0, started = 0, scheduled = 0, unreadable = 0;
+    void add(json::Value page) {
+        removed += page["removed"].integer().value_or(0);
+        started += page["started"].integer().value_or(0);
+        scheduled += page["scheduled"].integer().value_or(0);
+        cancelled += page["cancelled"].integer().value_or(0);
+        for (std::size_t i = 0; i < states.size(); ++i) {
+            states.at(i) += page["states"][kRemovedStates.at(i)].integer().value_or(0);
+        }
+        for (std::size_t i = 0; i < page["paths"].size(); ++i) {
+            paths.emplace(page["paths"].at(i).string());
+        }
+        for (std::size_t i = 0; i < page["schedules"].size(); ++i) {
+            schedules.emplace(page["schedules"].at(i).string());
+        }
+    }
+
+    std::int64_t removed = 0, started = 0, scheduled = 0, cancelled = 0, unreadable = 0;
+    std::array<std::int64_t, kRemovedStates.size()> states{};
+    std::set<std::string> paths, schedules;
 };
+
+std::string first_names(const std::set<std::string>& names) {
+    constexpr std::size_t kShown = 10;
+    std::string text;
+    auto name = names.begin();
+    for (std::size_t i = 0; i < kShown && name != names.end(); ++i, ++name) {
+        text += (i == 0 ? "" : ", ") + printable(*name);
+    }
+    return name == names.end() ? text : text + " and others";
+}
+
+std::string removal_warning(const Session& session, const RemovalTotals& totals) {
+    std::string text = "this removes waiting jobs (" + std::to_string(totals.removed);
+    if (session.arguments.has(kUnfinished.name)) {
+        text = "this removes unfinished jobs (";
+        for (std::size_t i = 0; i < totals.states.size(); ++i) {
+            text += (i == 0 ? "" : ", ") + std::to_string(totals.states.at(i)) + " " +
+                    kRemovedStates.at(i);
+        }
+    }
+    text += totals.paths.empty() ? ")" : ") that match at " + first_names(totals.paths);
+    return text + (totals.cancelled == 0
+                       ? ", and runs no failure hook"
+                       : "; those with saved steps (" + std::to_string(totals.cancelled) +
+                             ") are cancelled, so their failure hooks run");
+}
+
+std::string removal_json(const RemovalTotals& totals) {
+    std::string text;
+    json::Writer out(text);
+    out.begin_object().key("removed").integer(totals.removed);
+    out.key("started").integer(totals.started).key("scheduled").integer(totals.scheduled);
+    out.key("unreadable").integer(totals.unreadable).key("cancelled").integer(totals.cancelled);
+    out.key("states").begin_object();
+    for (std::size_t i = 0; i < totals.states.size(); ++i) {
+        out.key(kRemovedStates.at(i)).integer(totals.states.at(i));
+    }
+    out.end_object();
+    for (const auto& [key, names] :
+         {std::pair{"paths", &totals.paths}, {"schedules", &totals.schedules}}) {
+        out.key(key).begin_array();
+        for (const std::string& name : *names) {
+            out.string(name);
+        }
+        out.end_array();
+    }
+    out.end_object();
+    return text;
+}
 
 Result<RemovalTotals> run_removal(Session& session, bool dry_run) {
     PagedScan scan(session, "/remove-matching");
@@ -100,9 +175,7 @@ Result<RemovalTotals> run_removal(Session& session, bool dry_run) {
             const std::string done = "; jobs removed: " + std::to_string(totals.removed);
             return fail(page.error().code, page.error().message + (dry_run ? "" : done));
         }
-        totals.removed += page->document.root()["removed"].integer().value_or(0);
-        totals.started += page->document.root()["started"].integer().value_or(0);
-        totals.scheduled += page->document.root()["scheduled"].integer().value_or(0);
+        totals.add(page->document.root());
     } while (!scan.after().empty());
     totals.unreadable = scan.unreadable();
     return totals;
@@ -111,15 +184,21 @@ Result<RemovalTotals> run_removal(Session& session, bool dry_run) {
 void print_removal(Session& session, const RemovalTotals& totals) {
     std::ostream& out = session.terminal.out;
     if (session.json()) {
-        out << R"({"removed":)" << totals.removed << R"(,"started":)" << totals.started
-            << R"(,"scheduled":)" << totals.scheduled << R"(,"unreadable":)" << totals.unreadable
-            << "}\n";
+        out << removal_json(totals) << "\n";
     } else if (session.arguments.has("count")) {
         out << totals.removed << "\n";
     } else {
         out << "jobs removed: " << totals.removed << "; left: " << totals.started << " started, "
             << totals.scheduled << " scheduled or suspended, " << totals.unreadable
             << " unreadable\n";
+    }
+    if (!totals.schedules.empty()) {
+        session.terminal.err << "these schedules match and stay; see queenctl schedules: "
+                             << first_names(totals.schedules) << "\n";
+    }
+    if (totals.started + totals.scheduled > 0 && !session.arguments.has(kUnfinished.name)) {
+        session.terminal.err
+            << "--unfinished also removes scheduled, retrying and suspended jobs\n";
     }
 }
 
@@ -161,10 +240,9 @@ Result<Exit> remove_waiting(Session& session) {
     }
     auto totals = run_removal(session, true);
     if (totals && totals->removed > 0 && !session.arguments.has("count")) {
-        totals = warn_and_confirm(session, "this removes waiting jobs (" +
-                                               std::to_string(totals->removed) +
-                                               "), and runs no failure hook")
-                     .and_then([&] { return run_removal(session, false); });
+        totals = warn_and_confirm(session, removal_warning(session, *totals)).and_then([&] {
+            return run_removal(session, false);
+        });
     }
     return totals.map([&](const RemovalTotals& counted) {
         print_removal(session, counted);

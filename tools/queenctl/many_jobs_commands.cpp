@@ -221,11 +221,18 @@ Result<Exit> jobs(Session& session) {
     const auto scope = arguments.exclusive({"arg", "all", "count", "cancel", "retry", "delete"});
     if (words && arguments.has("cancel")) {
         session.terminal.err
-            << "--cancel applies to tracked jobs; queenctl jobs remove also removes "
-               "untracked waiting jobs, by --task or --arg\n";
+            << "--cancel applies to tracked jobs; queenctl jobs remove --unfinished also removes "
+               "untracked jobs, by --task or --arg\n";
     }
     if (const Error* error = first_error(words, mode, scope)) {
         return fail(*error);
+    }
+    if (arguments.words()[0] == "list") { // a verb, unless a queue has that name
+        const auto queue = ask_quietly(session, "GET", "/api/v1/jobs/list", {{"limit", "1"}});
+        if (!queue && queue.error().message.find("Queue not found") != std::string::npos) {
+            return fail(queue.error().code,
+                        "name a queue, as in queenctl jobs list QUEUE; queenctl queues lists them");
+        }
     }
     if (arguments.has("arg")) {
         return search_jobs(session, print_jobs);

@@ -83,7 +83,9 @@ private:
 /// A producer need not name the task outside the payload.
 std::string task_of(const Content& content) {
     std::string named = JobFields::of_members(content.options).task;
-    return named.empty() ? ArgumentFilter().match(content.payload).value_or("") : named;
+    return named.empty()
+               ? ArgumentFilter().match(content.payload).value_or(ArgumentFilter::Match()).task
+               : named;
 }
 
 bool has_tracked_filter(const JobPage& page) {

@@ -23,6 +23,12 @@ struct FoundJob {
 struct RemovedJobs {
     std::int64_t removed = 0, started = 0;
 };
+/// See the type queen.removal.
+struct RemovalCounts {
+    std::int64_t waiting = 0, scheduled = 0, retrying = 0, suspended = 0, cancelled = 0;
+    std::int64_t left_started = 0, left_scheduled = 0;
+    std::vector<std::string> schedules{};
+};
 
 const store::Query<std::optional<SearchedQueue>(store::Tenant, store::Text queue)> kSearchedQueue{
     "searched_queue",
@@ -39,6 +45,12 @@ const store::Query<RemovedJobs(Uuid queue, std::vector<std::string> partitions,
         "remove_matching",
         "select * from queen.remove_waiting_among_v1($1, $2, $3, $4)" QUEEN_REPLICATED,
         {.limit = store::StatementClass::maintenance}};
+const store::Query<RemovalCounts(Uuid queue, std::int32_t source, std::vector<std::string> keys,
+                                 std::vector<std::int64_t> positions, bool dry_run)>
+    kRemoveUnfinished{
+        "remove_unfinished",
+        "select * from queen.remove_unfinished_v1($1, $2, $3, $4, $5)" QUEEN_REPLICATED,
+        {.limit = store::StatementClass::maintenance}};
 
 Task<Result<SearchedQueue>> read_searched_queue(Engine& engine, std::string_view tenant,
                                                 std::string_view name) {
@@ -53,6 +65,47 @@ void write_scan_progress(json::Writer& out, const ScannedPart& part) {
     const auto next = part.next.cursor();
     out.key("examined").integer(part.examined).key("unreadable").integer(part.unreadable);
     out.key("next").raw(next ? json::quoted(*next) : "null");
+}
+
+Task<Result<RemovalCounts>> remove_part(Engine& engine, Uuid queue, const ScannedPart& part,
+                                        RemovalOptions options) {
+    if (part.matches.empty()) {
+        co_return RemovalCounts();
+    }
+    if (options.unfinished) {
+        QUEEN_RETURN(engine.database.run(kRemoveUnfinished(queue, part.next.source, part.keys,
+                                                           part.positions, options.dry_run)));
+    }
+    if (part.next.source == ScanPlace::kTimers) {
+        co_return RemovalCounts{.left_scheduled = std::ssize(part.matches)};
+    }
+    QUEEN_TRY(const auto jobs, engine.database.run(kRemoveWaitingAmong(
+                                   queue, part.keys, part.positions, options.dry_run)));
+    co_return RemovalCounts{.waiting = jobs.removed, .left_started = jobs.started};
+}
+
+std::string removal_report(const RemovalCounts& jobs, const ScannedPart& part) {
+    std::string body;
+    json::Writer out(body);
+    const auto write_names = [&](std::string_view key, const auto& names) {
+        out.key(key).begin_array();
+        for (const std::string& name : names) {
+            out.string(name);
+        }
+        out.end_array();
+    };
+    out.begin_object();
+    out.key("removed").integer(jobs.waiting + jobs.scheduled + jobs.retrying + jobs.suspended);
+    out.key("started").integer(jobs.left_started).key("scheduled").integer(jobs.left_scheduled);
+    out.key("states").begin_object();
+    out.key("waiting").integer(jobs.waiting).key("scheduled").integer(jobs.scheduled);
+    out.key("retrying").integer(jobs.retrying).key("suspended").integer(jobs.suspended);
+    out.end_object().key("cancelled").integer(jobs.cancelled);
+    write_names("schedules", jobs.schedules);
+    write_names("paths", part.paths);
+    write_scan_progress(out, part);
+    out.end_object();
+    return body;
 }
 
 } // namespace
@@ -85,29 +138,18 @@ Task<Result<std::string>> find_jobs(Engine& engine, std::string_view tenant, std
 
 Task<Result<std::string>> remove_matching_jobs(Engine& engine, std::string_view tenant,
                                                std::string_view queue, JobSearch search,
-                                               bool dry_run) {
+                                               RemovalOptions options) {
     QUEEN_TRY(const auto searched, read_searched_queue(engine, tenant, queue));
     if (!searched.has_individual_acks) {
         co_return fail(Errc::conflict, "removing waiting jobs needs ackMode \"individual\"");
     }
-    search.state = "unfinished";
+    search.state = options.unfinished ? "removable" : "unfinished";
     QUEEN_TRY(const auto part, scan_payloads(engine, tenant, searched.id, search, kRemovalBounds));
-    const bool has_timers = part.next.source == ScanPlace::kTimers;
-    RemovedJobs jobs;
-    if (!has_timers && !part.matches.empty()) {
-        QUEEN_TRY(jobs, engine.database.run(
-                            kRemoveWaitingAmong(searched.id, part.keys, part.positions, dry_run)));
-    }
-    if (jobs.removed > 0 && !dry_run) {
+    QUEEN_TRY(const auto jobs, remove_part(engine, searched.id, part, options));
+    if (jobs.waiting + jobs.retrying > 0 && !options.dry_run) {
         engine.announcer.forget(tenant, queue, {}); // sources rank partitions by their backlogs
     }
-    std::string body;
-    json::Writer out(body);
-    out.begin_object().key("removed").integer(jobs.removed).key("started").integer(jobs.started);
-    write_scan_progress(out.key("scheduled").integer(has_timers ? std::ssize(part.matches) : 0),
-                        part);
-    out.end_object();
-    co_return body;
+    co_return removal_report(jobs, part);
 }
 
 } // namespace queen::broker

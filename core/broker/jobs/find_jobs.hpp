@@ -8,11 +8,14 @@ namespace queen::broker {
 Task<Result<std::string>> find_jobs(Engine& engine, std::string_view tenant, std::string_view queue,
                                     const JobSearch& search, std::int32_t limit);
 
-/// Removes the matching jobs that are due and have never started.
-/// @param dry_run only counts them
+struct RemovalOptions {
+    bool dry_run = false;    ///< only counts the jobs
+    bool unfinished = false; ///< all that are not running; otherwise those that are due and new
+};
+
 /// @errors conflict: the queue has cumulative acks
 Task<Result<std::string>> remove_matching_jobs(Engine& engine, std::string_view tenant,
                                                std::string_view queue, JobSearch search,
-                                               bool dry_run);
+                                               RemovalOptions options);
 
 } // namespace queen::broker

@@ -15,6 +15,8 @@ namespace {
 
 /// A part ends when it has decompressed this much. A guess.
 constexpr std::size_t kMaxScannedBytes = std::size_t{16} << 20;
+/// The names of members can be data too, so each job may have a path of its own.
+constexpr std::size_t kMaxPaths = 20;
 
 /// See queen.scan_payloads_v1.
 struct StoredPayloads {
@@ -80,17 +82,21 @@ private:
         bytes_ += frame->payload.size();
         const auto clear = decrypt(frame->payload, frame->encrypted, cipher_, decrypted_);
         part_.unreadable += clear ? 0 : 1;
-        auto task = clear ? search_.arguments.match(*clear) : std::nullopt;
-        if (task && task->empty()) {
-            task = JobFields::of_members(detach_headers(*clear).options).task;
+        auto match = clear ? search_.arguments.match(*clear) : std::nullopt;
+        if (match && match->task.empty()) {
+            match->task = JobFields::of_members(detach_headers(*clear).options).task;
         }
-        if (!task || search_.task.value_or(*task) != *task) {
+        if (!match || search_.task.value_or(match->task) != match->task) {
             return;
+        }
+        if (part_.paths.size() < kMaxPaths) {
+            part_.paths.insert(match->paths.begin(), match->paths.end());
         }
         keys_ += part_.keys.empty() || part_.keys.back() != key ? 1U : 0U;
         part_.keys.push_back(key);
         part_.positions.push_back(part_.next.position);
-        part_.matches.push_back({std::move(*task), std::string(detach_headers(*clear).payload),
+        part_.matches.push_back({std::move(match->task),
+                                 std::string(detach_headers(*clear).payload),
                                  std::string(frame->transaction_id)});
     }
 

@@ -8,6 +8,8 @@
 
 #include <queen/plugin/types.hpp>
 
+#include <set>
+
 namespace queen::broker {
 
 /// Where a scan continues. sql/functions/reports/find_jobs.sql describes the fields.
@@ -39,6 +41,7 @@ struct ScannedPart {
     std::vector<Match> matches;
     std::vector<std::string> keys;
     std::vector<std::int64_t> positions;
+    std::set<std::string> paths; ///< at which the first matches have the wanted values
     std::int64_t examined = 0;
     std::int64_t unreadable = 0; ///< damaged, or encrypted with a key that the broker lacks
     ScanPlace next;

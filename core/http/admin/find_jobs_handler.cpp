@@ -10,7 +10,7 @@ namespace {
 struct JobSearchRequest {
     broker::JobSearch search;
     std::int32_t limit = 100;
-    bool dry_run = false;
+    broker::RemovalOptions removal;
 };
 
 Result<void> read_argument_filter(BodyValue args, ArgumentFilter& filter) {
@@ -29,8 +29,9 @@ Result<void> read_argument_filter(BodyValue args, ArgumentFilter& filter) {
     return {};
 }
 
-/// @param option the field that only this route has
-Result<JobSearchRequest> read_job_search(Call& call, std::string_view option) {
+/// @param fields those of the route, besides taskName and state
+Result<JobSearchRequest> read_job_search(Call& call,
+                                         std::initializer_list<std::string_view> fields) {
     JobSearchRequest request;
     const auto read_other = [&](std::string_view name, BodyValue value) -> Result<void> {
         if (name == "args") {
@@ -39,11 +40,12 @@ Result<JobSearchRequest> read_job_search(Call& call, std::string_view option) {
         if (name == "limit") {
             return read_command_limit(value).map([&](auto limit) { request.limit = limit; });
         }
-        if (name == "dryRun") {
-            request.dry_run = value.boolean() == true;
+        if (name == "dryRun" || name == "unfinished") {
+            bool& option = name == "dryRun" ? request.removal.dry_run : request.removal.unfinished;
+            option = value.boolean() == true;
             return value.is(json::Kind::boolean)
                        ? Result<void>()
-                       : fail(Errc::invalid_argument, "dryRun must be true or false");
+                       : fail(Errc::invalid_argument, std::string(name) + " must be true or false");
         }
         if (!value.given()) {
             return {};
@@ -52,8 +54,7 @@ Result<JobSearchRequest> read_job_search(Call& call, std::string_view option) {
             request.search.after = std::move(place);
         });
     };
-    return bad_body(read_command(call.request().body, Selected::payloads, {"args", "after", option},
-                                 read_other))
+    return bad_body(read_command(call.request().body, Selected::payloads, fields, read_other))
         .map([&](broker::JobSelection selection) {
             request.search.task = std::move(selection.task);
             request.search.state = std::move(selection.state);
@@ -61,25 +62,38 @@ Result<JobSearchRequest> read_job_search(Call& call, std::string_view option) {
         });
 }
 
+Result<JobSearchRequest> read_finding(Call& call) {
+    return read_job_search(call, {"args", "after", "limit"});
+}
+
+Result<JobSearchRequest> read_removal(Call& call) {
+    return read_job_search(call, {"args", "after", "dryRun", "unfinished"});
+}
+
 Response post_find_jobs(Call& call) {
-    QUEEN_TRY(const auto request, read_job_search(call, "limit"));
+    QUEEN_TRY(const auto request, read_finding(call));
     QUEEN_TRY(auto body, broker::find_jobs(call.engine(), call.tenant(), call.parameter("queue"),
                                            request.search, request.limit));
     co_return json_reply(std::move(body));
 }
 
 Response post_remove_matching(Call& call) {
-    QUEEN_TRY(const auto request, read_job_search(call, "dryRun"));
+    QUEEN_TRY(const auto request, read_removal(call));
     const broker::JobSearch& search = request.search;
+    if (search.state && request.removal.unfinished) {
+        co_return fail(Errc::invalid_argument, "state cannot be combined with unfinished");
+    }
     if (search.state.value_or("waiting") != "waiting") {
-        co_return fail(Errc::invalid_argument, "only waiting jobs can be removed");
+        co_return fail(
+            Errc::invalid_argument,
+            "only waiting jobs can be removed, or with unfinished all that are not running");
     }
     if (!search.task && search.arguments.empty()) {
         co_return fail(Errc::invalid_argument, "taskName or args is required");
     }
     QUEEN_TRY(auto body,
               broker::remove_matching_jobs(call.engine(), call.tenant(), call.parameter("queue"),
-                                           search, request.dry_run));
+                                           search, request.removal));
     co_return json_reply(std::move(body));
 }
 

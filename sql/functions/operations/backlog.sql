@@ -1,10 +1,11 @@
 -- Removes the waiting jobs of a queue, tracked or not, and ends their retry delays.
 
 -- Removes the jobs of a partition that are due and have never started, among p_reach offsets from p_first on. o_next is
--- where to go on, or null. p_only restricts the offsets, and with p_dry it only counts.
+-- where to go on, or null. p_only restricts the offsets, and with p_dry it only counts. With p_started_too, it
+-- removes every job that is not running.
 CREATE OR REPLACE FUNCTION queen._remove_waiting(
     q queen.queues, p_pid uuid, p_until timestamptz, p_first bigint, p_reach integer, p_only int8multirange,
-    p_dry boolean, OUT o_count bigint, OUT o_next bigint)
+    p_dry boolean, p_started_too boolean, OUT o_count bigint, OUT o_next bigint)
 LANGUAGE plpgsql AS $$
 DECLARE
     v_cursor  queen.log_consumers;
@@ -43,11 +44,13 @@ BEGIN
     SELECT (coalesce(range_agg(r.offsets), '{}') + queen._span(least(v_cursor.delivered_to, v_last) + 1, v_last))
            * queen._span(p_first, v_last)
     INTO v_offsets FROM queen._runs_between(v_cursor, p_first, v_last) r
-    WHERE r.attempts = 0 AND NOT queen._is_live(r.visible_at, v_now);
+    WHERE CASE WHEN p_started_too THEN NOT queen._run_is_leased(r, v_now)
+               ELSE r.attempts = 0 AND NOT queen._is_live(r.visible_at, v_now) END;
     -- A workflow that has woken has a new message.
     v_offsets := v_offsets - coalesce(queen._set_of(ARRAY(
         SELECT j."offset" FROM queen.jobs j
-        WHERE j.partition_id = p_pid AND j."offset" BETWEEN p_first AND v_last AND j.started_at IS NOT NULL)), '{}');
+        WHERE j.partition_id = p_pid AND j."offset" BETWEEN p_first AND v_last AND j.started_at IS NOT NULL
+          AND NOT p_started_too)), '{}');
     v_offsets := coalesce(v_offsets * p_only, v_offsets);
     o_count := coalesce(queen._size(v_offsets), 0);
     IF isempty(v_offsets) OR p_dry THEN
@@ -76,7 +79,8 @@ BEGIN
                 FROM unnest(p_pids, p_offsets) AS u (pid, pos) GROUP BY 1 ORDER BY 1
     LOOP
         v_done := queen._remove_waiting(v_queue, v_at.pid, 'infinity', lower(v_at.offsets),
-                                        (upper(v_at.offsets) - lower(v_at.offsets))::integer, v_at.offsets, p_dry);
+                                        (upper(v_at.offsets) - lower(v_at.offsets))::integer, v_at.offsets, p_dry,
+                                        p_started_too => false);
         removed := removed + v_done.o_count;
         SELECT started + coalesce(sum(queen._size(v_at.offsets * queen._offsets_to_list(
                    p, c.whole, NULL, 'infinity', '', queen._clock(), false))), 0)::bigint
@@ -162,7 +166,7 @@ BEGIN
         CONTINUE WHEN v_page[i] = ANY (v_whole.o_pids);
         v_done := queen._remove_waiting(v_queue, v_page[i], until,
                                         coalesce(CASE WHEN v_page[i] = p_from THEN p_offset END, 0), c_messages,
-                                        NULL, false);
+                                        NULL, p_dry => false, p_started_too => false);
         removed := removed + v_done.o_count;
         next_offset := v_done.o_next;
         next := CASE WHEN next_offset IS NULL THEN next ELSE v_page[i] END;

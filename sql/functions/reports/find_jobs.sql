@@ -2,16 +2,19 @@
 --
 -- A place is (source, key, pos). The sources come in the order in which a job passes through them:
 --
---   0  timers        by their keys
+--   0  timers        by their keys; in a scan for `removable` jobs, pos is a checksum of the payload
 --   1  messages      by the id of their partition, and then by descending offset
 --   2  dead letters  newest first; key is the id, and pos the microsecond of the failure
 
 CREATE OR REPLACE FUNCTION queen._in_microseconds(p_at timestamptz) RETURNS bigint
 LANGUAGE sql STABLE AS $$ SELECT (extract(epoch FROM p_at) * 1000000)::bigint $$;
 
--- The next rows of a source that may hold a job in p_state, which can also be `unfinished`. With a null p_key, they
--- start at its beginning. A segment has the messages from `first` to `pos`. A row without `stored` only holds a place.
--- There are no rows at the end of the source.
+CREATE OR REPLACE FUNCTION queen._payload_checksum(p_payload bytea) RETURNS bigint
+LANGUAGE sql IMMUTABLE AS $$ SELECT ('x' || left(encode(sha256(p_payload), 'hex'), 12))::bit(48)::bigint $$;
+
+-- The next rows of a source that may hold a job in p_state. That can also be `unfinished`, or `removable`, which adds
+-- the recurring timers. With a null p_key, they start at its beginning. A segment has the messages from `first` to
+-- `pos`. A row without `stored` only holds a place. There are no rows at the end of the source.
 CREATE OR REPLACE FUNCTION queen.scan_payloads_v1(
     p_qid uuid, p_state text, p_source integer, p_key text, p_pos bigint)
 RETURNS TABLE (key text, first bigint, pos bigint, stored bytea, encrypted boolean, compressed boolean)
@@ -23,15 +26,16 @@ DECLARE
     v_messages bigint := 50000;
     v_bytes    bigint := 4 << 20;
     v_queue    queen.queues := (SELECT q FROM queen.queues q WHERE q.id = p_qid);
-    v_open     boolean := p_state IN ('waiting', 'running', 'retrying', 'unfinished');
+    v_open     boolean := p_state IN ('waiting', 'running', 'retrying', 'unfinished', 'removable');
     v_id       uuid := coalesce(CASE WHEN p_source > 0 THEN p_key END, '00000000-0000-0000-0000-000000000000')::uuid;
     v_rows     refcursor;
 BEGIN
-    IF p_source = 0 AND coalesce(p_state IN ('scheduled', 'suspended', 'unfinished'), true) THEN
+    IF p_source = 0 AND coalesce(p_state IN ('scheduled', 'suspended', 'unfinished', 'removable'), true) THEN
         OPEN v_rows NO SCROLL FOR
-        SELECT t.timer_key, 0::bigint, 0::bigint, CASE WHEN t.recurrence IS NULL THEN t.payload END, t.encrypted,
-               t.payload_zstd
-        FROM queen.log_timers t
+        SELECT t.timer_key, c.pos, c.pos, CASE WHEN t.recurrence IS NULL OR p_state = 'removable' THEN t.payload END,
+               t.encrypted, t.payload_zstd
+        FROM queen.log_timers t,
+             LATERAL (SELECT CASE WHEN p_state = 'removable' THEN queen._payload_checksum(t.payload) ELSE 0 END) c (pos)
         WHERE t.tenant_id = v_queue.tenant_id AND t.queue = v_queue.name COLLATE "C"
           AND t.timer_key > coalesce(p_key, '') COLLATE "C"
         ORDER BY t.timer_key;
