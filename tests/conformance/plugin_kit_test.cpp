@@ -38,6 +38,9 @@ protected:
 
 TEST_F(PluginKit, ANewProjectBuildsAndPasses) {
     expect_working_project("by-prefix", "");
+    EXPECT_THAT(
+        shell("cd by-prefix/build; cpack; dpkg-deb --contents queen-plugin-by-prefix_*.deb"),
+        HasSubstr("./usr/lib/queen/plugins/by-prefix.so"));
     EXPECT_LT(std::stoi(shell("wc -l < by-prefix/plugin.cpp")), 40);
     EXPECT_THAT(shell("queenctl plugin test by-prefix/build/by-prefix.so --partitions urgent-1"),
                 HasSubstr("com.example.by-prefix passed 30 of 30 checks"));

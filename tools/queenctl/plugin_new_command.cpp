@@ -65,7 +65,7 @@ constexpr std::array kLanguages{
 
 constexpr const char* kBuild = R"(cmake_minimum_required(VERSION 3.25)
 set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Unoptimized plugins can exceed the CPU budget")
-project(@NAME@ LANGUAGES @LANGUAGE@)
+project(@NAME@ VERSION 1.0.0 LANGUAGES @LANGUAGE@)
 
 # To use an SDK in another place, pass -DCMAKE_PREFIX_PATH=PREFIX.
 find_package(queen-plugin 1.3 REQUIRED HINTS [==[@PREFIX@]==])
@@ -76,12 +76,21 @@ install(TARGETS @NAME@ LIBRARY DESTINATION lib/queen/plugins)
 enable_testing()
 find_program(QUEENCTL queenctl HINTS [==[@PREFIX@/bin]==])
 add_test(NAME conformance COMMAND "${QUEENCTL}" plugin test $<TARGET_FILE:@NAME@>)
+
+set(CPACK_GENERATOR DEB)
+string(REPLACE _ - CPACK_PACKAGE_NAME queen-plugin-@NAME@)
+set(CPACK_PACKAGE_CONTACT "The authors of @NAME@" CACHE STRING "Maintainer field of the package")
+set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "@KIND@ for Queen broker")
+set(CPACK_DEBIAN_PACKAGE_DEPENDS queen-broker)
+set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
+include(CPack)
 )";
 
 constexpr const char* kSteps = R"(    cmake -B build && cmake --build build
     queenctl plugin test build/@NAME@.so    # or: ctest --test-dir build
     queend --config queen.yaml    # after each rebuild: queenctl reload
-@LAST_STEPS@)";
+@LAST_STEPS@    cmake --build build --target package    # a Debian package in build/
+)";
 
 /// The row that a flag names, or the first if the flag is absent.
 template <class Row, std::size_t N>
