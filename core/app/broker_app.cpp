@@ -89,7 +89,6 @@ BrokerApp::Parts::Parts(const settings::Loaded& loaded, ReloadRequests& requests
 BrokerApp::Parts::~Parts() = default;
 
 Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
-    activity = std::make_shared<metrics::Activity>(clock);
     announcer = std::make_unique<broker::Announcer>(*sources, *parking, meshes.get());
     make_switches();
     make_push();

@@ -1,6 +1,7 @@
 #pragma once
 #include "app/background_job.hpp"
 #include "app/broker_app.hpp"
+#include "app/canaries.hpp"
 #include "base/response_budget.hpp"
 #include "base/ticker.hpp"
 #include "broker/candidates/reseed_pages.hpp"
@@ -150,6 +151,7 @@ struct BrokerApp::Parts {
     broker::ReadReseedPage read_reseed_page;
     std::unique_ptr<broker::ClusterShares> cluster_shares;
     BackgroundJob cluster_shares_job;
+    Canaries canaries{settings.data_directory};
     std::unique_ptr<PluginServices> plugin_services;
     std::unique_ptr<pluginhost::PluginHost> plugins;
     std::unique_ptr<broker::Sources> sources;

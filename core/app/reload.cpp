@@ -156,9 +156,17 @@ Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {
     }
 
     // Apply. Only the first step may fail, and it changes nothing if it does.
+    auto watched = canaries.watch(loaded->settings);
     const auto rebuilt = plugins->reload(loaded->settings);
     if (!rebuilt) {
+        pluginhost::record_crashes(std::move(watched));
         return reject(rebuilt.error());
+    }
+    std::ranges::copy(*rebuilt, std::back_inserter(changes));
+    for (const std::string& name : canaries.forget_crashes()) {
+        if (plugins->source(name)) {
+            changes.push_back({"plugins." + name, "left out after a crash", "loaded"});
+        }
     }
     route_sources(loaded->settings);
     parking->wake_each_scope(); // a new source learns of a scope from its first pop
@@ -179,10 +187,6 @@ Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {
     const auto reloadable = [&](const std::string& option) {
         return option.starts_with("tls.") ? renews_tls : is_reloadable(option);
     };
-    for (const auto& plugin : *rebuilt) {
-        changes.push_back({"plugins." + plugin.name + ".build", plugin.old_version,
-                           plugin.new_version + " (new file)"});
-    }
     Report report{{}, {}, loaded->warnings};
     std::ranges::copy(findings.warnings, std::back_inserter(report.warnings));
     for (const auto& error : mesh_errors) {

@@ -8,6 +8,7 @@
 #include "broker/cluster/switches.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/timers/active_driver.hpp"
+#include "metrics/activity.hpp"
 #include "pluginhost/plugin_check.hpp"
 #include "pluginhost/plugin_host.hpp"
 #include "pluginhost/stamp.hpp"
@@ -56,6 +57,7 @@ Result<void> BrokerApp::Parts::validate_plugins(const std::stop_token&) {
 }
 
 Result<void> BrokerApp::Parts::load_plugins(const std::stop_token&) {
+    activity = std::make_shared<metrics::Activity>(clock);
     parking = std::make_unique<broker::Parking>(*ticker, clock, backoff(settings.pop));
     read_reseed_page = broker::reseed_page_reader(*database, *executor, clock,
                                                   settings.database.statement_timeout);
@@ -68,17 +70,24 @@ Result<void> BrokerApp::Parts::load_plugins(const std::stop_token&) {
     cluster_shares = std::make_unique<broker::ClusterShares>(*database, clock);
     pluginhost::HostServices services = plugin_services->services();
     services.cluster_share = std::bind_front(&broker::ClusterShares::part, cluster_shares.get());
+    services.scope_error = [counts = activity](auto source, const auto& scope, auto text) {
+        counts->events.add({std::string(scope.queue.tenant), std::string(scope.queue.name),
+                            metrics::QueueEvent::Kind::source_error, std::string(source),
+                            std::string(text)});
+    };
     plugins = std::make_unique<pluginhost::PluginHost>(
         pluginhost::PluginHost::Config{.folders = settings.plugin_folders,
                                        .environment = settings::process_environment(),
                                        .inherited = inherited(effective),
                                        .limits = guard_limits()},
         std::move(services));
-    const auto problems = plugins->load(settings.plugins);
+    const settings::Settings usable = canaries.without_crashed(settings);
+    canaries.watch(usable);
+    const auto problems = plugins->load(usable.plugins);
     if (!problems.empty()) {
         return fail(Errc::invalid_argument, joined(problems));
     }
-    route_sources(settings);
+    route_sources(usable);
     log_plugins();
     meshes = std::make_unique<broker::Meshes>();
     plugin_services->attach(*plugins);

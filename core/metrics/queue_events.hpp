@@ -1,10 +1,10 @@
 #pragma once
-#include <compare>
 #include <cstddef>
 #include <mutex>
 #include <set>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <utility>
 
 namespace queen::metrics {
@@ -20,14 +20,21 @@ struct QueueEvent {
         dropped,
         unknown_task,
         weights_ignored,
-        source_paused
+        source_paused,
+        source_error,
+        source_crashed
     };
 
     std::string tenant, queue;
     Kind kind;
-    std::string group{}; ///< or the unknown task or paused source; empty: the whole queue
+    std::string group{}; ///< or the unknown task or the source; empty: the whole queue
+    std::string error{}; ///< of the source; events that differ only in it count as one
 
-    friend auto operator<=>(const QueueEvent&, const QueueEvent&) = default;
+    friend bool operator<(const QueueEvent& a, const QueueEvent& b) {
+        return std::tie(a.tenant, a.queue, a.kind, a.group) <
+               std::tie(b.tenant, b.queue, b.kind, b.group);
+    }
+    friend bool operator==(const QueueEvent&, const QueueEvent&) = default;
 };
 
 /// Collects the distinct events until they are reported.

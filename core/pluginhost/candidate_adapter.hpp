@@ -47,6 +47,8 @@ private:
                                    queen_str consumer) noexcept;
     static double host_cluster_share(const queen_host* host, const queen_scope* scope,
                                      queen_str name, double demand) noexcept;
+    static void host_scope_error(const queen_host* host, const queen_scope* scope,
+                                 queen_str text) noexcept;
     static const queen_host_candidates kHostCandidates;
 
     const queen_candidates table_;

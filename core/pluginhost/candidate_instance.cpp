@@ -14,7 +14,8 @@ const queen_host_candidates CandidateInstance::kHostCandidates{sizeof(queen_host
                                                                host_reseed,
                                                                host_tick_at,
                                                                host_wake_consumer,
-                                                               host_cluster_share};
+                                                               host_cluster_share,
+                                                               host_scope_error};
 
 tl::expected<std::shared_ptr<CandidateInstance>, std::string>
 CandidateInstance::create(Parts parts) {
@@ -68,6 +69,15 @@ double CandidateInstance::host_cluster_share(const queen_host* host, const queen
         }
     });
     return share;
+}
+
+void CandidateInstance::host_scope_error(const queen_host* host, const queen_scope* scope,
+                                         queen_str text) noexcept {
+    serve<CandidateInstance>(host, [&](CandidateInstance& self) {
+        if (self.services().scope_error) {
+            self.services().scope_error(self.name(), from_c(*scope), from_c(text));
+        }
+    });
 }
 
 void CandidateInstance::host_reseed(const queen_host* host, const queen_scope* scope,

@@ -1,11 +1,18 @@
 #include "pluginhost/crash_report.hpp"
 
+#include <dlfcn.h>
+#include <execinfo.h>
+#include <fcntl.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include <array>
 #include <atomic>
 #include <csignal>
+#include <filesystem>
+#include <mutex>
+#include <set>
+#include <span>
 #include <tuple>
 #include <utility>
 
@@ -51,25 +58,89 @@ private:
     stack_t previous_{};
 };
 
-/// Takes no lock and allocates nothing, because it runs in a signal handler.
-void write_report(const PluginCall& call, std::string_view signal) {
+struct LoadedLibrary {
+    std::string path;
+    const link_map* map;
+    const LoadedLibrary* older;
+};
+// The signal handler reads these without a lock, so what they point to is never freed.
+std::atomic<const LoadedLibrary*> newest_library{nullptr};
+std::atomic<const CrashRecords*> current_records{nullptr};
+
+std::string resolved(const std::string& path) {
+    std::error_code ignored;
+    return std::filesystem::weakly_canonical(path, ignored);
+}
+
+// The functions down to on_fatal_signal() take no lock and allocate nothing.
+
+const link_map* object_at(const void* address) {
+    dl_find_object found{};
+    return ::_dl_find_object(const_cast<void*>(address), &found) == 0 ? found.dlfo_link_map
+                                                                      : nullptr;
+}
+
+/// The path of the innermost plugin library on this thread's stack; empty if there is none.
+std::string_view library_on_stack() {
+    std::array<void*, 64> frames{};
+    const auto depth = static_cast<std::size_t>(::backtrace(frames.data(), frames.size()));
+    for (const void* frame : std::span(frames).first(depth)) {
+        for (const auto* library = newest_library.load(); library != nullptr;
+             library = library->older) {
+            if (library->map == object_at(frame)) {
+                return library->path;
+            }
+        }
+    }
+    return {};
+}
+
+void write_line(int descriptor, std::initializer_list<std::string_view> parts) {
     std::array<char, 1024> line{};
     std::size_t size = 0;
-    for (const std::string_view part : std::initializer_list<std::string_view>{
-             "queend: the plugin \"", call.plugin, "\" crashed the broker with ", signal, " in ",
-             call.function,
-             "(). To start without it, remove it from `plugins` or `extra_plugins` in the "
-             "configuration, and name another source wherever `candidates` selects it.\n"}) {
+    for (const std::string_view part : parts) {
         size += part.copy(line.data() + size, line.size() - size);
     }
-    std::ignore = ::write(STDERR_FILENO, line.data(), size);
+    std::ignore = ::write(descriptor, line.data(), size);
+}
+
+/// Writes the records whose `field` has this value. @return the advice for the operator
+std::string_view write_records(const std::string CrashRecord::*field, std::string_view value) {
+    bool written = false;
+    const CrashRecords* records = current_records;
+    for (const CrashRecord& record :
+         records != nullptr ? *records : std::span<const CrashRecord>()) {
+        const int file =
+            record.*field == value
+                ? ::open(record.file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600)
+                : -1;
+        if (file >= 0) {
+            write_line(file, {record.line});
+            written = ::close(file) == 0;
+        }
+    }
+    return written ? "It serves as arm b of a split, so the next start leaves it out.\n"
+                   : "To start without it, remove it from `plugins` or `extra_plugins` in the "
+                     "configuration, and name another source wherever `candidates` selects it.\n";
+}
+
+void write_report(std::string_view signal) {
+    if (const PluginCall* call = current_call) {
+        write_line(STDERR_FILENO, {"queend: the plugin \"", call->plugin,
+                                   "\" crashed the broker with ", signal, " in ", call->function,
+                                   "(). ", write_records(&CrashRecord::plugin, call->plugin)});
+    } else if (const std::string_view library = library_on_stack(); !library.empty()) {
+        write_line(STDERR_FILENO,
+                   {"queend: a thread of the plugin library ", library, " crashed the broker with ",
+                    signal, ". ", write_records(&CrashRecord::library, library)});
+    }
 }
 
 void on_fatal_signal(int number, siginfo_t* info, void* /*context*/) {
     for (const FatalSignal& signal : fatal_signals) {
         if (signal.number == number) {
-            if (current_call != nullptr) {
-                write_report(*current_call, signal.name);
+            if (info->si_code > 0 || info->si_pid == ::getpid()) { // not from another process
+                write_report(signal.name);
             }
             ::sigaction(number, &signal.previous, nullptr);
         }
@@ -92,7 +163,25 @@ PluginCall::~PluginCall() {
     current_call = outer_;
 }
 
+void note_loaded_library(const std::string& path, const void* symbol) {
+    auto* library = new LoadedLibrary{resolved(path), object_at(symbol), newest_library};
+    while (!newest_library.compare_exchange_weak(library->older, library)) {
+    }
+}
+
+CrashRecords record_crashes(CrashRecords records) {
+    static std::mutex mutex;
+    static auto* const all = new std::set<CrashRecords>;
+    for (CrashRecord& record : records) {
+        record.library = resolved(record.library);
+    }
+    const std::lock_guard lock(mutex);
+    const CrashRecords* before = current_records.exchange(&*all->insert(std::move(records)).first);
+    return before != nullptr ? *before : CrashRecords();
+}
+
 void report_plugin_crashes() {
+    library_on_stack(); // the first backtrace() loads a library
     struct sigaction action {};
     action.sa_sigaction = on_fatal_signal;
     action.sa_flags = SA_SIGINFO | SA_ONSTACK;

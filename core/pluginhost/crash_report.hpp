@@ -1,6 +1,8 @@
 // pluginhost/crash_report.hpp - names the plugin and the call if the process crashes in one.
 #pragma once
+#include <string>
 #include <string_view>
+#include <vector>
 
 namespace queen::pluginhost {
 
@@ -19,8 +21,22 @@ private:
     const PluginCall* const outer_;
 };
 
-/// From now on, a fatal signal during a PluginCall writes a line to standard error. The signal then
-/// has the effect that it had before.
+/// Lets a report name the library if one of its own threads crashes. @param symbol any address in
+/// it
+void note_loaded_library(const std::string& path, const void* symbol);
+
+/// A line that is appended to a file if the plugin, or a thread of its library, crashes.
+struct CrashRecord {
+    std::string plugin, library, file, line;
+
+    friend auto operator<=>(const CrashRecord&, const CrashRecord&) = default;
+};
+using CrashRecords = std::vector<CrashRecord>;
+/// @return the records that these replace
+CrashRecords record_crashes(CrashRecords records);
+
+/// From now on, a fatal signal during a PluginCall or in a plugin's library writes a line to
+/// standard error. The signal then has the effect that it had before.
 /// @thread main, before other threads call plugins
 void report_plugin_crashes();
 

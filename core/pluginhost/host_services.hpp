@@ -49,6 +49,9 @@ struct HostServices {
     /// See queen_host_candidates::cluster_share. Null: this broker has the whole limit.
     std::function<double(const plugin::Scope&, std::string_view name, double demand)>
         cluster_share = {};
+    /// Reports an error of the named source. The text is as the plugin wrote it.
+    std::function<void(std::string_view source, const plugin::Scope&, std::string_view text)>
+        scope_error = {};
 };
 
 } // namespace queen::pluginhost

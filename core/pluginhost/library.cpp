@@ -1,6 +1,7 @@
 #include "pluginhost/library.hpp"
 
 #include "base/descriptor.hpp"
+#include "pluginhost/crash_report.hpp"
 
 #include <boost/dll/shared_library.hpp>
 #include <fcntl.h>
@@ -66,7 +67,8 @@ Result<const void*> map_entry(const std::string& path, Descriptor& file,
     Mapped& all = mapped();
     const std::lock_guard lock(all.mutex);
     auto found = all.libraries.find(identity);
-    if (found == all.libraries.end()) {
+    const bool is_new = found == all.libraries.end();
+    if (is_new) {
         const std::string by_descriptor = "/proc/self/fd/" + std::to_string(file.get());
         try {
             boost::dll::shared_library library(boost::filesystem::path(by_descriptor),
@@ -90,7 +92,11 @@ Result<const void*> map_entry(const std::string& path, Descriptor& file,
         return refuse(Errc::corrupt, path,
                       "has ABI metadata but does not export the symbol " QUEEN_ENTRY_SYMBOL);
     }
-    return static_cast<const void*>(&library.get<const queen_plugin_entry>(QUEEN_ENTRY_SYMBOL));
+    const void* entry = &library.get<const queen_plugin_entry>(QUEEN_ENTRY_SYMBOL);
+    if (is_new) {
+        note_loaded_library(path, entry);
+    }
+    return entry;
 }
 
 /// Whether a size-prefixed struct of `size` bytes is long enough to contain the field.

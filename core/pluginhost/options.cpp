@@ -1,10 +1,12 @@
 #include "pluginhost/options.hpp"
 
+#include "base/text/text_input.hpp"
 #include "settings/environment.hpp"
 #include "settings/values.hpp"
 #include "settings/yaml.hpp"
 
 #include <algorithm>
+#include <filesystem>
 #include <limits>
 
 namespace queen::pluginhost {
@@ -177,7 +179,7 @@ std::string problem(const settings::Place& place, std::string_view plugin, std::
 std::string allowed(const OptionSpec& option) {
     switch (option.type) {
     case QUEEN_OPTION_STRING:
-        return "a string";
+        return option.is_file() ? "the path of a text file" : "a string";
     case QUEEN_OPTION_LIST:
         return "a list of strings";
     case QUEEN_OPTION_BOOL:
@@ -302,6 +304,31 @@ check_options(const settings::PluginSettings& plugin, const std::vector<OptionSp
     }
     if (!problems.empty()) {
         return tl::unexpected(std::move(problems));
+    }
+    return values;
+}
+
+tl::expected<OptionValues, settings::Problems>
+with_file_contents(std::string_view plugin, const std::vector<OptionSpec>& table,
+                   OptionValues values) {
+    namespace fs = std::filesystem;
+    constexpr std::size_t kMaxFileBytes = 1 << 20;
+    for (const OptionSpec& option : table) {
+        OptionValue& value = values.at(option.name);
+        if (!option.is_file() || value.text.empty()) {
+            continue;
+        }
+        const fs::path path = fs::path(value.place.file).parent_path() / value.text;
+        std::error_code ignored;
+        // A pipe would block, and has no content at the next reload.
+        const auto content = fs::is_other(path, ignored)
+                                 ? fail(Errc::invalid_argument, "is not a regular file")
+                                 : read_input(path, kMaxFileBytes).and_then(decode_text);
+        if (!content) {
+            return tl::unexpected(settings::Problems{problem(
+                value.place, plugin, option.name, path.string() + " " + content.error().message)});
+        }
+        value.text.append(1, '\0').append(*content);
     }
     return values;
 }

@@ -26,6 +26,8 @@ struct OptionSpec {
     std::string doc;
     std::string env;      ///< "" for none
     std::string inherits; ///< core setting or environment variable, "" for none
+
+    bool is_file() const { return type == QUEEN_OPTION_STRING && unit == QUEEN_UNIT_TEXT_FILE; }
 };
 
 /// Copies and validates a plugin's option table.
@@ -61,6 +63,12 @@ std::optional<std::string> inherited_variable(const OptionSpec& option,
 tl::expected<OptionValues, settings::Problems>
 check_options(const settings::PluginSettings& plugin, const std::vector<OptionSpec>& table,
               const settings::Environment& environment, const Inherited& inherited);
+
+/// Appends a NUL and the file's content to each option that names a file. A relative path starts
+/// at the folder of the configuration file that has it.
+tl::expected<OptionValues, settings::Problems>
+with_file_contents(std::string_view plugin, const std::vector<OptionSpec>& table,
+                   OptionValues values);
 
 /// Formats an error message about a plugin. `option` may be empty.
 std::string problem(const settings::Place& place, std::string_view plugin, std::string_view option,

@@ -25,6 +25,20 @@ bool same_values(const OptionValues& a, const OptionValues& b) {
     });
 }
 
+void add_edited_files(const OptionValues& before, const Instance::Parts& parts,
+                      std::vector<settings::Change>& changes) {
+    for (const OptionSpec& option : parts.library->options()) {
+        const auto old = before.find(option.name);
+        const std::string& text = parts.options.at(option.name).text;
+        const std::string path = text.substr(0, text.find('\0'));
+        if (option.is_file() && old != before.end() && old->second.text != text &&
+            old->second.text.starts_with(path + '\0')) {
+            changes.push_back({"plugins." + parts.name + ".options." + option.name, path,
+                               path + " (new content)"});
+        }
+    }
+}
+
 } // namespace
 
 std::string second_driver(std::string_view first, const settings::Place& place) {
@@ -86,7 +100,8 @@ PluginHost::prepare(const settings::PluginSettings& settings,
         return refused(clash);
     }
     auto values =
-        check_options(settings, (*library)->options(), config_.environment, config_.inherited);
+        check_options(settings, (*library)->options(), config_.environment, config_.inherited)
+            .and_then(std::bind_front(with_file_contents, settings.name, (*library)->options()));
     if (!values) {
         return tl::unexpected(std::move(values.error()));
     }
@@ -173,9 +188,9 @@ settings::Problems PluginHost::load(const std::vector<settings::PluginSettings>&
     return all;
 }
 
-tl::expected<std::vector<PluginHost::Rebuilt>, settings::Problems>
+tl::expected<std::vector<settings::Change>, settings::Problems>
 PluginHost::reload(const settings::Settings& settings) {
-    std::vector<Rebuilt> rebuilt;
+    std::vector<settings::Change> rebuilt;
     settings::Problems all;
     std::vector<Plugin> next;
     for (const auto& plugin : settings.plugins) {
@@ -200,7 +215,7 @@ PluginHost::reload(const settings::Settings& settings) {
 }
 
 settings::Problems PluginHost::stage(Instance::Parts parts, std::vector<Plugin>& next,
-                                     std::vector<Rebuilt>& rebuilt) const {
+                                     std::vector<settings::Change>& rebuilt) const {
     const Library& library = *parts.library;
     if (const auto old = std::ranges::find(plugins_, parts.name, &Plugin::name);
         old != plugins_.end()) {
@@ -213,9 +228,10 @@ settings::Problems PluginHost::stage(Instance::Parts parts, std::vector<Plugin>&
         const bool same_file = loaded.same_file(library);
         if (!same_file && (loaded.path() == library.path() ||
                            loaded.stamp().plugin_version != library.stamp().plugin_version)) {
-            rebuilt.push_back(
-                {parts.name, loaded.stamp().plugin_version, library.stamp().plugin_version});
+            rebuilt.push_back({"plugins." + parts.name + ".build", loaded.stamp().plugin_version,
+                               library.stamp().plugin_version + " (new file)"});
         }
+        add_edited_files(old->instance->options(), parts, rebuilt);
         if (same_file && same_values(old->instance->options(), parts.options)) {
             next.push_back(*old);
             return {};

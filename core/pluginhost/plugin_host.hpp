@@ -7,6 +7,7 @@
 #include "pluginhost/mesh_adapter.hpp"
 #include "pluginhost/options.hpp"
 #include "pluginhost/timers_adapter.hpp"
+#include "settings/changes.hpp"
 #include "settings/settings.hpp"
 
 #include <memory>
@@ -76,15 +77,12 @@ public:
     /// @return printable errors; empty if every plugin was loaded
     settings::Problems load(const std::vector<settings::PluginSettings>& plugins);
 
-    /// A plugin whose path now leads to a different file.
-    struct Rebuilt {
-        std::string name, old_version, new_version;
-    };
     /// Makes the plugins match `settings`. A plugin whose library and options are unchanged keeps
     /// its instance. A replaced source lives until its last selection has settled. The caller stops
     /// a replaced driver or mesh and starts the new one; a new driver needs serve_timers().
+    /// @return the changes of files, which a comparison of the settings does not show
     /// @errors all errors, in printable form; in that case nothing has changed
-    tl::expected<std::vector<Rebuilt>, settings::Problems>
+    tl::expected<std::vector<settings::Change>, settings::Problems>
     reload(const settings::Settings& settings);
 
     /// Removes a plugin. Its instance is destroyed when the last reference is gone and its last
@@ -138,7 +136,7 @@ private:
     create(Instance::Parts parts, std::shared_ptr<TimerStoreSlot> timer_store) const;
     /// Adds one plugin to `next`, the list that reload() is building.
     settings::Problems stage(Instance::Parts parts, std::vector<Plugin>& next,
-                             std::vector<Rebuilt>& rebuilt) const;
+                             std::vector<settings::Change>& rebuilt) const;
     void commit(std::vector<Plugin> next);
     /// Why the library cannot be loaded together with `others`; "" if it can.
     static std::string clash_of(const Library& library, const std::vector<Plugin>& others);

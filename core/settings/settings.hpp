@@ -171,7 +171,8 @@ struct RouteSettings {
     int percent = 50;                   ///< the share of arm b
     std::chrono::nanoseconds period{0}; ///< if set, the arms take turns of this length
     Place place{};
-    std::string decide{}; ///< the metric that alone decides an experiment; may be empty
+    std::string decide{};         ///< the metric that alone decides an experiment; may be empty
+    std::string crashed_source{}; ///< the arm b that the broker has left out; see app::Canaries
 };
 
 /// An entry of sqs.keys.

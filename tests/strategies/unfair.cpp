@@ -3,11 +3,13 @@
 
 #include <cstdlib>
 #include <ctime>
+#include <thread>
 
 namespace plugin = queen::plugin;
 
 constexpr queen_option kOptions[] = {
     plugin::boolean("crash", {.fallback = "false"}, "Abort at the first job."),
+    plugin::boolean("in_thread", {.fallback = "false"}, "Crash in a thread of its own."),
     plugin::boolean("slow", {.fallback = "false"}, "Exceed the CPU budget of every call."),
 };
 
@@ -15,10 +17,13 @@ class Unfair final : public plugin::RankedSource {
 public:
     explicit Unfair(plugin::Host& host)
         : RankedSource(host, host.clock(), {.max_wait = std::chrono::hours(1)}),
-          crashes_(host.boolean("crash")), slow_(host.boolean("slow")) {}
+          crashes_(host.boolean("crash")), in_thread_(host.boolean("in_thread")),
+          slow_(host.boolean("slow")) {}
 
     double rank(const plugin::PendingPartition& partition) const override {
-        if (crashes_) {
+        if (crashes_ && in_thread_) {
+            std::thread([] { std::abort(); }).join();
+        } else if (crashes_) {
             std::abort();
         }
         const std::clock_t end = slow_ ? std::clock() + CLOCKS_PER_SEC / 8 : 0;
@@ -28,7 +33,7 @@ public:
     }
 
 private:
-    const bool crashes_, slow_;
+    const bool crashes_, in_thread_, slow_;
 };
 
 QUEEN_RANKED_PLUGIN("test.unfair", "1.0.0", kOptions, Unfair)

@@ -19,7 +19,7 @@ std::string type_of(const OptionSpec& option) {
     case QUEEN_OPTION_DURATION:
         return "duration";
     case QUEEN_OPTION_STRING:
-        return "text";
+        return option.is_file() ? "file" : "text";
     case QUEEN_OPTION_BOOL:
         return "boolean";
     case QUEEN_OPTION_LIST:

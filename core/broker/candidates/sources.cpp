@@ -45,6 +45,12 @@ Nanoseconds period_of(const Sources::Route& split) {
 Sources::Route make_route(const settings::RouteSettings& route, const Sources::Table& table,
                           const Sources::Table& old) {
     const auto& a = named(table, route.sources.front());
+    if (!route.crashed_source.empty()) {
+        auto alone =
+            std::make_shared<Serving>(a->name, std::static_pointer_cast<CountedSource>(a->source));
+        alone->crashed_source = route.crashed_source;
+        return {route.queue, route.tenant, std::move(alone), nullptr, 0};
+    }
     if (route.sources.size() == 1) {
         return {route.queue, route.tenant, a, nullptr, 0};
     }

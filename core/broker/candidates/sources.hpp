@@ -54,6 +54,7 @@ struct Serving {
     const std::shared_ptr<Experiment> experiment; ///< null unless this is an arm of one
     const std::size_t arm;                        ///< 0 for a, 1 for b
     const std::shared_ptr<CanaryHistory> history; ///< null unless this is an arm of a canary
+    std::string crashed_source{}; ///< the arm b in whose place it also serves; usually empty
 };
 using ServingPtr = std::shared_ptr<const Serving>;
 

@@ -109,6 +109,11 @@ private:
         serving_ = context.sources.serving(scope(), traits_.keyed);
         source_ = serving_->source.get();
         withholds_ = source_->withholds_partitions();
+        if (!serving_->crashed_source.empty()) {
+            context.activity->events.add({request.tenant, request.queue,
+                                          metrics::QueueEvent::Kind::source_crashed,
+                                          serving_->crashed_source});
+        }
     }
 
     /// The group's cursors must exist before the source reads its backlog.

@@ -3,6 +3,7 @@
 #include "base/await.hpp"
 #include "base/json/json.hpp"
 #include "base/repeat.hpp"
+#include "base/text/one_line.hpp"
 #include "broker/pop/consumers.hpp"
 #include "store/database.hpp"
 
@@ -18,7 +19,7 @@ struct EventText {
     std::string_view kind, warning{};
 };
 /// By QueueEvent::Kind.
-constexpr std::array<EventText, 9> kEventTexts{{
+constexpr std::array<EventText, 11> kEventTexts{{
     {"polled"},
     {"throttled"},
     {"rejected", "pushes were rejected because the queue has reached maxPending"},
@@ -28,6 +29,8 @@ constexpr std::array<EventText, 9> kEventTexts{{
     {"unknown_task"},
     {"weights_ignored"},
     {"source_paused"},
+    {"source_error"},
+    {"source_crashed"},
 }};
 
 struct EventArgument {
@@ -52,13 +55,15 @@ struct TaskBucket {
 
 const Query<void(std::vector<TaskCounts>, std::vector<TaskBucket>)> kRecordTasks{
     "record_tasks", "select queen.record_tasks_v1($1, $2)"};
-const Query<void(std::vector<EventArgument>)> kNoteEvents{
-    "note_events", "select queen.note_events_v1($1)", {.repeat = Repeat::once}};
+const Query<void(std::vector<EventArgument>, std::vector<std::string> errors)> kNoteEvents{
+    "note_events", "select queen.note_events_v2($1, $2)", {.repeat = Repeat::once}};
 const Query<std::optional<std::string>(Tenant, Text queue)> kQueueConditions{
     "queue_conditions", "select queen.queue_conditions_v1($1, $2)", {.repeat = Repeat::once}};
 
 const Query<std::optional<std::string>(Tenant)> kTenantConditions{
     "tenant_conditions", "select queen.tenant_conditions_v1($1, 200)", {.repeat = Repeat::once}};
+
+constexpr std::size_t kMaxSourceErrorBytes = 500;
 
 } // namespace
 
@@ -125,15 +130,17 @@ Task<Result<void>> EventReporter::report() {
         co_return {};
     }
     std::vector<EventArgument> arguments;
+    std::vector<std::string> errors;
     for (const QueueEvent& event : events) {
         const EventText& text = kEventTexts.at(static_cast<std::size_t>(event.kind));
         arguments.push_back({event.tenant, event.queue, text.kind, event.group});
+        errors.push_back(one_line(event.error.substr(0, kMaxSourceErrorBytes)));
         if (!text.warning.empty()) {
             with_.warn(std::string(text.warning) + " queue=" + json::quoted(event.queue) +
                        " tenant=" + event.tenant);
         }
     }
-    QUEEN_RETURN(with_.database.run(kNoteEvents(arguments)));
+    QUEEN_RETURN(with_.database.run(kNoteEvents(arguments, errors)));
 }
 
 Task<Result<std::optional<std::string>>> queue_conditions(Engine& engine, std::string_view tenant,

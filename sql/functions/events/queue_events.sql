@@ -30,3 +30,20 @@ BEGIN
         WHERE e.kind = 'unknown_task' AND l.queue_id = (queen._queue(e.tenant, e.queue)).id AND l.kind = e.kind
           AND l.at < queen._clock() - interval '1 hour' FOR UPDATE OF l SKIP LOCKED));
 END $$;
+
+-- p_errors has a text for each event, which is empty for most kinds.
+CREATE OR REPLACE FUNCTION queen.note_events_v2(p_events queen.queue_event[], p_errors text[]) RETURNS void
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+    v_new record;
+BEGIN
+    PERFORM queen.note_events_v1(p_events);
+    FOR v_new IN SELECT * FROM unnest(p_events, p_errors) AS n (tenant, queue, kind, subject, error) WHERE n.error <> ''
+    LOOP
+        UPDATE queen.queue_events e SET error = v_new.error
+        WHERE e.ctid = (SELECT l.ctid FROM queen.queue_events l
+                        WHERE l.queue_id = (queen._queue(v_new.tenant, v_new.queue)).id
+                          AND (l.kind, l.consumer_group) = (v_new.kind, v_new.subject)
+                        FOR NO KEY UPDATE SKIP LOCKED);
+    END LOOP;
+END $$;

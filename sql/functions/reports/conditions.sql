@@ -147,7 +147,7 @@ LANGUAGE sql STABLE AS $$
         UNION ALL
         SELECT e.kind, nullif(e.consumer_group, ''), NULL, e.at
         FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind
-        WHERE e.queue_id = q.id AND e.at > p_now - k.lasts AND e.kind NOT IN ('unknown_task', 'source_paused')
+        WHERE e.queue_id = q.id AND e.at > p_now - k.lasts AND e.kind <> 'unknown_task' AND e.kind !~ '^source_'
           AND (e.kind <> 'throttled' OR s.backlog > s.processing + coalesce(w.backing_off, 0))) c
     WHERE q.id = ANY (p_qids)
     UNION ALL
@@ -170,9 +170,10 @@ LANGUAGE sql STABLE AS $$
     WHERE q.id = ANY (p_qids) AND s.backlog > 0 AND e.at > p_now - k.lasts
       AND NOT queen._has_worker_for(q, e.consumer_group, p_now)
     UNION ALL
-    SELECT e.queue_id, e.kind, NULL, NULL, e.at, ' The source is ' || e.consumer_group || '.', NULL, NULL
+    SELECT e.queue_id, e.kind, NULL, NULL, e.at,
+           concat(' The source is ', e.consumer_group, '.', ' Its error: ' || e.error), NULL, NULL
     FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind
-    WHERE e.queue_id = ANY (p_qids) AND e.kind = 'source_paused' AND e.at > p_now - k.lasts
+    WHERE e.queue_id = ANY (p_qids) AND e.kind ~ '^source_' AND e.at > p_now - k.lasts
     UNION ALL
     SELECT q.id, 'crashing', NULL, m.failed, NULL, ' The task is ' || m.task || '.', m.task, 'LeaseExpired'
     FROM unnest(p_qids) AS q (id),

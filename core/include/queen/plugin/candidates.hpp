@@ -245,6 +245,8 @@ public:
     }
     /// Reports an error from which the source has recovered. It is logged and counts as a fault.
     virtual void report_error(std::string_view /*text*/) {}
+    /// The same for an error in one scope. Since ABI 1.8, its queue also gets a condition.
+    virtual void report_scope_error(const Scope&, std::string_view text) { report_error(text); }
 };
 
 /// The metric by which a source says that it does not offer waiting priorities first.

@@ -46,6 +46,14 @@ public:
             failed_ = true;
         }
     }
+    void report_scope_error(const Scope& scope, std::string_view text) override {
+        report_error(text);
+        if (candidates_.size > offsetof(queen_host_candidates, scope_error) &&
+            candidates_.scope_error != nullptr) {
+            const queen_scope c_scope = to_c(scope);
+            candidates_.scope_error(raw(), &c_scope, to_c(text));
+        }
+    }
     /// Whether an error was logged since the last call. The next settle() then counts as a fault.
     bool take_failure() noexcept { return failed_ && failed_.exchange(false); }
 

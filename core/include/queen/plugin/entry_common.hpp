@@ -131,6 +131,12 @@ constexpr queen_option boolean(const char* name, PlainBounds b, const char* doc)
 constexpr queen_option text_list(const char* name, PlainBounds b, const char* doc) {
     return {name, QUEEN_OPTION_LIST, 0, "", b.fallback, 0, 0, doc, b.env, b.inherits};
 }
+/// The path of a file that the host reads; see HostView::text_file(). Requires ABI 1.8.
+constexpr queen_option text_file_option(const char* name, PlainBounds b, const char* doc) {
+    queen_option option = text(name, b, doc);
+    option.unit = QUEEN_UNIT_TEXT_FILE;
+    return option;
+}
 
 /// The option table of a plugin that has no options.
 inline constexpr struct NoOptions {
@@ -198,6 +204,14 @@ public:
             items.emplace_back(packed.c_str() + at);
         }
         return items;
+    }
+    struct TextFile {
+        std::string path, content; ///< both are empty if the option is
+    };
+    TextFile text_file(const char* option) const {
+        const std::string packed = string(option);
+        const std::size_t end = packed.find('\0');
+        return {packed.substr(0, end), packed.substr(end + 1)};
     }
 
     /// Returns a libpq connection string, or "" if the broker gives plugins no database access. It

@@ -34,7 +34,7 @@ struct RankedOptions {
 /// and only for groups that poll.
 ///
 /// Locks: `mutex_`, then Tracked::mutex. The host is called with neither held, except
-/// cluster_share() and report_error().
+/// cluster_share() and report_scope_error().
 class RankedSource : public CandidateSource, public Ranking {
 public:
     RankedSource(CandidateHost& host, const Clock& clock, RankedOptions options = {})
@@ -256,6 +256,12 @@ protected:
                  Withholding* withholding)
         : host_(host), clock_(clock), options_(options), withholding_(withholding) {}
 
+    /// Reports an error as a thrown one is reported, for a decision that has a fallback of its own.
+    void report_decision_error(const Scope& scope, std::string_view text) const {
+        ++counters_.rank_errors;
+        host_.report_scope_error(scope, text);
+    }
+
 private:
     /// A thread that unlocks this mutex cannot lock it again ahead of the next waiter.
     class TurnstileMutex {
@@ -365,7 +371,7 @@ private:
     const Clock& clock_;
     const RankedOptions options_;
     Withholding* const withholding_;
-    detail::RankedCounters counters_;
+    mutable detail::RankedCounters counters_;
     std::atomic<Ticket> last_ticket_{0};
     std::atomic<SteadyTime> missed_at_{SteadyTime::min()};
     std::shared_mutex mutex_;

@@ -215,6 +215,10 @@ typedef struct queen_host_candidates {
      * calls. Call it once a second; a demand that is not repeated lapses in three seconds. */
     double (*cluster_share)(const queen_host* host, const queen_scope* scope, queen_str name,
                             double demand);
+
+    /* ABI 1.8. [any, plugin locks may be held] Reports an error from which the source has
+     * recovered. The queue gets a condition with the text. */
+    void (*scope_error)(const queen_host* host, const queen_scope* scope, queen_str text);
 } queen_host_candidates;
 
 /* The first five functions are required. The rest may be NULL. */

@@ -73,6 +73,11 @@ enum queen_option_type {
     QUEEN_OPTION_LIST = 5 /* ABI 1.2. option_str() returns the items, each followed by a NUL */
 };
 
+/* ABI 1.8. As the `unit` of a string option: the value is the path of a text file, or empty. The
+ * host reads the file, and a reload replaces the instance if its content has changed. option_str()
+ * returns the path, a NUL and the content, as UTF-8 with LF line endings. */
+#define QUEEN_UNIT_TEXT_FILE "queen.text_file"
+
 /* One row of a plugin's option table. The host validates the configuration against the table before
  * it creates an instance. */
 typedef struct queen_option {

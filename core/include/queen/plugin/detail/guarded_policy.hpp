@@ -85,7 +85,7 @@ private:
     }
     void count_error(const std::string& text) const {
         ++counters_.rank_errors;
-        host_.report_error(text);
+        host_.report_scope_error(scope_, text);
     }
 
     const Scope scope_;
