@@ -110,7 +110,7 @@ add_executable(queen-bench
   what_if/study.cpp
   what_if/target.cpp)
 target_link_libraries(queen-bench PRIVATE queen_warnings queen_ab_report queen_load queen_sweep queen_harness queen::version yaml-cpp Poco::Net)
-add_dependencies(queen-bench queend hotlist sqlscan fairshare ranked limits sticky mesh meshpg timers)
+add_dependencies(queen-bench queend hotlist sqlscan fairshare ranked limits sticky script mesh meshpg timers)
 queen_optimize_less(queen_ab_report queen_sweep queen-bench)
 queen_unit(queen-bench experiments ab chaos meshed.cpp parked.cpp acked.cpp)
 queen_unit(queen-bench what_if what_if)

@@ -2,7 +2,7 @@
 install(TARGETS queen-bench RUNTIME OPTIONAL) # ./run does not build it
 install(FILES queen.service DESTINATION lib/systemd/system)
 install(FILES queen.yaml DESTINATION share/queen)
-install(DIRECTORY monitoring patroni proxy DESTINATION share/queen)
+install(DIRECTORY monitoring patroni proxy ../examples/scripts DESTINATION share/queen)
 foreach(program queenctl queend queen-bench)
   install(FILES completion/queen.bash DESTINATION share/bash-completion/completions RENAME ${program})
 endforeach()

@@ -9,7 +9,7 @@ QUEEN_BUILD_PACKAGES=(
     cmake ninja-build g++ ccache lld pkg-config
     libpoco-dev libssl-dev libyaml-cpp-dev libboost-dev libboost-filesystem-dev libboost-system-dev
     libzstd-dev zlib1g-dev libxxhash-dev libexpected-dev rapidjson-dev libpq-dev prometheus-cpp-dev
-    libcsv-dev libjemalloc-dev postgresql
+    libcsv-dev libjemalloc-dev liblua5.4-dev postgresql
 )
 QUEEN_MANUAL_PACKAGES=(mkdocs mkdocs-material python3-markdown-it python3-mdit-py-plugins python3-pygments)
 QUEEN_TEST_PACKAGES=(

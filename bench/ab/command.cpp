@@ -7,6 +7,7 @@
 #include "ab/runner.hpp"
 #include "ab/setup.hpp"
 #include "command_line.hpp"
+#include "queenctl/plugin_files.hpp"
 #include "queenctl/text_table.hpp"
 #include "settings/values.hpp"
 
@@ -28,7 +29,7 @@ using ctl::Arguments;
 constexpr const char* kDefaultWorkloads = "polling,waiting,saturated,noisy";
 
 constexpr ctl::Flag kAbFlags[] = {
-    {"a", "PLUGIN", "a shipped candidate source, or the path of a library (hotlist)"},
+    {"a", "PLUGIN", "a shipped candidate source, or the path of a library or script (hotlist)"},
     {"a-options", "YAML", "its options, for example 'reseed: 10s, shards: 4'"},
     {"b", "PLUGIN", "the source to compare it with (sqlscan)"},
     {"b-options", "YAML", "its options"},
@@ -71,7 +72,7 @@ YAML::Node parse_map(const std::string& text, const std::string& flag) {
 
 /// The broker finds a shipped plugin by its file name. Any other path must be absolute.
 std::string plugin_path(const std::string& name) {
-    if (name.find('/') == std::string::npos) {
+    if (name.find('/') == std::string::npos && !ctl::is_script(name)) {
         if (!name.ends_with(".so")) {
             return name + ".so";
         }
@@ -102,6 +103,10 @@ Side read_side(const Arguments& arguments, const std::string& flag, const std::s
     config["plugins"] = YAML::Load("[{name: " + flag + "}, {name: timers, path: timers.so}]");
     config["plugins"][0]["path"] = side.plugin;
     config["plugins"][0]["options"] = options;
+    if (ctl::is_script(side.plugin)) {
+        config["plugins"][0]["path"] = ctl::kScriptLibrary;
+        config["plugins"][0]["options"][ctl::kScriptOption] = side.plugin;
+    }
     config["candidates"] = YAML::Load("{default: " + flag + ", keyed: " + flag + "}");
     side.config = YAML::Dump(config);
     return side;

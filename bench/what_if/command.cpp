@@ -12,7 +12,7 @@ namespace {
 
 constexpr ctl::Flag kWhatIfFlags[] = {
     {"try", "KEY=VALUE,...",
-     "an alternative, such as slots=40, limit_per_key.running=5 or source=./mine.so; repeat it for "
+     "an alternative, such as slots=40, limit_per_key.running=5 or source=mine.lua; repeat it for "
      "more"},
     {"set", "KEY=VALUE,...",
      "correct or complete the present set-up, such as slots=20,work_time=1s"},

@@ -55,6 +55,22 @@ void set_keyed(Setup& setup, bool keyed) {
     setup.rules.keyed = keyed;
 }
 
+/// Another build of the plugin, or another script, keeps the options.
+void set_source(Setup& setup, const std::string& file) {
+    const auto plugin_of = [](const std::string& path) {
+        return std::filesystem::path(ctl::is_script(path) ? ctl::kScriptLibrary : path).stem();
+    };
+    if (plugin_of(file) != plugin_of(setup.source.library)) {
+        setup.source.options.clear();
+    }
+    if (ctl::is_script(file)) {
+        setup.source.options.erase("script");
+        setup.source.options[ctl::kScriptOption] = file;
+    }
+    setup.source.library = file;
+    setup.source_chosen = true;
+}
+
 constexpr Option kSetupOptions[] = {
     {"slots", [](auto& s, auto& c, auto&) { s.workers.slots = c.number(1, replay::kMaxSlots); }},
     {"keyed", [](auto& s, auto& c, auto&) { set_keyed(s, c.is("true", "false")); }},
@@ -74,15 +90,7 @@ constexpr Option kSetupOptions[] = {
     {"rate.KEY", [](auto& s, auto& c, auto& key) { s.rules.overrides[key].rate = c.rate(); }},
     {"weight.KEY",
      [](auto& s, auto& c, auto& key) { s.rules.operator_weights[key] = c.number(1, 1'000); }},
-    {"source",
-     [](auto& s, auto& c, auto&) {
-         if (std::filesystem::path(c.value).stem() !=
-             std::filesystem::path(s.source.library).stem()) {
-             s.source.options.clear();
-         }
-         s.source.library = c.value;
-         s.source_chosen = true;
-     }},
+    {"source", [](auto& s, auto& c, auto&) { set_source(s, c.value); }},
     {"source.OPTION", [](auto& s, auto& c, auto& name) { s.source.options[name] = c.value; }},
     {"processes",
      [](auto& s, auto& c, auto&) { s.workers.processes = c.number(1, replay::kMaxSlots); }},
@@ -169,8 +177,7 @@ conformance::Scenario Setup::scenario() const {
                        : rules.keyed           ? "fairshare.so"
                                                : "hotlist.so";
     if (!source_chosen) { // not in the working directory: a file must not choose the code that runs
-        const auto found =
-            pluginhost::find_library(ctl::default_settings().settings.plugin_folders, file);
+        const auto found = ctl::installed_plugin(file);
         check_usage(found.has_value(), "the queue's source " + settings::shown(file) +
                                            " is not installed here; add --set source=PATH");
         file = *found;
@@ -178,6 +185,12 @@ conformance::Scenario Setup::scenario() const {
     conformance::Target target = valid(ctl::find_target(file));
     check_usage(target.library.kinds.front() == QUEEN_CANDIDATES,
                 settings::shown(file) + " is not a candidate source");
+    for (const auto& option : target.library.options) {
+        // The file of that name may have been edited since, or be another one.
+        check_usage(source_chosen || !option.is_file() || !source.options.contains(option.name),
+                    "the queue's source reads a file, which a recording does not contain; add "
+                    "--set source=PATH with the script or library that served it");
+    }
     target.options = source.options;
     return {std::move(target), rules, delivery == DeliveryMode::unordered, workers};
 }

@@ -14,6 +14,9 @@ conformance(limits limits --options "rate: ['*=20', customer1=2], in_flight: ['*
 conformance(fairshare_affinity fairshare --options "affinity: 200ms")
 add_fixture(regions "${PROJECT_SOURCE_DIR}/examples/plugins/regions.cpp")
 conformance(regions fixture_regions)
+foreach(recipe ageing deadlines largest-first regions)
+  conformance(script_${recipe} script --options "file: '${PROJECT_SOURCE_DIR}/examples/scripts/${recipe}.lua'")
+endforeach()
 conformance(mesh_secret mesh --options "secret: a secret that is long enough")
 foreach(fixture plain_c plain_c_mesh plain_c_timers released_recent released_murmur released_beat
         released_ranking_2 released_ranking_3 released_ranking_4 released_ranking_5 released_ranking_6

@@ -129,7 +129,7 @@ TEST_F(ManualExamples, YamlExamplesPassConfigCheckAndKeepTheTimerDriver) {
 
 TEST_F(ManualExamples, InspectFindsShippedPluginsByFileName) {
     for (const std::string name : {"hotlist", "sqlscan", "fairshare", "ranked", "limits", "sticky",
-                                   "timers", "mesh", "meshpg"}) {
+                                   "script", "timers", "mesh", "meshpg"}) {
         EXPECT_EQ(shell("queenctl plugin inspect " + name + ".so --json | jq -r .id").output,
                   "queen." + name + "\n");
     }

@@ -1,4 +1,4 @@
-"""Runs the `sh` blocks of the guide to a flooded queue."""
+"""Runs the `sh` blocks of the guides to a flooded queue and to scripts."""
 import os
 import re
 import subprocess
@@ -11,11 +11,12 @@ from support.waiting import eventually
 
 ROOT = Path(__file__).resolve().parents[2]
 GUIDE = (ROOT / "docs/strategies/flood.md").read_text()
+SCRIPTS = (ROOT / "docs/strategies/scripts.md").read_text()
 CUSTOMERS = ["cust-1", "cust-2", "cust-3", "cust-4"]
 
 
-def blocks(language):
-    return re.findall(rf"^```{language}\n(.*?)^```", GUIDE, re.M | re.S)
+def blocks(language, guide=GUIDE):
+    return re.findall(rf"^```{language}\n(.*?)^```", guide, re.M | re.S)
 
 
 class Guide(unittest.TestCase):
@@ -54,6 +55,15 @@ class Guide(unittest.TestCase):
         self.assertIn("The workers have 20 slots", report)
         self.assertEqual(re.findall(r"^(\S+) +\d+ +now ", report, re.M), CUSTOMERS)
 
+        check, predict, reload = blocks("sh", SCRIPTS)
+        self.assertRegex(self.enter(check), r"passed (\d+) of \1 checks")
+        self.assertIn("source=build/policy.lua", self.enter(predict))
+        (self.broker.folder / "queen.yaml").write_text(blocks("yaml", SCRIPTS)[1])
+        self.assertIn("not enough data", self.enter(reload))
+
         self.enter(apply)
         self.assertEqual(self.broker.options("exports")["maxInFlight"], 15)
         self.assertEqual(re.findall(r"(\S+) waited", self.enter(again)), CUSTOMERS)
+
+    def test_the_recipes_are_the_shipped_ones(self):
+        self.assertCountEqual(blocks("lua", SCRIPTS), map(Path.read_text, (ROOT / "examples/scripts").glob("*.lua")))

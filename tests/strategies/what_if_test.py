@@ -52,6 +52,12 @@ class WhatIf(unittest.TestCase):
                     setup, = self.setups("--set", f"source={source},{change}")
                     self.assert_near(setup["backlogEndsSeconds"], last_start)
 
+    def test_a_recording_does_not_choose_the_file_of_its_script(self):
+        (self.folder / "policy.lua").write_text("function not_before(key) return key.oldest + 20 end")
+        self.write(jobs("a", 10), source={"library": "script.so", "options": {"file": "policy.lua"}})
+        self.assertIn("--set source=PATH", self.bench(status=2))
+        self.assert_near(self.setups("--set", "source=policy.lua")[0]["backlogEndsSeconds"], 20)
+
     def test_the_plugin_decides_the_shares(self):
         self.write(jobs("fast", 30_000, 0.2) + jobs("slow", 3000, 2) + jobs("late", 1, at=500))
         setups = self.setups("--try", "weight.fast=4", "--try", "source=hotlist")

@@ -15,6 +15,10 @@ inline settings::Loaded default_settings() {
     return settings::load(std::nullopt, {}, {{"data", "."}}).value_or(settings::Loaded{});
 }
 
+inline Result<std::string> installed_plugin(const std::string& file) {
+    return pluginhost::find_library(default_settings().settings.plugin_folders, file);
+}
+
 /// Resolves a file name in the working directory, then in the default plugin folders, where ".so"
 /// is optional. Returns it unchanged if neither has it, so that the error names what the user
 /// typed.
@@ -24,15 +28,27 @@ inline std::string locate_plugin(const std::string& file) {
     if (path.has_parent_path() || std::filesystem::is_regular_file(path, ignored)) {
         return file;
     }
-    return pluginhost::find_library(default_settings().settings.plugin_folders,
-                                    path.has_extension() ? file : file + ".so")
-        .value_or(file);
+    return installed_plugin(path.has_extension() ? file : file + ".so").value_or(file);
 }
 
-/// A library to test or simulate, with the broker's default settings.
+/// Commands take a script where they take a library, and pass it to this plugin as this option.
+inline constexpr const char* kScriptLibrary = "script.so";
+inline constexpr const char* kScriptOption = "file";
+
+inline bool is_script(std::string_view file) {
+    return file.ends_with(".lua");
+}
+
+/// A library or a script to test or simulate, with the broker's default settings.
 /// @errors unsupported: it is missing or incompatible
 inline Result<conformance::Target> find_target(const std::string& file) {
-    conformance::Target target{.library = pluginhost::inspect(locate_plugin(file))};
+    conformance::Target target{.library = pluginhost::inspect(
+                                   is_script(file)
+                                       ? installed_plugin(kScriptLibrary).value_or(kScriptLibrary)
+                                       : locate_plugin(file))};
+    if (is_script(file)) {
+        target.options[kScriptOption] = file;
+    }
     if (!target.library.fits) {
         return fail(Errc::unsupported, printable(target.library.verdict));
     }

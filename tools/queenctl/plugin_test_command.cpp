@@ -77,7 +77,7 @@ Result<conformance::Target> read_target(const Arguments& arguments) {
         return found;
     }
     conformance::Target target = std::move(*found);
-    target.options = *options;
+    target.options.insert(options->begin(), options->end());
     target.conninfo = arguments.text("database");
     std::istringstream names(arguments.text("partitions"));
     for (std::string name; std::getline(names, name, ',');) {

@@ -1,0 +1,42 @@
+#pragma once
+#include "policy.hpp"
+
+#include <queen/plugin/ranked_source.hpp>
+
+namespace queen::script {
+
+/// Serves keys as a script decides. Without `rank` and `share`, they are served as by fairshare.
+class ScriptSource final : private plugin::Withholding, public plugin::RankedSource {
+public:
+    struct Options {
+        plugin::RankedOptions timing;
+        Nanoseconds wait; ///< of a job for its worker
+        bool strict_shares;
+    };
+    ScriptSource(plugin::CandidateHost& host, const Clock& clock, std::unique_ptr<Policy> policy,
+                 Options options);
+
+    double rank(const plugin::PendingPartition& key) const override;
+    plugin::Share share(const plugin::Scope& scope, std::string_view key) const override;
+    bool shares_time() const noexcept override { return has_share_ || !has_rank_; }
+    bool uses_key_weights() const noexcept override { return !has_share_ && !has_rank_; }
+    /// A rank may depend on the running jobs, which a source that shares time counts anyway.
+    bool evens_running_jobs() const noexcept override { return !shares_time(); }
+    bool priorities_span_shares() const noexcept override { return !options_.strict_shares; }
+
+private:
+    SteadyTime not_before(const plugin::PendingPartition& key) const override;
+    std::string reserved_for(const plugin::Scope& scope, std::string_view key) const override;
+    Nanoseconds reservation_wait() const noexcept override;
+
+    /// Reports the error of a call, if it has one.
+    template <class Value>
+    std::optional<Value> value_of(const plugin::Scope& scope, Outcome<Value> outcome) const;
+
+    const std::unique_ptr<Policy> policy_;
+    const Options options_;
+    const bool has_rank_ = policy_->defines(Decision::rank);
+    const bool has_share_ = policy_->defines(Decision::share);
+};
+
+} // namespace queen::script
