@@ -1,7 +1,9 @@
 """Finds and removes jobs by their arguments, with a broker and in the test mode."""
 from typing import Any
 
-from harness.scenario import Scenario, steps
+from harness.flows import FlowScenario, also
+from harness.programs import HOUR, step, wait
+from harness.scenario import Scenario, calls, steps
 from support.waiting import eventually
 
 
@@ -43,12 +45,62 @@ class Search(Scenario):
         self.assertEqual(self.call("removeMatching", task="bill")["removed"], 4)
         self.assertEqual([n for _, n, _ in self.find(state="waiting")], [1, 2, 4, 5])
 
+    def test_it_removes_unfinished_matches_and_names_their_schedules(self) -> None:
+        self.client.send([{"task": task, "args": {"n": 9, "id": 0}, "delayMs": HOUR}
+                          for task in self.declared])
+        for number, name in enumerate(("hourly", "other")):
+            self.client.call(schedules="mail", method="set", args=[name, {"n": 8, "id": number}],
+                             everyMs=HOUR)
+        for dry_run in (True, False):
+            removal = self.call("removeMatching", args={"id": 0}, unfinished=True, dryRun=dry_run)
+            [schedule] = removal.pop("schedules")
+            self.assertRegex(schedule, "mail.hourly$")
+            self.assertEqual(removal, {
+                "removed": 6, "started": 0, "scheduled": 0, "cancelled": 0,
+                "states": {"waiting": 4, "scheduled": 2, "retrying": 0, "suspended": 0},
+                "paths": ["args.id", "args.order.id"]})
+        self.assertEqual(self.find(args={"n": 9}, state="scheduled"), [])
+        self.assertEqual(len(self.find(state="waiting")), 8)
+        kept = self.client.call(schedules="mail", method="list", args=[])["value"]
+        self.assertEqual([each["name"] for each in kept], ["hourly", "other"])
+
+    def test_a_full_path_selects_only_the_top_level_argument(self) -> None:
+        self.client.send([{"task": "mail", "args": {"n": 9, "id": 0}}])
+        self.assertEqual(self.find(args={"args.id": 0}), [("mail", 9, "waiting")])
+
 
 class CapturedSearch(Search):
     settings = {"capture": True}
 
     def run_jobs(self) -> None:
         self.client.capture("run")
+
+
+@also(captured=True)
+class WorkflowSearch(FlowScenario):
+    def test_a_removal_cancels_a_workflow_and_its_hook_runs(self) -> None:
+        self.own_app().add_saga()
+        if not self.captured:
+            self.app.work()
+        flow = self.submit(step("charge"), wait("never", HOUR))
+        flow.suspended()
+        removal = self.app.client.call(queueObject=self.app.queue, method="removeMatching",
+                                       task="workflow", unfinished=True)["value"]
+        self.assertEqual((removal["removed"], removal["states"]["suspended"], removal["cancelled"]),
+                         (1, 1, 1))
+        flow.wait("compensated")
+        self.assertEqual(flow.status()["state"], "cancelled")
+
+
+class OlderSearch(Scenario):
+    def test_an_older_broker_removes_only_waiting_jobs(self) -> None:
+        driver = self.driver(via=(older := self.proxy()))
+        older.announce("workflows", "jobSearch")
+        driver.send(calls([0]))
+        removal = {"queueObject": self.queue, "method": "removeMatching", "args": {"n": 0}}
+        self.assertIn("too old for removing unfinished jobs",
+                      driver.call(**removal, unfinished=True)["text"])
+        self.assertEqual(driver.call(**removal, unfinished=False)["value"]["removed"], 1)
 
 
 class Replicas(Scenario):

@@ -10,6 +10,7 @@ import type { Subscription } from './jobs/job.js';
 import type { Notice } from './jobs/notices.js';
 import { ONCE, type Message, type Receipt } from './protocol/message.js';
 import { IMPLICIT_QUEUE, TASK_QUEUE } from './protocol/queues.js';
+import { toOperation } from './protocol/schedules.js';
 import type {
   JobAction,
   JobPost,
@@ -174,6 +175,9 @@ class Capture {
       paused: this.#paused,
       hasRun: (job) => this.#attempts.has(job),
       needsForce: (job) => this.#stops.needsForce(job),
+      stepsOf: (job) => this.#steps.get(job)!,
+      schedules: () => [...this.#app.registry.schedules.map(toOperation), ...this.#timers.all],
+      cancel: (job) => this.#cancel(job),
       retry: (job) => this.#retry(job),
       report: (jobId) => this.#report(name, jobId, 'read', {}),
     });

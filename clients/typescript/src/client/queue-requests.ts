@@ -21,6 +21,7 @@ import type {
   RemoveOptions,
   WorkerInfo,
 } from './queue-state.js';
+import { toRemoval } from './removal.js';
 
 const MAX_PAGE = 1000; // the broker's limit
 /** How long a broker may take for a purge or a page of retries. A guess. */
@@ -133,12 +134,12 @@ export class QueueRequests implements QueueBackend {
     return (await this.#request<{ removed: number }>(`${this.#path}/remove-waiting`, 'removed', {})).removed;
   }
 
-  async removeMatching({ dryRun, ...search }: RemoveOptions): Promise<Removal> {
-    const total = { removed: 0, started: 0, scheduled: 0 };
-    for await (const page of this.#scan<Removal>('remove-matching', search, { dryRun })) {
-      for (const name of ['removed', 'started', 'scheduled'] as const) total[name] += page[name];
-    }
-    return total;
+  async removeMatching({ unfinished, dryRun, ...search }: RemoveOptions): Promise<Removal> {
+    if (unfinished) await this.#require('removeUnfinished', 'removing unfinished jobs');
+    const fields = { dryRun, ...(unfinished && { unfinished }) };
+    const pages: Removal[] = [];
+    for await (const page of this.#scan<Removal>('remove-matching', search, fields)) pages.push(page);
+    return toRemoval(pages, unfinished);
   }
 
   async find({ state, ...search }: FindOptions, limit: number): Promise<FoundJob[]> {

@@ -48,17 +48,27 @@ export type FoundJob = Omit<JobWithArgs, 'state'> & { readonly state: JobState |
 
 /** The options of `Queue.removeMatching`. */
 export interface RemoveOptions extends JobSearch {
+  /** Also removes scheduled, retrying and suspended jobs. One with saved steps is cancelled, so its hooks run. */
+  unfinished?: boolean;
   /** Only counts the jobs. */
   dryRun?: boolean;
 }
 
-/** The result of `Queue.removeMatching`. */
+/** The result of `Queue.removeMatching`. It has the optional members only with `unfinished`. */
 export interface Removal {
   removed: number;
-  /** The matching jobs that stay because they have started. */
+  /** The matching jobs that stay because they have started, or with `unfinished` are running. */
   started: number;
-  /** Those that stay because they are scheduled or suspended. */
+  /** Those that stay because they are not due yet. */
   scheduled: number;
+  /** The removed jobs by their former states. */
+  states?: Record<'waiting' | 'scheduled' | 'retrying' | 'suspended', number>;
+  /** How many of the removed jobs were cancelled, so that their failure hooks run. */
+  cancelled?: number;
+  /** The timer keys of the matching recurring schedules, which stay. */
+  schedules?: string[];
+  /** Where the values of `args` were found, such as `args.user.id`. */
+  paths?: string[];
 }
 
 /** From a worker's last report. `slots` and `running` cover all its queues. */

@@ -27,7 +27,7 @@ const SEARCH: Table<JobSearch> = { args: 'object', task: 'string', progress: 'fu
 
 const FIND: Table<FindOptions> = { ...SEARCH, state: 'string', limit: 'number' };
 
-const REMOVE: Table<RemoveOptions> = { ...SEARCH, dryRun: 'boolean' };
+const REMOVE: Table<RemoveOptions> = { ...SEARCH, unfinished: 'boolean', dryRun: 'boolean' };
 
 /**
  * Controls a queue for all workers. One that the App declares is empty until its first use. For any other queue that

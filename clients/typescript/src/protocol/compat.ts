@@ -24,6 +24,7 @@ const FEATURES = {
   notices: [],
   ownedChildren: [],
   refunds: [],
+  removeUnfinished: [],
   replayToGroup: [],
   sagas: [],
   seekToOffset: [],

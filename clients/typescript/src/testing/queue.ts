@@ -13,9 +13,13 @@ import type {
   RemoveOptions,
   WorkerInfo,
 } from '../client/queue-state.js';
+import { toRemoval } from '../client/removal.js';
+import type { Operation } from '../protocol/schedules.js';
 import { toStatus, type JobReport, type QueueCounts } from '../protocol/status.js';
 import type { CapturedGroups } from './groups.js';
 import type { CapturedJob } from './job.js';
+import { isFinished, type CapturedSteps } from './steps.js';
+import { payloadOf } from './timers.js';
 
 /** The parts of a capture that its queues use. */
 export interface CaptureAccess {
@@ -24,6 +28,9 @@ export interface CaptureAccess {
   readonly paused: Set<string>;
   hasRun(job: CapturedJob): boolean;
   needsForce(job: CapturedJob): boolean;
+  stepsOf(job: CapturedJob): CapturedSteps;
+  schedules(): Operation[];
+  cancel(job: CapturedJob): void;
   retry(job: CapturedJob): void;
   report(jobId: string): Promise<JobReport | undefined>;
 }
@@ -59,7 +66,8 @@ export class CapturedQueue implements QueueBackend {
     return this.removeMatching({}).removed;
   }
 
-  removeMatching({ dryRun, ...search }: RemoveOptions): Removal {
+  removeMatching({ unfinished, dryRun, ...search }: RemoveOptions): Removal {
+    if (unfinished) return this.#removeUnfinished(search, dryRun);
     const due = [...this.#search(search, 'waiting'), ...this.#search(search, 'running')];
     const waiting = due.filter((job) => !this.#capture.hasRun(job));
     if (!dryRun) remove(waiting);
@@ -124,10 +132,49 @@ export class CapturedQueue implements QueueBackend {
     return { ...status, state, jobId, task, ...(withArgs && { args }) };
   }
 
-  #search({ args = {}, task }: JobSearch, state?: JobFilter['state']): CapturedJob[] {
-    return this.#select(state, task).filter((job) =>
-      Object.entries(args).every(([name, value]) => has(job.args ?? job.payload, name, value)),
-    );
+  #removeUnfinished(search: JobSearch, dryRun?: boolean): Removal {
+    const jobs = this.#search(search).filter((job) => !isFinished(job));
+    const idle = jobs.filter(({ state }) => state !== 'running');
+    const cancelled = this.#needingHooks(idle);
+    const schedules = this.#searchSchedules(search);
+    const states = { waiting: 0, scheduled: 0, retrying: 0, suspended: 0 };
+    for (const job of idle) {
+      const isRetrying = job.state === 'waiting' && this.#capture.hasRun(job) && !cancelled.has(job);
+      states[isRetrying ? 'retrying' : (this.#stateOf(job) as keyof typeof states)]++;
+    }
+    if (!dryRun) {
+      remove(idle.filter((job) => !cancelled.has(job)));
+      for (const job of cancelled) this.#capture.cancel(job);
+    }
+    const page = {
+      removed: idle.length,
+      started: jobs.length - idle.length,
+      scheduled: 0,
+      states,
+      cancelled: cancelled.size,
+      schedules: schedules.map(({ key }) => key),
+      paths: [...jobs, ...schedules].flatMap((each) => match(search, each) ?? []),
+    };
+    return toRemoval([page], true);
+  }
+
+  /** As in the broker, this includes every child. */
+  #needingHooks(jobs: CapturedJob[]): Set<CapturedJob> {
+    const capture = this.#capture;
+    const children = new Set(capture.enqueued.flatMap((job) => [...capture.stepsOf(job).children.values()].flat()));
+    return new Set(jobs.filter((job) => children.has(job) || capture.stepsOf(job).hasBegun));
+  }
+
+  #search(search: JobSearch, state?: JobFilter['state']): CapturedJob[] {
+    return this.#select(state).filter((job) => match(search, job));
+  }
+
+  #searchSchedules(search: JobSearch) {
+    return this.#capture
+      .schedules()
+      .filter(({ queue }) => queue === this.#name)
+      .map((timer) => ({ key: timer.timerKey, ...(payloadOf(timer) as Searched) }))
+      .filter((schedule) => match(search, schedule));
   }
 
   #select(state?: JobFilter['state'], task?: string): CapturedJob[] {
@@ -144,12 +191,20 @@ export class CapturedQueue implements QueueBackend {
   }
 }
 
-/** The broker's rule for a search by argument. */
-function has(stored: unknown, name: string, value: unknown, path = ''): boolean {
+type Searched = Partial<Pick<CapturedJob, 'task' | 'args' | 'payload'>>;
+
+/** The broker's rule for a search. Returns the first path of each argument, if all match. */
+function match(search: JobSearch, { task, args, payload }: Searched): string[] | undefined {
+  if (search.task !== undefined && search.task !== task) return undefined;
+  const found = Object.entries(search.args ?? {}).map((each) => pathsOf(args ? { args } : payload, ...each)[0]);
+  return found.every((path) => path !== undefined) ? found : undefined;
+}
+
+function pathsOf(stored: unknown, name: string, value: unknown, path = ''): string[] {
   if (typeof stored !== 'object' || stored === null)
-    return (!name || path.endsWith(`.${name}`)) && String(stored) === String(value);
-  return Object.entries(stored).some(([key, each]) =>
-    has(each, name, value, Array.isArray(stored) ? path : `${path}.${key}`),
+    return (!name || path.endsWith(`.${name}`)) && String(stored) === String(value) ? [path.slice(1)] : [];
+  return Object.entries(stored).flatMap(([key, each]) =>
+    pathsOf(each, name, value, Array.isArray(stored) ? path : `${path}.${key}`),
   );
 }
 

@@ -108,6 +108,10 @@ export class CapturedSteps {
     this.#around = around;
   }
 
+  get hasBegun(): boolean {
+    return this.#entries.size + this.#pending.size + this.children.size > 0;
+  }
+
   get listing(): StepResponse {
     const steps = [...this.#entries.values()];
     const names = (kind: Entry['kind']) =>

@@ -7,12 +7,18 @@ import type { Item } from './steps.js';
 
 const compare = (a: string, b: string) => Buffer.compare(Buffer.from(a), Buffer.from(b));
 
+export const payloadOf = (timer: Operation): unknown => JSON.parse(Buffer.from(timer.payload, 'base64').toString());
+
 export class CapturedTimers {
   readonly #timers = new Map<string, Operation>();
   readonly #enqueue: (item: Item, task: string) => Promise<unknown>;
 
   constructor(enqueue: (item: Item, task: string) => Promise<unknown>) {
     this.#enqueue = enqueue;
+  }
+
+  get all(): Operation[] {
+    return [...this.#timers.values()];
   }
 
   clear(): void {
@@ -40,7 +46,7 @@ export class CapturedTimers {
   }
 
   #list(queue: string, page: URLSearchParams): Operation[] {
-    return [...this.#timers.values()]
+    return this.all
       .filter((timer) => timer.queue === queue && compare(timer.timerKey, page.get('after')!) > 0)
       .sort((a, b) => compare(a.timerKey, b.timerKey))
       .slice(0, Number(page.get('limit')));
@@ -49,7 +55,7 @@ export class CapturedTimers {
   async #run(timer?: Operation): Promise<void> {
     if (!timer) throw new BrokerError('Schedule not found (status 404)', 404, 'not_found');
     const transactionId = randomUUID();
-    const payload: unknown = JSON.parse(Buffer.from(timer.payload, 'base64').toString());
+    const payload = payloadOf(timer);
     await this.#enqueue(
       { ...timer, transactionId, jobId: timer.track ? transactionId : timer.jobId, payload },
       timer.taskName,

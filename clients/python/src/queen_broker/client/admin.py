@@ -87,18 +87,23 @@ class Queue:
 
     def remove_matching(
         self, *, args: Mapping[str, object] | None = None, task: str | None = None,
-        dry_run: bool = False, progress: Progress | None = None,
+        unfinished: bool = False, dry_run: bool = False, progress: Progress | None = None,
     ) -> Removal:
-        """Like `remove_waiting`, for the jobs that `find` selects. `dry_run` only counts them."""
+        """Like `remove_waiting`, for the jobs that `find` selects. `dry_run` only counts them.
+
+        unfinished: Also removes scheduled, retrying and suspended jobs. A job with saved steps is
+            cancelled instead, so its failure hooks run.
+        """
         search = _to_removal(args, task, progress)
-        return self._run(lambda queue: queue.remove_matching(search, dry_run))
+        return self._run(lambda queue: queue.remove_matching(search, unfinished, dry_run))
 
     async def remove_matching_async(
         self, *, args: Mapping[str, object] | None = None, task: str | None = None,
-        dry_run: bool = False, progress: Progress | None = None,
+        unfinished: bool = False, dry_run: bool = False, progress: Progress | None = None,
     ) -> Removal:
         search = _to_removal(args, task, progress)
-        return await self._run_async(lambda queue: queue.remove_matching(search, dry_run))
+        return await self._run_async(
+            lambda queue: queue.remove_matching(search, unfinished, dry_run))
 
     def find(
         self, *, args: Mapping[str, object] | None = None, task: str | None = None,

@@ -26,6 +26,7 @@ from .queue_state import (
     State,
     WorkerInfo,
     to_counts,
+    to_removal,
 )
 
 log = logging.getLogger(__name__)
@@ -33,7 +34,8 @@ log = logging.getLogger(__name__)
 _MAX_PAGE = 1000  # the broker's limit
 # Stands in for every response about a declared queue that does not exist yet.
 _UNUSED = {**NO_JOBS, "pending": 0, "processing": 0, "paused": False, "jobs": [], "replayed": 0,
-           "deleted": 0, "changed": 0, "lagSeconds": 0, "examined": 0, "started": 0}
+           "deleted": 0, "changed": 0, "lagSeconds": 0, "examined": 0, "started": 0, "states": {},
+           "schedules": [], "paths": []}
 
 
 class QueueRequests:
@@ -70,9 +72,11 @@ class QueueRequests:
         await self._require("jobCounts", "removing waiting jobs")
         return int((await self._request(f"{self._path}/remove-waiting", "removed", ""))["removed"])
 
-    async def remove_matching(self, search: Search, dry_run: bool) -> Removal:
-        pages = [page async for page in self._scan("remove-matching", search, dryRun=dry_run)]
-        return Removal(*(sum(page[name] for page in pages) for name in Removal._fields))
+    async def remove_matching(self, search: Search, unfinished: bool, dry_run: bool) -> Removal:
+        if unfinished:
+            await self._require("removeUnfinished", "removing unfinished jobs")
+        pages = self._scan("remove-matching", search, unfinished=unfinished or None, dryRun=dry_run)
+        return to_removal([page async for page in pages], unfinished)
 
     async def find(self, search: Search, state: str | None, limit: int) -> list[FoundJob]:
         jobs: list[Any] = []

@@ -2,6 +2,7 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
+from types import MappingProxyType
 from typing import Any, Literal, NamedTuple, Protocol
 
 from .groups import GroupBackend
@@ -67,14 +68,43 @@ class FoundJob(ListedJob):
     """An untracked job is "finished" if nothing records how it has ended."""
 
 
-class Removal(NamedTuple):
-    """The result of `Queue.remove_matching`."""
-
+class _RemovalTotals(NamedTuple):
     removed: int
     started: int
-    """The matching jobs that stay because they have started."""
+    """The matching jobs that stay because they have started, or with `unfinished` are running."""
     scheduled: int
-    """Those that stay because they are scheduled or suspended."""
+    """Those that stay because they are not due yet."""
+
+
+class Removal(_RemovalTotals):
+    """The result of `Queue.remove_matching`. As a tuple, it is (removed, started, scheduled).
+
+    The other attributes are empty without `unfinished`.
+    """
+
+    states: Mapping[str, int] = MappingProxyType({})
+    """The removed jobs by their former states: waiting, scheduled, retrying and suspended."""
+    cancelled: int = 0
+    """How many of the removed jobs were cancelled, so that their failure hooks run."""
+    schedules: Sequence[str] = ()
+    """The timer keys of the matching recurring schedules, which stay."""
+    paths: Sequence[str] = ()
+    """Where the values of `args` were found, such as `args.user.id`."""
+
+    def __repr__(self) -> str:
+        fields = self._asdict() | vars(self)
+        return f"Removal({', '.join(f'{name}={value}' for name, value in fields.items())})"
+
+
+def to_removal(pages: Sequence[Any], unfinished: bool) -> Removal:
+    total = Removal(*(sum(page[name] for page in pages) for name in Removal._fields))
+    if unfinished:
+        total.states = {state: sum(page["states"].get(state, 0) for page in pages)
+                        for state in ("waiting", "scheduled", "retrying", "suspended")}
+        total.cancelled = sum(page["cancelled"] for page in pages)
+        total.schedules = sorted({key for page in pages for key in page["schedules"]})
+        total.paths = sorted({path for page in pages for path in page["paths"]})
+    return total
 
 
 class Search(NamedTuple):
@@ -105,7 +135,7 @@ class QueueBackend(Protocol):
     async def is_paused(self) -> bool: ...
     async def purge(self) -> None: ...
     async def remove_waiting(self) -> int: ...
-    async def remove_matching(self, search: Search, dry_run: bool) -> Removal: ...
+    async def remove_matching(self, search: Search, unfinished: bool, dry_run: bool) -> Removal: ...
     async def find(self, search: Search, state: str | None, limit: int) -> list[FoundJob]: ...
     async def counts(self) -> QueueCounts: ...
     async def workers(self) -> list[WorkerInfo]: ...

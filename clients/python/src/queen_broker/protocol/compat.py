@@ -36,6 +36,7 @@ ALL_FEATURES: Features = frozenset([
     "notices",
     "ownedChildren",
     "refunds",
+    "removeUnfinished",
     "replayToGroup",
     "sagas",
     "seekToOffset",

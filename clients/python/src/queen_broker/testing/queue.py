@@ -2,7 +2,7 @@
 import json
 from collections import Counter
 from datetime import datetime
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from ..base.arguments import to_json
 from ..base.iso import parse_time
@@ -18,8 +18,10 @@ from ..client.queue_state import (
     State,
     WorkerInfo,
     to_counts,
+    to_removal,
 )
 from ..errors import BrokerError
+from ..worker.timers import KEY_PREFIX
 from .job import DUE, UNFINISHED, RecordedJob
 
 if TYPE_CHECKING:
@@ -49,10 +51,12 @@ class RecordedQueue:
                  if job.state in ("waiting", "retrying", "scheduled")])
 
     async def remove_waiting(self) -> int:
-        return (await self.remove_matching(Search(None, None, None), False)).removed
+        return (await self.remove_matching(Search(None, None, None), False, False)).removed
 
-    async def remove_matching(self, search: Search, dry_run: bool) -> Removal:
+    async def remove_matching(self, search: Search, unfinished: bool, dry_run: bool) -> Removal:
         jobs = [job for job in self._search(search) if job.state in UNFINISHED]
+        if unfinished:
+            return self._remove_unfinished(jobs, search, dry_run)
         waiting = [job for job in jobs
                    if job.state == "waiting" and not job.attempts and not job._steps.entries]
         scheduled = sum(job.state == "scheduled" for job in jobs)
@@ -101,10 +105,30 @@ class RecordedQueue:
             job._exists = lambda: False
         return len(dead)
 
+    def _remove_unfinished(self, jobs: list[RecordedJob], search: Search, dry_run: bool) -> Removal:
+        idle = [job for job in jobs if job.state != "running"]
+        cancelled = list(filter(_needs_its_hook, idle))
+        schedules = self._search_schedules(search)
+        matches = [*schedules.values(), *(_match(search, job.task, job.payload) for job in jobs)]
+        page = {"removed": len(idle), "started": len(jobs) - len(idle), "scheduled": 0,
+                "states": Counter(map(_listed_state, idle)), "cancelled": len(cancelled),
+                "schedules": schedules, "paths": [path for each in matches for path in each or ()]}
+        if not dry_run:
+            _remove([job for job in idle if not _needs_its_hook(job)])
+            for job in cancelled:
+                job._cancel()
+        return to_removal([page], True)
+
     def _search(self, search: Search) -> list[RecordedJob]:
-        wanted = json.loads(to_json(search.args or {})).items()
-        return [job for job in self._select(task=search.task) if all(
-            _has(job.args if job.task else job.payload, name, value) for name, value in wanted)]
+        return [job for job in self._select() if _match(search, job.task, job.payload) is not None]
+
+    def _search_schedules(self, search: Search) -> dict[str, list[str]]:
+        """Returns the matched paths by timer key."""
+        payloads = self._recorder._timers.payloads(self._name) | {
+            KEY_PREFIX + each.name: json.loads(each.payload)
+            for each in self._recorder._registry.schedules.values() if each.queue == self._name}
+        return {key: paths for key, payload in payloads.items()
+                if (paths := _match(search, payload["task"], payload)) is not None}
 
     def _status(self, job: RecordedJob) -> JobStatus:
         if job.job_id:
@@ -175,13 +199,28 @@ class RecordedGroup:
         return len(jobs)
 
 
-def _has(stored: object, name: str, value: object, path: str = "") -> bool:
-    """The broker's rule for a search by argument."""
+def _match(search: Search, task: str | None, payload: Any) -> list[str] | None:
+    """The broker's rule for a search. Returns the first path of each argument, if all match."""
+    if search.task not in (None, task):
+        return None
+    stored = {"args": payload["args"]} if task else payload
+    found = [_paths(stored, *each) for each in json.loads(to_json(search.args or {})).items()]
+    return [paths[0] for paths in found] if all(found) else None
+
+
+def _paths(stored: object, name: str, value: object, path: str = "") -> list[str]:
     if isinstance(stored, dict):
-        return any(_has(each, name, value, f"{path}.{key}") for key, each in stored.items())
+        return [found for key, each in stored.items()
+                for found in _paths(each, name, value, f"{path}.{key}")]
     if isinstance(stored, list):
-        return any(_has(each, name, value, path) for each in stored)
-    return (not name or path.endswith(f".{name}")) and _to_text(stored) == _to_text(value)
+        return [found for each in stored for found in _paths(each, name, value, path)]
+    is_named = not name or path.endswith(f".{name}")
+    return [path[1:]] if is_named and _to_text(stored) == _to_text(value) else []
+
+
+def _needs_its_hook(job: RecordedJob) -> bool:
+    """As in the broker, this includes every child."""
+    return bool(job._depth or job._steps.entries or job._steps.pending or job.children)
 
 
 def _to_text(value: object) -> str:

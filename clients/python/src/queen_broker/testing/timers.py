@@ -18,6 +18,11 @@ class RecordedTimers:
     def clear(self) -> None:
         self._timers.clear()
 
+    def payloads(self, queue: str) -> dict[str, Any]:
+        """By timer key."""
+        return {key: json.loads(base64.b64decode(timer["payload"]))
+                for (name, key), timer in self._timers.items() if name == queue}
+
     def respond(self, target: str, body: str | None) -> Any:
         path, _, query = target.partition("?")
         route, *names = map(unquote, path.split("/"))

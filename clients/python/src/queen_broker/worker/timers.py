@@ -15,7 +15,7 @@ from ..protocol.transport import Transport
 
 log = logging.getLogger(__name__)
 
-_PREFIX = "schedule:"
+KEY_PREFIX = "schedule:"
 _Key = tuple[str, str]  # a queue and a timer's key
 
 
@@ -32,7 +32,7 @@ class Timers:
         self._queues = queues
         self._retention_ms = retention_ms
         self._worker = worker
-        self._schedules = {(queue, _PREFIX + name): schedule
+        self._schedules = {(queue, KEY_PREFIX + name): schedule
                            for (queue, name), schedule in registry.schedules.items()}
         self._features: compat.Features = frozenset()
         self._waiting: set[_Key] = set()  # a newer version of these counts
@@ -55,7 +55,7 @@ class Timers:
             if self._registry.name:
                 log.warning("cannot declare the schedules, so old ones stay: %s", error)
         for queue, name in map(_key, response.get("unowned", ())):
-            if name.startswith(_PREFIX) and (queue, name) not in self._schedules:
+            if name.startswith(KEY_PREFIX) and (queue, name) not in self._schedules:
                 log.warning("queue %s has the timer %s, which this App does not declare; it has no "
                             "owner, so it stays until you cancel it", queue, name)
         await self._set_all(key for key in self._schedules if key not in self._waiting)
@@ -131,7 +131,7 @@ class Timers:
 
 
 def _to_timer(schedule: Schedule) -> dict[str, object]:
-    return schedule.to_timer(_PREFIX + schedule.name)
+    return schedule.to_timer(KEY_PREFIX + schedule.name)
 
 
 def _version(schedule: Schedule) -> str:
