@@ -87,6 +87,27 @@ describe('conditions in the console', () => {
     await api.report(consumerId, 'video', [], { stopped: true });
   });
 
+  it('shows all of 18 conditions, with the critical ones first', async () => {
+    const queues = range(20).map((n) => `shop-${n}`);
+    skip(-600);
+    for (const queue of queues) await api.unordered(queue);
+    for (const queue of queues.slice(12, 18)) await enqueue(queue, 'ship', 8);
+    await api.post('stats/refresh');
+    skip(600);
+    for (const queue of queues.slice(0, 12)) await api.run(queue, [{ taskName: 'bill', ack: { status: 'dlq' } }]);
+    await fromOverview();
+    await tab.sees('6 critical, 12 warnings');
+    const list = tab.card('Needs action').getByRole('list');
+    assert.deepEqual(
+      await list.evaluate(({ children }) => [...children].map(({ dataset }) => dataset.level)),
+      range(18).map((n) => (n < 6 ? 'critical' : 'warning')),
+    );
+    assert.ok(await list.evaluate(({ scrollHeight, clientHeight }) => scrollHeight <= clientHeight));
+    const folder = process.env.SCREENSHOTS;
+    if (folder) await page.screenshot({ path: `${folder}/18-conditions.png`, fullPage: true });
+    for (const queue of queues) await api.call('DELETE', `resources/queues/${queue}`);
+  });
+
   it('names a failing task, and retries its jobs', async () => {
     await api.unordered('mail');
     await enqueue('mail', 'invoice', 8);

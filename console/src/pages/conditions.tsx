@@ -34,8 +34,13 @@ const LABELS: Record<string, string> = {
   declaration_differs: 'Options differ',
   weights_ignored: 'Weights ignored',
   source_paused: 'Source paused',
+  source_error: 'Source error',
+  source_crashed: 'Source crashed',
   crashing: 'Task crashing',
   stalled: 'Stalled',
+  jobs_lost: 'Jobs lost',
+  hook_dead: 'Hook dead',
+  timers_overdue: 'Timers overdue',
   falling_behind: 'Falling behind',
   jobs_unread: 'Jobs not read',
   failing: 'Jobs failing',
@@ -62,8 +67,13 @@ const PAGES: Record<string, [page: string, text: string]> = {
   no_consumer: ['workers', 'Show workers'],
   unknown_task: ['workers', 'Show workers'],
   falling_behind: ['tasks', 'Show tasks'],
+  source_error: ['strategies', 'Show strategies'],
+  source_crashed: ['strategies', 'Show strategies'],
   crashing: ['jobs', 'Show jobs'],
   dead_letters: ['dead-letters', 'Show dead letters'],
+  hook_dead: ['dead-letters', 'Show dead hooks'],
+  jobs_lost: ['tasks', 'Show tasks'],
+  timers_overdue: ['timers', 'Show timers'],
   scheduled: ['timers', 'Show timers'],
 };
 
@@ -76,6 +86,10 @@ export const ReasonBadge = ({ reason, level }: Condition) => (
 function Row({ queue, condition, namesQueue }: { queue: string; condition: Condition; namesQueue?: boolean }) {
   const { reason, level, group, messages, at, message, nextStep, taskName, evidence } = condition;
   const [page, text] = PAGES[reason] ?? [];
+  const target = {
+    queue: reason === 'hook_dead' ? `${queue}$failures` : queue,
+    taskName: page === 'jobs' ? taskName : null,
+  };
   const details: ComponentChildren[] = [
     namesQueue && (level === 'critical' ? 'Critical' : 'Warning'),
     taskName && <TaskLink queue={queue} taskName={taskName} />,
@@ -93,7 +107,7 @@ function Row({ queue, condition, namesQueue }: { queue: string; condition: Condi
         <p>{message}</p>
         {evidence && <Evidence queue={queue} findings={evidence} />}
         <span class="muted">
-          {nextStep} {page && <a href={href(page, { queue, taskName: page === 'jobs' ? taskName : null })}>{text}</a>}
+          {nextStep} {page && <a href={href(page, target)}>{text}</a>}
         </span>
       </div>
       <small>{details.map((detail, index) => [index > 0 && ' · ', detail])}</small>

@@ -69,6 +69,11 @@ const OPTIONS = Object.entries<Option>({
     label: 'Tolerated wait (s)',
     help: 'A longer wait needs action. With 0, the broker decides from the history.',
   },
+  lossExpected: {
+    label: 'Loss expected',
+    help: 'Messages that expire or die are a warning, and not critical.',
+    choices: ON_OFF,
+  },
   delayedProcessing: { label: 'Delivery delay (s)', help: 'Holds back every message for this long after its push.' },
   windowBuffer: { label: 'Window buffer (s)', help: 'Holds back a partition until it has had no push for this long.' },
   minPopWaitTime: { label: 'Minimum pop wait (ms)', help: 'How long a waiting pop may collect a fuller batch.' },
@@ -211,6 +216,7 @@ interface Props {
 
 export function Options({ queue, reported, unset, sources }: Props) {
   const options: QueueOptions = {
+    lossExpected: false, // an older broker does not report it
     ...reported,
     ...Object.fromEntries(unset.map((name) => [name, ''])),
     deadLetterQueue: Boolean(reported.deadLetterQueue || reported.dlqAfterMaxRetries),
