@@ -5,7 +5,7 @@ import { PAGE_SIZE } from '../ui/table';
 import { request } from './api';
 import { parseExact } from './json';
 import type { Selection } from './selection';
-import { query, v1 } from './url';
+import { v1 } from './url';
 
 export interface ListedJob extends Omit<JobStatus, 'jobId'> {
   jobId: string | null;
@@ -58,19 +58,6 @@ export async function* scan<Page>(url: string, filter: object, signal?: AbortSig
   } while (after);
 }
 
-/** Failure notices repeat their jobs' arguments, so their queues are left out. */
-export const holdsJobs = (queue: string) => !queue.endsWith('$failures');
-
-async function* allQueues(signal: AbortSignal) {
-  const limit = 1000;
-  for (let offset = 0; ; offset += limit) {
-    const url = v1`resources/search/queues` + query({ limit, offset });
-    const { rows } = await read<{ rows: { name: string }[] }>(url, { signal });
-    yield* rows.map(({ name }) => name).filter(holdsJobs);
-    if (rows.length < limit) return;
-  }
-}
-
 export const MAX_MATCHES = 200;
 
 interface Search {
@@ -83,9 +70,10 @@ interface Search {
 
 const NOTHING_YET: Search = { jobs: [], examined: 0, unreadable: 0, done: false };
 
-/** Searches one queue or all, and returns what it has found so far. A new `round` starts it again. */
-export function useJobSearch(queue: string | undefined, { state, taskName }: Selection, args: string, round: number) {
+/** Searches the queues, and returns what it has found so far. A new `round` starts it again. */
+export function useJobSearch(queues: string[], { state, taskName }: Selection, args: string, round: number) {
   const [search, setSearch] = useState(NOTHING_YET);
+  const names = JSON.stringify(queues); // an equal list must not restart the search
   useEffect(() => {
     const controller = new AbortController();
     const { signal } = controller;
@@ -96,7 +84,7 @@ export function useJobSearch(queue: string | undefined, { state, taskName }: Sel
     }
     async function run() {
       const filter = { state, taskName, args: parseArguments(args) };
-      for await (const name of queue ? [queue] : allQueues(signal)) {
+      for (const name of JSON.parse(names) as string[]) {
         for await (const page of scan<JobPage>(v1`resources/queues/${name}/find-jobs`, filter, signal)) {
           update({
             jobs: newestFirst([...found.jobs, ...page.jobs]),
@@ -113,6 +101,6 @@ export function useJobSearch(queue: string | undefined, { state, taskName }: Sel
       (error: Error) => update({ done: true, error }),
     );
     return () => controller.abort();
-  }, [queue, state, taskName, args, round]);
+  }, [names, state, taskName, args, round]);
   return search;
 }

@@ -1,7 +1,6 @@
 // Commands on all jobs of a queue that match a filter.
 import type { ComponentChildren } from 'preact';
 import { count, plural } from '../lib/format';
-import { parseArguments, scan } from '../lib/job-search';
 import { usePoll } from '../lib/poll';
 import { runBulk, selectionQuery, type Selection } from '../lib/selection';
 import { v1 } from '../lib/url';
@@ -10,6 +9,7 @@ import { HookWarning } from '../ui/failure';
 import { Check, type Values } from '../ui/form';
 import { Loaded } from '../ui/layout';
 import type { State } from './job';
+import { canRemove } from './jobs-removal';
 
 interface Selected {
   queue: string;
@@ -82,63 +82,16 @@ export function BulkActions({ queue, selection }: Selected) {
       <Action label="Cancel all" danger confirm={queue} run={command('cancel', 'Cancelled')}>
         {matches}
         <p>Those that have not finished will not start again. A worker may still complete one that it is running.</p>
-        <p>For untracked jobs, use Remove waiting.</p>
+        <p>
+          {canRemove(selection)
+            ? 'To include untracked jobs, use Remove unfinished.'
+            : 'Untracked jobs stay. To remove them, open the tab All and filter only by task or argument.'}
+        </p>
       </Action>
       <Action label="Delete all" danger confirm={queue} run={command('delete', 'Deleted')}>
         {matches}
         <p>Those that have finished are permanently deleted, with their results and dead letters.</p>
       </Action>
     </>
-  );
-}
-
-type Removal = Record<'removed' | 'started' | 'scheduled' | 'unreadable', number>;
-
-async function removeMatching(url: string, filter: object, signal?: AbortSignal | null, progress?: Progress) {
-  const total: Removal = { removed: 0, started: 0, scheduled: 0, unreadable: 0 };
-  for await (const page of scan<Removal>(url, filter, signal)) {
-    for (const name of Object.keys(total) as (keyof Removal)[]) total[name] += page[name];
-    progress?.report(`Removed ${plural(total.removed, 'job')} so far. Close to stop.`);
-    if (progress?.cancelled()) break;
-  }
-  return total;
-}
-
-const countMatching = (url: string, { body, signal }: RequestInit) =>
-  removeMatching(url, JSON.parse(body as string) as object, signal);
-
-const describeLeft = ({ started, scheduled, unreadable }: Removal) =>
-  `${count(started)} started and ${count(scheduled)} scheduled jobs stay.` +
-  (unreadable ? ` ${plural(unreadable, 'job')} could not be read.` : '');
-
-function RemovalCount({ url, filter }: { url: string; filter: object }) {
-  const body = JSON.stringify({ ...filter, dryRun: true });
-  return (
-    <Loaded from={usePoll<Removal>(url, { load: countMatching, body, atLeast: Infinity })}>
-      {(found) => (
-        <p>
-          This removes <b>{plural(found.removed, 'waiting job')}</b>. {describeLeft(found)}
-        </p>
-      )}
-    </Loaded>
-  );
-}
-
-export function RemoveWaiting({ queue, selection, args = '' }: Selected & { args?: string }) {
-  const { taskName, state = 'waiting', ...others } = selection;
-  const url = v1`resources/queues/${queue}/remove-matching`;
-  const filter = { taskName, args: parseArguments(args) };
-  const applies = state === 'waiting' && Object.keys(others).length === 0 && (taskName !== undefined || args);
-  async function run(_: Values, progress: Progress) {
-    const total = await removeMatching(url, filter, null, progress);
-    const rest = progress.cancelled() ? 'The command was stopped.' : describeLeft(total);
-    return `Removed ${plural(total.removed, 'job')}. ${rest}`;
-  }
-  const unavailable = applies ? undefined : 'Filter the waiting jobs only by task or argument';
-  return (
-    <Action label="Remove waiting" danger confirm={queue} unavailable={unavailable} run={run}>
-      <RemovalCount url={url} filter={filter} />
-      <p>It applies to tracked and untracked jobs, and runs no failure hook.</p>
-    </Action>
   );
 }

@@ -1,9 +1,8 @@
-// One list of tracked and untracked jobs, for a queue or for the most recently used ones.
+// One list of tracked and untracked jobs, for a queue or for all task queues.
 import { useCallback } from 'preact/hooks';
 import { count, NONE, plural, time, toIso } from '../lib/format';
 import {
   fillPage,
-  holdsJobs,
   MAX_MATCHES,
   newestFirst,
   read,
@@ -15,43 +14,33 @@ import { refreshes, usePoll } from '../lib/poll';
 import { href, useParams } from '../lib/router';
 import { select, selectionQuery, type Selection } from '../lib/selection';
 import { useStore } from '../lib/store';
-import { query, v1 } from '../lib/url';
+import { v1 } from '../lib/url';
 import { ErrorSummary, FailureFields } from '../ui/failure';
 import { Field, Filters } from '../ui/form';
-import { Card, JobLink, Loaded, MessageLink, Page, Preview, TaskLink } from '../ui/layout';
+import { Badge, Card, JobLink, Loaded, MessageLink, Page, Preview, QueueLink, TaskLink } from '../ui/layout';
 import { SearchTable } from '../ui/search-table';
 import { numeric, PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
 import { argumentsOf, StateBadge, STATES, taskCall, type State } from './job';
 import { SendSignal } from './job-actions';
-import { BulkActions, RemoveWaiting, type Counts } from './jobs-bulk';
+import { BulkActions, type Counts } from './jobs-bulk';
 import { JobsByTask } from './jobs-by-task';
-import type { MessageList } from './messages';
+import { RemoveUnfinished } from './jobs-removal';
+import { loadEach, useScope, type Scope } from './task-queues';
 
-/** Without a chosen queue, the page lists and counts the jobs of this many. A guess. */
-const MAX_QUEUES = 10;
-
-/** Those with the newest messages, and then the largest. */
-async function loadRecentQueues(url: string, init: RequestInit) {
-  const { messages } = await read<MessageList>(
-    v1`messages` + query({ from: new Date(0).toISOString(), limit: 100 }),
-    init,
-  );
-  const { rows } = await read<{ rows: { name: string }[] }>(url, init);
-  const names = new Set([...messages.map(({ queue }) => queue), ...rows.map(({ name }) => name)]);
-  return [...names].filter(holdsJobs).slice(0, MAX_QUEUES);
-}
+/** Listing and counting take two requests for each queue, so the page stops at this many, and says so. A guess. */
+const MAX_QUEUES = 500;
 
 /** Requests the jobs of each queue with the same query. */
 function useEachQueue<T>(queues: string[], search: string, loadOne: (url: string, init: RequestInit) => Promise<T>) {
   const load = useCallback(
-    (urls: string, init: RequestInit) => Promise.all((JSON.parse(urls) as string[]).map((url) => loadOne(url, init))),
+    (urls: string, init: RequestInit) => loadEach(JSON.parse(urls) as string[], (url) => loadOne(url, init)),
     [loadOne],
   );
-  return usePoll<T[]>(JSON.stringify(queues.map((queue) => v1`jobs/${queue}` + search)), { load, atLeast: Infinity });
+  const urls = queues.slice(0, MAX_QUEUES).map((queue) => v1`jobs/${queue}` + search);
+  return usePoll<T[]>(JSON.stringify(urls), { load, atLeast: Infinity });
 }
 
-interface View {
-  queues: string[];
+interface View extends Scope {
   selection: Selection;
   /** Some filters need what only a tracked job has. */
   onlyTracked: boolean;
@@ -87,7 +76,7 @@ function JobName({ queue, jobId, partitionId, transactionId, offset }: ListedJob
   return <MessageLink to={{ partitionId, transactionId, offset: offset ?? undefined }} />;
 }
 
-function JobTable({ jobs, empty }: { jobs: ListedJob[]; empty: string }) {
+function JobTable({ jobs, isStream, empty }: { jobs: ListedJob[]; isStream: boolean; empty: string }) {
   const namesQueue = !useParams().queue;
   const columns: Column<ListedJob>[] = [
     { title: 'Job', kind: 'id', cell: (row) => <JobName {...row} /> },
@@ -96,7 +85,7 @@ function JobTable({ jobs, empty }: { jobs: ListedJob[]; empty: string }) {
       kind: 'name',
       cell: (row) => (
         <>
-          <StateBadge job={row} />
+          {isStream && row.state === 'waiting' ? <Badge>Stored</Badge> : <StateBadge job={row} />}
           <div class="lines">{row.waitsFor && <small>for {row.waitsFor}</small>}</div>
         </>
       ),
@@ -139,7 +128,7 @@ function JobTable({ jobs, empty }: { jobs: ListedJob[]; empty: string }) {
   return <Table rows={jobs} columns={columns} empty={empty} />;
 }
 
-function JobList({ queues, selection, onlyTracked }: View) {
+function JobList({ queues, isStream, selection, onlyTracked }: View) {
   const { queue } = useParams();
   const { after, pager } = useCursor(queues.join() + selectionQuery(selection));
   const pages = useEachQueue<JobPage>(
@@ -147,13 +136,14 @@ function JobList({ queues, selection, onlyTracked }: View) {
     selectionQuery(selection, { after, finished: onlyTracked ? null : 'true' }),
     fillPage,
   );
-  const actions = queue && pages.data && (
+  const actions = queue && !isStream && pages.data && (
     <>
       <BulkActions queue={queue} selection={selection} />
-      <RemoveWaiting queue={queue} selection={selection} />
+      <RemoveUnfinished queue={queue} selection={selection} />
     </>
   );
-  const note = queue ? 'Newest first' : `The newest of ${plural(queues.length, 'queue')}`;
+  const largest = queues.length > MAX_QUEUES ? `the ${MAX_QUEUES} largest of ` : '';
+  const note = queue ? 'Newest first' : `The newest of ${largest}${plural(queues.length, 'task queue')}`;
   return (
     <Card title={onlyTracked ? 'Tracked jobs' : 'Jobs'} note={note} actions={actions}>
       <Loaded from={pages}>
@@ -164,6 +154,7 @@ function JobList({ queues, selection, onlyTracked }: View) {
           return (
             <>
               <JobTable
+                isStream={isStream}
                 jobs={queue ? jobs : newestFirst(jobs).slice(0, PAGE_SIZE)}
                 empty={next ? `No match so far. ${more}` : 'No jobs match.'}
               />
@@ -176,19 +167,19 @@ function JobList({ queues, selection, onlyTracked }: View) {
   );
 }
 
-function SearchResults({ selection, args }: { selection: Selection; args: string }) {
+function SearchResults({ queues, isStream, selection, args }: View & { args: string }) {
   const { queue } = useParams();
-  const { jobs, examined, unreadable, done, error } = useJobSearch(queue, selection, args, useStore(refreshes));
+  const { jobs, examined, unreadable, done, error } = useJobSearch(queues, selection, args, useStore(refreshes));
   const note = [
     `Searched ${plural(examined, 'job')}${done ? '' : ' so far'}`,
     unreadable > 0 && `${count(unreadable)} could not be read`,
     jobs.length >= MAX_MATCHES && `stopped at ${count(jobs.length)} matches`,
   ];
-  const actions = queue && <RemoveWaiting queue={queue} selection={selection} args={args} />;
+  const actions = queue && !isStream && <RemoveUnfinished queue={queue} selection={selection} args={args} />;
   return (
     <Card title="Jobs" note={note.filter(Boolean).join('; ')} actions={actions}>
       <Loaded from={{ data: jobs, error }}>
-        {() => <JobTable jobs={jobs} empty={done ? 'No stored job matches.' : 'Searching…'} />}
+        {() => <JobTable isStream={isStream} jobs={jobs} empty={done ? 'No stored job matches.' : 'Searching…'} />}
       </Loaded>
     </Card>
   );
@@ -222,8 +213,7 @@ export function Jobs() {
   const fields = { errorType, errorPlace, error, partition, idPrefix, parent, waitsFor };
   const rare = args ? {} : select({ ...fields, from: toIso(from), to: toIso(to) });
   const view = { selection: { ...select({ state, taskName }), ...rare }, onlyTracked: Object.keys(rare).length > 0 };
-  const largest = v1`resources/search/queues` + query({ sort: 'total', limit: 2 * MAX_QUEUES });
-  const recent = usePoll<string[]>(queue ? null : largest, { load: loadRecentQueues, atLeast: Infinity });
+  const scope = useScope(queue);
   return (
     <Page title="Jobs" note="An untracked job is listed for as long as its message is kept.">
       <Filters more={args ? undefined : <RareFields />} usesMore={view.onlyTracked}>
@@ -231,16 +221,22 @@ export function Jobs() {
         <Field label="Task" name="taskName" defaultValue={taskName} />
         <Field label="Queue" name="queue" defaultValue={queue} />
       </Filters>
-      <Loaded from={queue ? { data: [queue] } : recent}>
-        {(queues) => (
+      <Loaded from={scope}>
+        {(found) => (
           <>
-            <StateTabs queues={queues} {...view} />
-            {args ? <SearchResults selection={view.selection} args={args} /> : <JobList queues={queues} {...view} />}
+            {queue && found.isStream ? (
+              <p class="muted">
+                <QueueLink queue={queue} /> is a stream. Its page shows how far each consumer group has read.
+              </p>
+            ) : (
+              <StateTabs {...found} {...view} />
+            )}
+            {args ? <SearchResults {...found} {...view} args={args} /> : <JobList {...found} {...view} />}
           </>
         )}
       </Loaded>
       {queue ? (
-        <JobsByTask queue={queue} />
+        scope.data?.isStream === false && <JobsByTask queue={queue} />
       ) : (
         <SearchTable title="Choose a queue" list="queues" columns={queueColumns} empty="There are no queues yet." />
       )}
