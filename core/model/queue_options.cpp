@@ -94,6 +94,7 @@ constexpr auto kOptions = std::to_array<QueueOption>({
     {.name = "partitionRateWindow", .type = text, .choices = kRateWindows, .kept_by_replace = true},
     {.name = "weights", .type = weights, .max = 1'000, .kept_by_replace = true},
     {.name = "toleratedWaitSeconds", .unit = "s", .kept_by_replace = true},
+    {.name = "lossExpected", .type = boolean, .kept_by_replace = true},
 });
 // clang-format on
 

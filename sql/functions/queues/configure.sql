@@ -51,7 +51,8 @@ LANGUAGE sql IMMUTABLE ROWS 40 AS $$
     ('rateWindow', 'text', '"bucket"', 0, 255, false, 38),
     ('partitionRateWindow', 'text', '"bucket"', 0, 255, false, 39),
     ('weights', 'weights', '{}', 0, 1000, false, 40),
-    ('toleratedWaitSeconds', 'integer', '0', 0, 2147483647, false, 41)
+    ('toleratedWaitSeconds', 'integer', '0', 0, 2147483647, false, 41),
+    ('lossExpected', 'boolean', 'false', NULL, NULL, false, 42)
 $$;
 
 -- Released clients know the options up to this position. A call that does not name a later one keeps
@@ -93,7 +94,7 @@ LANGUAGE sql STABLE AS $$
         'keyed', p_queue.keyed, 'rateWindow', queen._window_name(p_queue.rate_sliding),
         'partitionRateWindow', queen._window_name(p_queue.partition_rate_sliding),
         'weights', CASE WHEN p_queue.has_weights THEN queen._declared_weights(p_queue.id) ELSE '{}' END,
-        'toleratedWaitSeconds', p_queue.tolerated_wait_seconds)
+        'toleratedWaitSeconds', p_queue.tolerated_wait_seconds, 'lossExpected', p_queue.loss_expected)
 $$;
 
 -- The options whose reported default does not apply, because nobody has set them.
@@ -341,7 +342,8 @@ BEGIN
         keyed = (v_opt ->> 'keyed')::boolean,
         rate_sliding = v_opt ->> 'rateWindow' = 'sliding',
         partition_rate_sliding = v_opt ->> 'partitionRateWindow' = 'sliding',
-        tolerated_wait_seconds = (v_opt ->> 'toleratedWaitSeconds')::numeric
+        tolerated_wait_seconds = (v_opt ->> 'toleratedWaitSeconds')::numeric,
+        loss_expected = (v_opt ->> 'lossExpected')::boolean
     WHERE q.id = v_queue.id
     RETURNING * INTO v_queue;
     v_opt := queen._options_of(v_queue);

@@ -34,6 +34,8 @@ interface KnownOptions {
   maxPending?: number;
   /** How long a due job may wait before the queue needs action. By default, the broker estimates it. */
   toleratedWaitSeconds?: number;
+  /** Makes it a warning, and not critical, when messages expire or die. */
+  lossExpected?: boolean;
   /** Each key's share of the workers' time. The default weight is 1. */
   weights?: Weights;
 }
@@ -196,6 +198,7 @@ export const QUEUE = {
   jobRetentionSeconds: 'seconds',
   keyed: 'boolean',
   leaseTime: 'seconds',
+  lossExpected: 'boolean',
   maxDeliveries: 'number',
   maxInFlight: 'number',
   maxPending: 'number',

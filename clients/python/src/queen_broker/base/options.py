@@ -77,7 +77,7 @@ QUEUE_OPTIONS: dict[str, Any] = {
         "retry_limit"), float),
     **dict.fromkeys((
         "dead_letter_queue", "dlq_after_max_retries", "encryption_enabled", "keyed",
-        "retention_enabled"), bool),
+        "loss_expected", "retention_enabled"), bool),
     **dict.fromkeys((
         "ack_mode", "namespace", "ordering", "partition_rate", "partition_rate_window", "rate",
         "rate_window", "redrive_queue", "retention_sink_hold", "task"), str),
