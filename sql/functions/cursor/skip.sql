@@ -94,15 +94,20 @@ END $$;
 
 -- Records in the leased cursors of a partition that the messages up to p_offset have expired. _settle
 -- skips them when the batch is done.
-CREATE OR REPLACE FUNCTION queen._expire_behind_leases(p_pid uuid, p_offset bigint) RETURNS void
+CREATE OR REPLACE FUNCTION queen._expire_behind_leases(p_pid uuid, p_offset bigint, p_is_loss boolean) RETURNS void
 LANGUAGE plpgsql AS $$
+DECLARE
+    v_at record;
 BEGIN
-    UPDATE queen.log_consumers c SET expired_to = p_offset
-    WHERE c.partition_id = p_pid AND c.consumer_group = ANY (ARRAY(
-        SELECT k.consumer_group FROM queen.log_consumers k
-        WHERE k.partition_id = p_pid AND k.batch_end < p_offset
-          AND k.expired_to IS DISTINCT FROM p_offset
-        FOR NO KEY UPDATE SKIP LOCKED));
+    FOR v_at IN SELECT k.consumer_group, p_offset - greatest(k.batch_end, k.expired_to) AS messages
+                FROM queen.log_consumers k
+                WHERE k.partition_id = p_pid AND k.batch_end < p_offset AND k.expired_to IS DISTINCT FROM p_offset
+                FOR NO KEY UPDATE SKIP LOCKED
+    LOOP
+        UPDATE queen.log_consumers c SET expired_to = p_offset
+        WHERE c.partition_id = p_pid AND c.consumer_group = v_at.consumer_group;
+        PERFORM queen._note_loss(p_pid, v_at.consumer_group, v_at.messages) WHERE p_is_loss;
+    END LOOP;
 END $$;
 
 -- Copies the counts of a run to its jobs among p_offsets, whose messages leave it without an ack.

@@ -320,6 +320,9 @@ BEGIN
         FROM gone g;
     END IF;
     FOREACH v_qid IN ARRAY v_qids LOOP
+        DELETE FROM queen.group_losses l WHERE l.ctid = ANY (ARRAY(
+            SELECT o.ctid FROM queen.group_losses o WHERE o.queue_id = v_qid AND o.consumer_group = p_group
+            FOR UPDATE SKIP LOCKED));
         DELETE FROM queen.group_seeks s WHERE s.queue_id = v_qid AND s.consumer_group = p_group;
         DELETE FROM queen.consumer_watermarks w
         WHERE w.queue_id = v_qid AND w.consumer_group = p_group;

@@ -38,7 +38,8 @@ END $$;
 -- individually or wait for a retry delay. The segments of all other unfinished messages stay. p_notified is
 -- the queue, if its application should be told.
 CREATE OR REPLACE FUNCTION queen._expire_deliveries(
-    p_pid uuid, p_log_start bigint, p_last_offset bigint, p_cutoff timestamptz, p_notified queen.queues)
+    p_pid uuid, p_log_start bigint, p_last_offset bigint, p_cutoff timestamptz, p_notified queen.queues,
+    p_is_loss boolean)
 RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -60,6 +61,9 @@ BEGIN
         CONTINUE WHEN v_cursor.committed >= v_last
                       OR v_cursor.unfinished IS NULL AND NOT queen._is_delayed(v_cursor, v_now);
         v_after := queen._drop_expired(v_cursor, v_last, p_notified, v_now);
+        PERFORM queen._note_loss(p_pid, v_group, coalesce(v_after.delivered_to - v_after.unfinished, v_after.committed)
+            - greatest(v_cursor.delivered_to - v_cursor.unfinished, v_cursor.committed, p_log_start - 1))
+        WHERE p_is_loss;
         -- Candidate sources hold a partition back until the delay ends, unless they learn of the change.
         IF queen._is_held(v_cursor, p_last_offset, v_now) AND NOT queen._is_held(v_after, p_last_offset, v_now) THEN
             PERFORM queen._note_repair(n.tenant_id, n.queue, v_group, n.partition, 'resumed')

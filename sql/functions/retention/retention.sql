@@ -177,17 +177,18 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT 67108864::bigint $$;
 CREATE OR REPLACE FUNCTION queen._step_lock_timeout() RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT '2s' $$;
 
--- The last offset that every known group has consumed, null when none is known. Read under a lock
--- that keeps cursors from being created. With p_but_runs, the messages of runs count as consumed.
-CREATE OR REPLACE FUNCTION queen._consumed_by_all(p_pid uuid, p_but_runs boolean DEFAULT false) RETURNS bigint
-LANGUAGE plpgsql STABLE AS $$
-BEGIN
-    RETURN (SELECT min(g.committed)
-    FROM (SELECT coalesce(CASE WHEN p_but_runs THEN c.delivered_to END, c.committed) AS committed
+-- Where each known group stands in a partition. Read under a lock that keeps cursors from being created. The planner
+-- inlines this.
+CREATE OR REPLACE FUNCTION queen._group_positions(p_pid uuid)
+RETURNS TABLE (consumer_group text, committed bigint, delivered_to bigint, expired_to bigint)
+LANGUAGE sql STABLE AS $$
+    SELECT g.*
+    FROM (SELECT c.consumer_group, c.committed, c.delivered_to, c.expired_to
           FROM queen.log_consumers c WHERE c.partition_id = p_pid
           UNION ALL
-          SELECT queen._offset_before(p.id, m.subscription_timestamp, p.log_start, p.last_offset,
-                                      p.newest_at)
+          SELECT m.consumer_group,
+                 queen._offset_before(p.id, m.subscription_timestamp, p.log_start, p.last_offset, p.newest_at),
+                 NULL, NULL
           FROM queen.log_partitions p
           CROSS JOIN LATERAL (SELECT * FROM queen.queues q WHERE q.id = p.queue_id OFFSET 0) q
           CROSS JOIN LATERAL (
@@ -204,7 +205,16 @@ BEGIN
           WHERE p.id = p_pid AND m.partition_name = ''
             AND NOT EXISTS (SELECT 1 FROM queen.log_consumers c
                             WHERE c.partition_id = p_pid
-                              AND c.consumer_group = m.consumer_group OFFSET 0)) g);
+                              AND c.consumer_group = m.consumer_group OFFSET 0)) g
+$$;
+
+-- The last offset that every known group has consumed, null when none is known. With p_but_runs, the messages of runs
+-- count as consumed.
+CREATE OR REPLACE FUNCTION queen._consumed_by_all(p_pid uuid, p_but_runs boolean DEFAULT false) RETURNS bigint
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT min(coalesce(CASE WHEN p_but_runs THEN g.delivered_to END, g.committed))
+            FROM queen._group_positions(p_pid) g);
 END $$;
 
 -- Removes whole segments from the front of a partition: those older than p_all_cutoff, and those
@@ -234,6 +244,7 @@ DECLARE
     v_hashes_expired boolean;
     v_freed bigint := 0;
     v_notified queen.queues;
+    v_is_loss boolean := p_history_type IS DISTINCT FROM 'purge';
 BEGIN
     PERFORM set_config('lock_timeout', queen._step_lock_timeout(), true);
     PERFORM 1 FROM queen.log_partitions p WHERE p.id = p_pid FOR UPDATE;
@@ -253,7 +264,8 @@ BEGIN
         IF p_history_type = 'max_wait_time_eviction' THEN
             v_notified := (SELECT q FROM queen.queues q WHERE q.id = v_part.queue_id);
         END IF;
-        PERFORM queen._expire_deliveries(p_pid, v_part.log_start, v_part.last_offset, p_all_cutoff, v_notified);
+        PERFORM queen._expire_deliveries(p_pid, v_part.log_start, v_part.last_offset, p_all_cutoff, v_notified,
+                                         v_is_loss);
         v_keep := queen._first_leased_offset(p_pid, v_part.log_start, v_part.last_offset,
                                              p_all_cutoff);
     END IF;
@@ -291,6 +303,11 @@ BEGIN
                 WINDOW f AS (ORDER BY s.base_offset)) u) w;
 
     IF v_walk.segments > 0 THEN
+        IF v_read < v_walk.start - 1 THEN
+            PERFORM queen._note_loss(p_pid, g.consumer_group, v_walk.start - 1 - min(
+                        greatest(g.committed, g.delivered_to, g.expired_to, v_part.log_start - 1)))
+            FROM queen._group_positions(p_pid) g GROUP BY g.consumer_group;
+        END IF;
         IF queen._has_notices(v_notified, queen._clock()) THEN
             PERFORM queen._notify_messages(v_notified, p_pid, queen._from(queen._span(0, v_walk.start - 1), coalesce(
                 (SELECT coalesce(c.delivered_to, c.committed) + 1
@@ -345,7 +362,7 @@ BEGIN
     IF v_keep IS NOT NULL AND NOT v_walk.more THEN
         PERFORM queen._expire_behind_leases(p_pid, queen._offset_until(
             p_pid, p_all_cutoff - interval '1 microsecond',
-            coalesce(v_walk.start, v_part.log_start) - 1, v_part.last_offset));
+            coalesce(v_walk.start, v_part.log_start) - 1, v_part.last_offset), v_is_loss);
     END IF;
     IF v_upto IS NOT NULL AND NOT v_walk.more THEN
         v_freed := queen._free_finished(p_pid, p_completed_cutoff, p_max_rows);
