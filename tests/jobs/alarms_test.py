@@ -1,6 +1,6 @@
 """Incidents and healthy queues, each with the level that it must have. All run together, in virtual time.
 
-A scenario is a generator that yields once a minute. progress_test.py has the rules behind the levels.
+A scenario is a generator that yields once a minute. levels_test.py generates the common outages.
 """
 from collections.abc import Callable, Iterator
 from itertools import count
@@ -98,7 +98,7 @@ def fail_a_step(queue: Tasks) -> Minutes:
 
 def fail_in_one_replica(queue: Tasks) -> Minutes:
     for minute in count(1):
-        queue.work(5)
+        queue.work(6)
         queue.add(5)
         end(queue.run(5), "dlq", errorType="OSError")
         for host, failed in ("good", 0), ("bad", 5 * minute):
@@ -141,10 +141,6 @@ SCENARIOS = {
     "the same with cumulative acks": (poison_a_key, ORDERED, "warning", "the key acme"),
     "a step keeps failing": (fail_a_step, {}, "warning", "usually with OSError"),
     "one replica fails": (fail_in_one_replica, {}, "warning", "attempts on bad (pid 1)"),
-    "jobs hang in all slots": (hold_jobs(20), {}, "critical", "hold the slots"),
-    "jobs hang at the limit": (hold_jobs(20), {"maxRunning": 3}, "critical", "hold the slots"),
-    "an endless hold": (postpone(hold="queue"), {}, "critical", "on hold"),
-    "the last worker has stopped": (stop_worker(MINUTE), {}, "critical", "Start a"),
     "it has stopped at a rate": (stop_worker(0), {"rate": "1/3m"}, "critical", "Start a"),
     "it has stopped at a key's rate": (stop_worker(0), {"partitionRate": "1/3m"}, "critical", "Start a"),
     "a hook keeps failing": (fail_a_hook, {}, "critical", ""),

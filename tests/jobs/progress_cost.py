@@ -13,12 +13,12 @@ def measure(clock: Clock, title: str) -> None:
     """The checks read the statistics of one refresh, whose own cost is left out."""
     session = clock.session
     session.run(f"set jit = off; select queen.refresh_stats_step_v1(null, {2 * QUEUES}); "
-                "select queen.check_progress_v1()")
+                "select queen.check_progress_v2()")
     times = Path(f"/proc/{session.run('select pg_backend_pid()')}/schedstat")
     before = int(times.read_text().split()[0])
     for _ in range(REFRESHES):
         clock.advance(INTERVAL_MS)
-        session.run("select queen.check_progress_v1()")
+        session.run("select queen.check_progress_v2()")
     ms = (int(times.read_text().split()[0]) - before) / 1e6 / REFRESHES
     found = session.run("select count(*) from queen.group_progress where conditions <> '{}'")
     print(f"{title}: {ms:.1f} ms per refresh, {ms / INTERVAL_MS:.2%} of a core, {found} with a condition", flush=True)

@@ -215,14 +215,6 @@ class Stalled(Progress):
         self.assert_found(postponing, "stalled", "t", cause="postponed")
         self.assert_found(blocked, "stalled", "t", cause="running")
 
-    def test_a_live_worker_that_takes_no_jobs(self) -> None:
-        queue = self.queue()
-        queue.work()
-        queue.add(1)
-        queue.keep_worker_alive()
-        wait(7)
-        self.assert_found(queue, "stalled", "t", cause="idle")
-
     def test_a_failing_hook_lasts_through_its_retry_delay(self) -> None:
         queue = self.queue()
         notices = Tasks(broker, broker.post(queue.path + "/notices")["queue"])

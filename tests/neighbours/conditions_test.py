@@ -32,13 +32,13 @@ class Conditions(unittest.TestCase):
     def reasons(self, queue, at=None):
         return {each["reason"] for each in json.loads((at or broker).ctl("why", queue, "--json").stdout)["conditions"]}
 
-    def expect(self, cases, at=None):
+    def expect(self, cases, at=None, labels=""):
         """Each case is a queue, a reason and a part of its explanation."""
         for queue, reason, words in cases:
             with self.subTest(reason):
                 eventually(lambda queue=queue, reason=reason: reason in self.reasons(queue, at))
                 self.assertRegex((at or broker).ctl("why", queue).stdout, f"(?m)^{reason} .*{words}")
-        series = [f'queen_queue_condition{{queue="{queue}",reason="{reason}"}} 1' for queue, reason, _ in cases]
+        series = [f'queen_queue_condition{{queue="{queue}",reason="{reason}"{labels}}} 1' for queue, reason, _ in cases]
         eventually(lambda: all(line in broker.http("GET", "/metrics/prometheus")[1] for line in series))
 
     def filled(self, count=1, **options):
@@ -163,7 +163,7 @@ class Conditions(unittest.TestCase):
         with subprocess.Popen(broker.psql, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as session:
             print("begin; select pg_backend_pid() from queen.log_partitions p join queen.queues q "
                   f"on q.id = p.queue_id where q.name = '{queue}' for update of p;", file=session.stdin, flush=True)
-            self.expect([(queue, "locked", session.stdout.readline().strip())])
+            self.expect([(queue, "locked", session.stdout.readline().strip())], labels=',level="warning"')
             self.assertNotIn("locked", self.reasons(other))
 
     def test_pop_maintenance(self):

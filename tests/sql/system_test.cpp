@@ -301,7 +301,7 @@ TEST_F(System, FiguresOfThePageAreBoundedAndSummedUpByName) {
     clock(5);
     EXPECT_EQ(
         sql.one("select queen.cluster_figures_v1(2) - 'counts' - 'conditions' - 'workers' - "
-                "'suspended' - 'oldestSnapshot'"),
+                "'suspended' - 'oldestSnapshot' - 'losses'"),
         R"({"age": 2, "groups": [{"age": 5.000000, "group": "g", "queue": "q3", "behind": 4},)"
         R"( {"age": 5.000000, "group": "g", "queue": "q2", "behind": 3}], "queues": )"
         R"([{"queue": "q3", "deadLetters": 2}, {"queue": "q2", "deadLetters": 1}], )"

@@ -22,33 +22,6 @@ BEGIN
         ELSE g.progress_at END);
 END $$;
 
--- Whether another condition explains why a group makes no progress: it is stopped, has no consumer, waits for a batch to
--- fill, or is throttled by a candidate source, whose pace is unknown.
-CREATE OR REPLACE FUNCTION queen._is_excused(
-    q queen.queues, g queen.group_progress, d queen.due_work, p_now timestamptz)
-RETURNS boolean
-LANGUAGE plpgsql STABLE AS $$
-DECLARE
-    v_recent timestamptz := p_now - interval '2 minutes';
-    v_events text[];
-BEGIN
-    IF queen._is_stopped(q) THEN
-        RETURN true;
-    ELSIF d.since IS NULL OR d.busy IS NOT NULL OR d.hold IS NOT NULL OR g.progress_at > v_recent THEN
-        RETURN false;
-    ELSIF EXISTS (SELECT FROM queen._waiting_workers(q, g.consumer_group, p_now) w
-                  WHERE w.waits_for = 'batch' AND d.since + w.wait > p_now) THEN
-        RETURN true;
-    END IF;
-    v_events := ARRAY(SELECT e.kind FROM queen.queue_events e
-                      WHERE e.queue_id = q.id AND e.at > v_recent
-                        AND (e.consumer_group = g.consumer_group OR e.kind = 'throttled'));
-    RETURN 'throttled' = ANY (v_events) OR 'polled' <> ALL (v_events) AND NOT EXISTS (
-        SELECT FROM queen.workers w
-        WHERE g.consumer_group = queen._queue_mode() AND w.tenant_id = q.tenant_id AND q.name = ANY (w.queues)
-          AND queen._worker_state(w, p_now) = 'live');
-END $$;
-
 -- A group's row after a check. g is the row before it, or null.
 CREATE OR REPLACE FUNCTION queen._checked_group(
     q queen.queues, s queen.queue_stats, b queen.group_stats, g queen.group_progress, p_maintenance boolean,
@@ -60,8 +33,18 @@ DECLARE
     v_may_stall boolean;
     v_watched   boolean := queen._is_within(g.checked_at, interval '10 minutes', p_now);
     v_running   queen.running_job[];
-    v_crashing  jsonb[] := array_remove(ARRAY[queen._crashing_json(b.consumer_group, v_due.open, p_now)], NULL);
+    v_pending   queen.unfinished_work[];
+    v_failing   queen.unfinished_work[];
+    v_found     record;
+    v_crashing  jsonb[] := '{}';
 BEGIN
+    IF g.checked_at > p_now THEN  -- the clock was set back
+        g := NULL;
+    END IF;
+    IF b.backlog IS NULL THEN  -- it has never received a message, so its time starts now
+        b.backlog := s.backlog;
+        g.unserved_at := coalesce(g.unserved_at, p_now);
+    END IF;
     g.queue_id := q.id;
     g.consumer_group := b.consumer_group;
     g.progress_at := queen._progress_time(q, g, s, s.pushed - b.backlog, p_now);
@@ -69,33 +52,53 @@ BEGIN
     g.consumed := s.consumed;
     g.checked_at := p_now;
     g.conditions := '{}';
-    IF p_maintenance OR queen._is_excused(q, g, v_due, p_now) THEN
-        g.excused_at := p_now;
-        g.samples := NULL;
-        g.behind_since := NULL;
-        g.conditions := v_crashing;
-        RETURN g;
+    g.failing_since := NULL;
+    IF v_due.has_retries OR queen._has_retried(g, v_due) THEN
+        v_crashing := array_remove(ARRAY[queen._crashing_json(b.consumer_group, v_due.open, p_now)], NULL);
+        v_found := queen._failing_work(q, g, v_due);
+        v_failing := v_found.o_work;
+        g.failing_since := v_found.o_since;
     END IF;
-
-    IF NOT queen._is_within((g.samples[1]).at, queen._check_interval(), p_now) THEN
-        g.samples := ROW(p_now, g.progress_at, g.finished, v_due.jobs, v_due.since)::queen.progress_sample
-                     || coalesce(queen._recent_samples(g.samples, 60), g.samples);
-    END IF;
-    g.postponed := queen._postponed_tasks(v_due.open, b.consumer_group, g.postponed, p_now);
-    g.behind_since := queen._behind_since(q, g, v_due);
     v_may_stall := p_now - s.waits_oldest > queen._least_tolerance(q) AND queen._may_stall(q, g, v_due);
-    IF v_due.busy IS NOT NULL AND (v_may_stall OR g.behind_since IS NOT NULL) THEN
+    IF v_due.busy IS NOT NULL AND v_may_stall THEN
         v_running := queen._running_jobs(q, b.consumer_group, v_due, p_now);
     END IF;
-    IF NOT v_watched THEN  -- an outage may have ended just before the running jobs started
-        g.excused_at := greatest(g.excused_at, (v_running[1]).started_at);
+
+    IF v_due.hold IS NOT NULL OR g.hold_until IS NOT NULL THEN
+        g := queen._with_hold(q, g, v_due);
     END IF;
-    IF v_may_stall THEN
-        g.conditions := queen._stalls(q, g, v_due, v_running);
+    IF p_maintenance OR queen._is_stopped(q) THEN
+        g.excused_at := p_now;
+    ELSIF queen._is_unserved(q, g, v_due)
+          OR v_may_stall AND queen._fills_batch(q, g, coalesce((v_running[1]).started_at, v_due.since)) THEN
+        g.unserved_at := p_now;
+    ELSIF NOT v_watched THEN  -- an outage may have ended just before the running jobs started
+        g.unserved_at := greatest(g.unserved_at, (v_running[1]).started_at);
+    END IF;
+
+    IF p_now IN (g.excused_at, g.unserved_at) THEN
+        g.samples := NULL;
+        g.behind_since := NULL;
+    ELSE
+        IF NOT queen._is_within((g.samples[1]).at, queen._check_interval(), p_now) THEN
+            g.samples := ROW(p_now, g.progress_at, g.finished, v_due.jobs, v_due.since)::queen.progress_sample
+                         || coalesce(queen._recent_samples(g.samples, 60), g.samples);
+        END IF;
+        IF v_due.has_retries OR g.postponed IS NOT NULL THEN
+            g.postponed := queen._postponed_tasks(v_due.open, b.consumer_group, g.postponed, p_now);
+        END IF;
+        g.behind_since := queen._behind_since(q, g, v_due);
+        v_pending := CASE WHEN v_may_stall THEN queen._all_pending_work(q, g, v_due, v_running) END;
+    END IF;
+
+    IF v_pending <> '{}' OR v_failing <> '{}' THEN
+        g.conditions := queen._stalls(q, g, v_pending, v_failing, v_running);
     END IF;
     IF g.behind_since IS NOT NULL AND (g.conditions = '{}' OR p_now - g.progress_at <= queen._least_tolerance(q)) THEN
-        g.conditions := g.conditions || queen._falling_behind_json(q, g, v_due, v_running);
-    ELSIF g.conditions = '{}' AND g.consumer_group = queen._queue_mode() AND q.ordering = 'none' THEN
+        g.conditions := g.conditions || queen._falling_behind_json(
+            q, g, v_due, coalesce(v_running, queen._running_jobs(q, b.consumer_group, v_due, p_now)));
+    ELSIF g.conditions = '{}' AND g.samples IS NOT NULL AND g.consumer_group = queen._queue_mode()
+          AND q.ordering = 'none' AND p_now - v_due.since > queen._least_tolerance(q) THEN
         g.conditions := array_remove(ARRAY[queen._overtaken_json(q, v_due, p_now)], NULL);
     END IF;
     g.conditions := v_crashing || g.conditions;
@@ -110,14 +113,34 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT interval '55 s' $$;
 CREATE OR REPLACE FUNCTION queen._is_within(p_at timestamptz, p_age interval, p_now timestamptz) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$ SELECT (p_at <= p_now AND p_now - p_at < p_age) IS TRUE $$;
 
+CREATE OR REPLACE FUNCTION queen._no_group_stats(p_group text, OUT o_row queen.group_stats)
+LANGUAGE plpgsql IMMUTABLE AS $$
+BEGIN
+    o_row.consumer_group := p_group;
+END $$;
+
 -- The groups that need checks. A queue whose messages all finish within seconds needs none. The planner inlines this.
+--
+-- A suspended job is not part of a backlog. A queue has no statistics of groups until one has popped.
 CREATE OR REPLACE FUNCTION queen._watched_groups(p_now timestamptz)
 RETURNS TABLE (queue_id uuid, consumer_group text, of_queue queen.queue_stats, of_group queen.group_stats)
 LANGUAGE sql STABLE AS $$
-    SELECT b.queue_id, b.consumer_group, s, b.whole
-    FROM queen.queue_stats s,
-         LATERAL (SELECT b AS whole, b.* FROM queen.group_stats b WHERE b.queue_id = s.queue_id OFFSET 0) b
-    WHERE s.waits_oldest < p_now - interval '15 s' AND b.backlog > 0
+    SELECT s.queue_id, coalesce(b.consumer_group, e.name), s,
+           CASE WHEN e.name IS NULL THEN b.whole ELSE queen._no_group_stats(e.name) END
+    FROM queen.queue_stats s
+    LEFT JOIN LATERAL (SELECT b AS whole, b.* FROM queen.group_stats b WHERE b.queue_id = s.queue_id OFFSET 0) b ON true
+    LEFT JOIN LATERAL (SELECT e.consumer_group AS name FROM queen.queue_events e
+                       WHERE b.queue_id IS NULL AND e.queue_id = s.queue_id AND e.kind = 'polled'
+                         AND e.consumer_group <> '' AND e.at > p_now - interval '2 minutes' OFFSET 0) e ON true
+    WHERE s.waits_oldest < p_now - interval '15 s' AND (b.backlog > 0 OR e.name IS NOT NULL)
+    UNION ALL
+    SELECT r.queue_id, (b.whole).consumer_group, s.whole, b.whole
+    FROM (SELECT DISTINCT r.queue_id FROM queen.suspended_stats r WHERE r.kind = 'retry') r,
+         LATERAL (SELECT s AS whole FROM queen.queue_stats s WHERE s.queue_id = r.queue_id OFFSET 0) s,
+         LATERAL (SELECT coalesce((SELECT b FROM queen.group_stats b
+                                   WHERE b.queue_id = r.queue_id AND b.consumer_group = queen._queue_mode()),
+                                  queen._no_group_stats(queen._queue_mode())) AS whole OFFSET 0) b
+    WHERE ((s.whole).waits_oldest < p_now - interval '15 s' AND (b.whole).backlog > 0) IS NOT TRUE
 $$;
 
 -- How many groups may be checked now. It follows the time since the last check, so that neither the cost nor the delay
@@ -145,11 +168,12 @@ DECLARE
 BEGIN
     PERFORM pg_advisory_xact_lock(queen._lock_number('progress'));
     v_now := queen._clock();
+    PERFORM queen._count_suspended(v_now);
     FOR v_at IN
         WITH due AS (
             SELECT queue_id, consumer_group, w.of_queue, w.of_group,
                    -- A new backlog goes ahead of a full round, because its trend needs an early sample.
-                   coalesce(g.checked_at, (w.of_queue).waits_oldest - interval '2 minutes') AS since,
+                   coalesce(g.checked_at, least((w.of_queue).waits_oldest, v_now) - interval '2 minutes') AS since,
                    (w.queue_id IS NOT NULL AND g.conditions <> '{}') IS TRUE AS is_recheck
             FROM queen._watched_groups(v_now) w FULL JOIN queen.group_progress g USING (queue_id, consumer_group)
             WHERE w.queue_id IS NULL OR NOT queen._is_within(g.checked_at, greatest(
@@ -168,7 +192,7 @@ BEGIN
         v_row := queen._checked_group(v_queue, v_at.of_queue, v_at.of_group, v_row, v_maintenance, v_now);
         INSERT INTO queen.group_progress VALUES (v_row.*);
     END LOOP;
-    PERFORM queen._count_suspended(v_now);
+    PERFORM queen._sample_xids(v_now);
     DELETE FROM queen.task_suspensions s WHERE s.ctid = ANY (ARRAY(
         SELECT o.ctid FROM queen.task_suspensions o WHERE o.at < v_now - interval '7 days' FOR UPDATE SKIP LOCKED));
 END $$;

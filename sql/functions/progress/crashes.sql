@@ -1,4 +1,4 @@
--- Finds the message that keeps ending its consumers. It needs no task name, unlike the rule in _conditions.
+-- Finds the message that keeps ending its consumers. Unlike _current_conditions, it needs no task name.
 
 -- The condition `crashing` for the message whose lease has expired most often, or null. Of equal ones, it names the one
 -- that shares its lease with the fewest others. A worker may postpone such a message between two crashes, so it need

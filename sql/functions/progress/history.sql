@@ -16,12 +16,14 @@ $$;
 CREATE OR REPLACE FUNCTION queen._last_progress(p_qid uuid, p_task text) RETURNS timestamptz
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
+    IF p_task IS NULL THEN
+        RETURN greatest((SELECT max(s.at) FROM queen.task_suspensions s WHERE s.queue_id = p_qid),
+                        (SELECT m.minute + interval '1 minute' FROM queen.task_minutes m
+                         WHERE m.queue_id = p_qid AND m.completed > 0 ORDER BY m.minute DESC LIMIT 1));
+    END IF;
     RETURN greatest(
-        (SELECT max(s.at) FROM queen.task_suspensions s WHERE s.queue_id = p_qid AND s.task = coalesce(p_task, s.task)),
-        interval '1 minute' + CASE
-            WHEN p_task IS NULL THEN (SELECT m.minute FROM queen.task_minutes m
-                                      WHERE m.queue_id = p_qid AND m.completed > 0 ORDER BY m.minute DESC LIMIT 1)
-            ELSE (SELECT m.minute FROM queen._completed_minutes(p_qid, p_task, 'infinity') m LIMIT 1) END);
+        (SELECT s.at FROM queen.task_suspensions s WHERE s.queue_id = p_qid AND s.task = p_task),
+        (SELECT m.minute + interval '1 minute' FROM queen._completed_minutes(p_qid, p_task, 'infinity') m LIMIT 1));
 END $$;
 
 -- How long the slower jobs of a task usually run; null without history. The percentile leaves out earlier incidents.
@@ -42,6 +44,15 @@ BEGIN
     RETURN (SELECT min(m.task)
             FROM (SELECT m.task FROM queen.task_minutes m WHERE m.queue_id = p_qid ORDER BY m.minute DESC LIMIT 60) m
             HAVING min(m.task) = max(m.task));
+END $$;
+
+-- The error type of a task's latest failures.
+CREATE OR REPLACE FUNCTION queen._last_error_type(p_qid uuid, p_task text, p_now timestamptz) RETURNS text
+LANGUAGE plpgsql STABLE STRICT AS $$
+BEGIN
+    RETURN (SELECT m.error_type FROM queen.task_minutes m
+            WHERE m.queue_id = p_qid AND m.minute > p_now - interval '1 hour' AND m.task = p_task AND m.error_type <> ''
+            ORDER BY m.minute DESC LIMIT 1);
 END $$;
 
 -- The mean duration of a queue's recent attempts in seconds, or 1 without history.

@@ -28,6 +28,8 @@ BEGIN
     END IF;
     WITH waits AS (
         SELECT s.queue_id, s.task, s.kind, s.waits_for, count(*) AS jobs, min(s.since) AS oldest_at,
+               count(*) FILTER (WHERE s.kind = 'retry' AND p_now - s.since > (
+                   SELECT queen._least_tolerance(q) FROM queen.queues q WHERE q.id = s.queue_id)) AS overdue,
                dense_rank() OVER (PARTITION BY s.queue_id ORDER BY s.task) <= 100 AS names_task,
                row_number() OVER (PARTITION BY s.queue_id, s.task ORDER BY count(*) DESC, min(s.since), s.waits_for)
                    <= 10 AS names_wait
@@ -35,20 +37,22 @@ BEGIN
     counted AS (
         SELECT w.queue_id, CASE WHEN w.names_task THEN w.task ELSE '' END AS task, w.kind,
                CASE WHEN w.names_task AND w.names_wait THEN w.waits_for ELSE '' END AS waits_for,
-               sum(w.jobs) AS jobs, min(w.oldest_at) AS oldest_at
+               sum(w.jobs) AS jobs, min(w.oldest_at) AS oldest_at, sum(w.overdue) AS overdue
         FROM waits w GROUP BY 1, 2, 3, 4),
     changed AS MATERIALIZED (
         SELECT c.*
-        FROM (SELECT queue_id, task, kind, waits_for, n.jobs, n.oldest_at, o.ctid AS tid
+        FROM (SELECT queue_id, task, kind, waits_for, n.jobs, n.oldest_at, n.overdue, o.ctid AS tid
               FROM counted n FULL JOIN queen.suspended_stats o USING (queue_id, task, kind, waits_for)
-              WHERE (n.jobs, n.oldest_at) IS DISTINCT FROM (o.jobs, o.oldest_at)) c,
+              WHERE (n.jobs, n.oldest_at, n.overdue) IS DISTINCT FROM (o.jobs, o.oldest_at, o.overdue)) c,
              LATERAL (SELECT FROM queen.queues q WHERE q.id = c.queue_id FOR KEY SHARE SKIP LOCKED) q),
     gone AS (
         DELETE FROM queen.suspended_stats s
         WHERE s.ctid = ANY (ARRAY(SELECT c.tid FROM changed c WHERE c.jobs IS NULL)))
     INSERT INTO queen.suspended_stats
-    SELECT c.queue_id, c.task, c.kind, c.waits_for, c.jobs, c.oldest_at FROM changed c WHERE c.jobs IS NOT NULL
-    ON CONFLICT (queue_id, task, kind, waits_for) DO UPDATE SET jobs = excluded.jobs, oldest_at = excluded.oldest_at;
+    SELECT c.queue_id, c.task, c.kind, c.waits_for, c.jobs, c.oldest_at, c.overdue
+    FROM changed c WHERE c.jobs IS NOT NULL
+    ON CONFLICT (queue_id, task, kind, waits_for) DO UPDATE SET
+        jobs = excluded.jobs, oldest_at = excluded.oldest_at, overdue = excluded.overdue;
     UPDATE queen.stats_state SET suspended_counted_at = p_now WHERE EXISTS (SELECT FROM queen.suspended_stats);
 END $$;
 

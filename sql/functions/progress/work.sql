@@ -17,10 +17,15 @@ BEGIN
         SELECT f.pid, f.backlog - f.processing - f.delayed AS jobs, f.processing > 0 AS busy, k.held, k.is_full,
                f.shared, (f.cursor).unfinished > 0 OR (f.cursor).expiries > 0 AS open, (f.cursor).expiries,
                (f.cursor).throttled_until,
+               coalesce((f.cursor).unfinished > f.processing,
+                        (f.cursor).retry_offset = f.done + 1 OR (f.cursor).attempt_offset = f.done + 1
+                        AND (f.cursor).attempt_count > (f.processing > 0)::integer) AS returned,
+               (f.cursor).unfinished > 0 AS has_runs,
                f.name <> 'Default' AND (k.held OR k.is_full) AS restrained,
                (SELECT s.at FROM queen._runnable_since(f.pid, f.cursor, f.done, p_now, true) AS r (at),
                      greatest(r.at + make_interval(secs => q.delayed_processing),
                               f.newest_at + make_interval(secs => nullif(q.window_buffer, 0)),
+                              CASE WHEN NOT f.shared AND NOT f.held THEN (f.cursor).lease_expires_at END,
                               CASE WHEN NOT k.held THEN (f.cursor).limited_until END) AS s (at)
                 WHERE r.at IS NOT NULL AND s.at <= p_now) AS since
         FROM (SELECT * FROM queen._group_figures(q.id, p_group, p_now, v_pids) f WHERE f.backlog > 0 OFFSET 0) f,
@@ -40,7 +45,10 @@ BEGIN
            (array_agg(k.pid ORDER BY k.since, k.pid) FILTER (WHERE k.busy))[:c_listed],
            (array_agg(CASE WHEN k.is_full OR NOT k.shared THEN k.since END ORDER BY k.since, k.pid)
             FILTER (WHERE k.busy))[:c_listed],
-           (array_agg(k.pid ORDER BY k.expiries DESC NULLS LAST, k.since) FILTER (WHERE k.counts AND k.open))[:c_listed]
+           (array_agg(k.pid ORDER BY k.expiries DESC NULLS LAST, k.since)
+            FILTER (WHERE k.counts AND k.open))[:c_listed],
+           array_agg(k.pid) FILTER (WHERE (k.has_runs OR k.returned) AND (k.counts OR NOT k.held)),
+           bool_or(k.returned) IS TRUE
     INTO v_work
     FROM (SELECT k.*, r.is_general OR NOT k.restrained AS counts FROM keys k, restraint r) k;
     IF queen._is_live(q.throttled_until, v_recent) THEN
@@ -120,28 +128,20 @@ BEGIN
                   WHERE r.error_type IS DISTINCT FROM 'UnknownTask' GROUP BY 1 ORDER BY 1 LIMIT 20) t);
 END $$;
 
--- The notices whose hooks have failed. Unlike a job's retry, these count as waiting, because an application relies on
--- its hooks to learn of failures.
-CREATE OR REPLACE FUNCTION queen._failing_hooks(q queen.queues, p_group text, p_pids uuid[])
-RETURNS SETOF queen.waiting_work
+CREATE OR REPLACE FUNCTION queen._has_skipped(q queen.queues) RETURNS boolean
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
-    RETURN QUERY
-    SELECT 'hook', NULL, min(r.first_at), sum(queen._size(r.offsets))::bigint, NULL::interval,
-           jsonb_build_object('hook', jsonb_build_object('queue', left(q.name, -length(queen._notice_queue(''))),
-                                                         'errorType', mode() WITHIN GROUP (ORDER BY r.error_type)))
-    FROM unnest('{released,leased}'::text[]) s, queen._first_runs(p_pids, p_group, s, '-infinity') r
-    WHERE r.failures > 0;
+    RETURN EXISTS (SELECT FROM queen.log_timers t WHERE t.queue = q.name COLLATE "C" AND t.skipped_at IS NOT NULL);
 END $$;
 
 -- The schedules that skip occurrences because their last job has started and not finished. A job that has not started
 -- is part of the queue's due work, and a suspended one has made progress.
-CREATE OR REPLACE FUNCTION queen._skipping_schedules(q queen.queues, p_running queen.running_job[])
-RETURNS SETOF queen.waiting_work
+CREATE OR REPLACE FUNCTION queen._skipped_work(q queen.queues, p_running queen.running_job[])
+RETURNS SETOF queen.unfinished_work
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN QUERY
-    SELECT 'schedule', j.task, (s.run).first_at, NULL::bigint,
+    SELECT 'schedule', j.task, (s.run).first_at, NULL::bigint, true, 0::bigint,
            CASE WHEN s.state = 'running' AND (s.run).failures = 0 THEN coalesce(
                (SELECT max(r.timeout) FROM unnest(p_running) r WHERE r.task = j.task), queen._default_timeout()) END,
            jsonb_build_object('schedule', jsonb_build_object(
@@ -152,22 +152,4 @@ BEGIN
     WHERE t.tenant_id = q.tenant_id AND t.paused IS NOT TRUE AND t.skipped_at > coalesce(t.last_at, '-infinity')
       AND (s.run).first_at IS NOT NULL
     ORDER BY 3 LIMIT 20;
-END $$;
-
--- The largest ordered key whose first job has failed at least three times, with the jobs behind that one.
-CREATE OR REPLACE FUNCTION queen._blocked_key(q queen.queues, p_group text, p_now timestamptz)
-RETURNS SETOF queen.waiting_work
-LANGUAGE plpgsql STABLE AS $$
-DECLARE
-    v_pids uuid[] := queen._partitions_with_backlog(q.id, p_now);
-BEGIN
-    RETURN QUERY
-    SELECT 'blocked', r.task,
-           greatest(r.first_at, (SELECT s.created_at FROM queen._next_segment(p.id, c.committed + 2) s)),
-           p.last_offset - c.committed - 1, NULL::interval, jsonb_build_object('partition', p.name)
-    FROM queen._partitions_of(q.id, v_pids) p CROSS JOIN queen._cursor(p.id, p_group) c
-    LEFT JOIN LATERAL (SELECT * FROM queen._run_at(c.whole, c.committed + 1)
-                       WHERE (c.whole).unfinished > 0 OFFSET 0) r ON true
-    WHERE p.last_offset > c.committed + 1 AND coalesce(r.failures, (c.whole).batch_retry_count) >= 3
-    ORDER BY 4 DESC LIMIT 1;
 END $$;

@@ -102,7 +102,7 @@ BEGIN
         'workers', (SELECT coalesce(jsonb_object_agg(w.state, w.count), '{}')
                     FROM (SELECT queen._worker_state(w, v_now) AS state, count(*) FROM queen.workers w GROUP BY 1) w
                     WHERE w.state IS NOT NULL),
-        'conditions', queen._condition_series(4 * p_most, v_now),
+        'conditions', queen._condition_series(4 * p_most, v_now), 'losses', queen._loss_series(p_most),
         'suspended', queen._suspended_series(p_most, v_now), 'oldestSnapshot', queen._oldest_snapshot_seconds(),
         'age', nullif(queen._stats_age(v_now), -1));
 END $$;

@@ -33,28 +33,35 @@ LANGUAGE sql STABLE AS $$
                       THEN pg_xact_status(queen._full_xid(r.locker)::text::xid8) = 'in progress' END) OFFSET 0)
 $$;
 
--- Whether queue mode leaves the newest tracked jobs of a queue waiting while named groups consume.
-CREATE OR REPLACE FUNCTION queen._has_unread_jobs(p_qid uuid, p_now timestamptz) RETURNS boolean
+-- Since when queue mode has left tracked jobs waiting while named groups consume; null unless some of the newest wait.
+CREATE OR REPLACE FUNCTION queen._jobs_unread_since(q queen.queues, p_now timestamptz) RETURNS timestamptz
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
-    RETURN (SELECT bool_and(e.consumer_group NOT IN ('', queen._queue_mode())) FROM queen.queue_events e
-            WHERE e.queue_id = p_qid AND e.kind = 'polled' AND e.at > p_now - interval '2 minutes')
-       AND EXISTS (SELECT FROM (SELECT j FROM queen.jobs j WHERE j.queue_id = p_qid AND j.created_at > '-infinity'
+    IF (SELECT bool_and(e.consumer_group NOT IN ('', queen._queue_mode())) FROM queen.queue_events e
+        WHERE e.queue_id = q.id AND e.kind = 'polled' AND e.at > p_now - interval '2 minutes')
+       AND EXISTS (SELECT FROM (SELECT j FROM queen.jobs j WHERE j.queue_id = q.id AND j.created_at > '-infinity'
                                 ORDER BY j.created_at DESC LIMIT 10) n
-                   WHERE (queen._job_status(n.j)).state = 'waiting');
+                   WHERE (queen._job_status(n.j)).state = 'waiting') THEN
+        RETURN coalesce((SELECT coalesce(g.waits_oldest, p_now) FROM queen.group_stats g
+                         WHERE g.queue_id = q.id AND g.consumer_group = queen._queue_mode()),
+                        (SELECT min(j.created_at) FROM queen.jobs j
+                         WHERE j.queue_id = q.id AND j.created_at > '-infinity'));
+    END IF;
+    RETURN NULL;
 END $$;
 
--- Whether a group has a message that it could take now. One that has never popped could take the queue's oldest.
-CREATE OR REPLACE FUNCTION queen._has_due_work(q queen.queues, s queen.queue_stats, p_group text, p_now timestamptz)
-RETURNS boolean
+-- Since when a group has had a message that it could take; null if it has none. One that has never popped could take
+-- the queue's oldest.
+CREATE OR REPLACE FUNCTION queen._due_since(q queen.queues, s queen.queue_stats, p_group text, p_now timestamptz)
+RETURNS timestamptz
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_since timestamptz;
 BEGIN
     SELECT g.waits_oldest INTO v_since FROM queen.group_stats g WHERE g.queue_id = q.id AND g.consumer_group = p_group;
-    v_since := CASE WHEN FOUND THEN v_since ELSE s.waits_oldest END;
-    RETURN v_since IS NOT NULL AND NOT queen._is_stopped(q) AND NOT (queen.read_switches_v1()).pop_maintenance
-       AND (q.delayed_processing = 0 OR v_since <= p_now - make_interval(secs => q.delayed_processing));
+    v_since := CASE WHEN FOUND THEN v_since ELSE s.waits_oldest END + make_interval(secs => q.delayed_processing);
+    RETURN CASE WHEN NOT queen._is_stopped(q) AND NOT (queen.read_switches_v1()).pop_maintenance
+                     AND (q.delayed_processing = 0 OR v_since <= p_now) THEN v_since END;
 END $$;
 
 -- A sentence that names a worker whose jobs all fail while those of another do not; null if there is none.
@@ -71,14 +78,27 @@ BEGIN
             HAVING max(r."failedInARow") >= 10 AND min(r."failedInARow") = 0);
 END $$;
 
--- For how many seconds the oldest transaction has held back vacuum. Without pg_monitor, other roles' times are hidden.
-CREATE OR REPLACE FUNCTION queen._oldest_snapshot_seconds() RETURNS bigint
-LANGUAGE sql STABLE AS $$
-    SELECT queen._seconds_since(least(min(a.xact_start), (SELECT min(x.prepared) FROM pg_prepared_xacts x)), now())
-    FROM pg_stat_activity a
-    WHERE a.pid <> pg_backend_pid() AND a.usesysid IS NOT NULL
-      AND (a.backend_xid IS NOT NULL OR a.backend_xmin IS NOT NULL AND a.datname = current_database())
-$$;
+-- The queues of one tenant, or with null of all, whose timers are late. It reads the first timers of each tenant, and
+-- needs no timer driver. A queue may not exist before its first timer fires.
+CREATE OR REPLACE FUNCTION queen._late_timers(p_tenant uuid, p_now timestamptz)
+RETURNS TABLE (tenant_id uuid, queue text, outcome text, timers bigint, at timestamptz, detail text)
+LANGUAGE plpgsql STABLE ROWS 1 AS $$
+DECLARE
+    v_old   timestamptz := p_now - interval '5 minutes';
+    v_fires boolean := (queen.read_switches_v1()).timers_fire;
+BEGIN
+    RETURN QUERY
+    SELECT n.id, t.queue COLLATE "default", CASE WHEN v_fires THEN 'broken' END, count(*), min(t.deliver_at),
+           CASE WHEN NOT v_fires THEN ' An operator has switched their firing off.' END
+    FROM unnest(CASE WHEN p_tenant IS NULL THEN queen._due_tenants(-1, v_old) ELSE ARRAY[p_tenant] END) AS n (id),
+         LATERAL (SELECT t.queue, t.deliver_at, t.created_at, t.paused FROM queen.log_timers t
+                  WHERE t.tenant_id = n.id AND t.attempts >= 0
+                    AND queen._timer_place(t.attempts, t.deliver_at, t.visible_at) < v_old
+                  ORDER BY queen._timer_place(t.attempts, t.deliver_at, t.visible_at) LIMIT 10000) t
+    WHERE t.paused IS NOT TRUE AND t.created_at < v_old
+      AND NOT EXISTS (SELECT FROM queen.frozen_tenants f WHERE f.tenant_id = n.id)
+    GROUP BY n.id, t.queue;
+END $$;
 
 -- The groups of a queue that have messages outside a lease, and no consumer.
 -- The group is null if the queue has none. A fetch names no group, and counts for all.
@@ -100,15 +120,19 @@ LANGUAGE sql STABLE AS $$
                      WHERE f.backlog > f.processing) END
 $$;
 
-CREATE OR REPLACE FUNCTION queen._conditions(p_qids uuid[], p_now timestamptz)
-RETURNS TABLE (queue_id uuid, reason text, consumer_group text, messages bigint, at timestamptz, detail text,
-               task text, error_type text)
+-- progress/levels.sql defines the outcomes.
+CREATE OR REPLACE FUNCTION queen._current_conditions(p_qids uuid[], p_now timestamptz)
+RETURNS TABLE (queue_id uuid, reason text, outcome text, consumer_group text, messages bigint, at timestamptz,
+               detail text, task text, error_type text)
 LANGUAGE sql STABLE AS $$
+    WITH losses AS (SELECT * FROM queen._recent_losses(p_qids, p_now))
     SELECT q.id, c.*, NULL, NULL, NULL
-    FROM queen.queues q
+    -- A full join is never a nested loop.
+    FROM (SELECT * FROM unnest(p_qids) AS u (queue_id)
+          FULL JOIN queen._queue_workers(p_qids, p_now) w USING (queue_id) OFFSET 0) r
+    JOIN queen.queues q ON q.id = r.queue_id
     LEFT JOIN queen.queue_stats s ON s.queue_id = q.id
     LEFT JOIN queen.queue_waits w ON w.queue_id = q.id
-    LEFT JOIN queen._queue_workers(p_qids, p_now) r ON r.queue_id = q.id
     -- A worker's last pop is recorded up to 14 s after its last report. A later one is another consumer's.
     CROSS JOIN LATERAL (
         SELECT s.backlog > 0 AND NOT r.live AND r.seen_at < p_now - interval '25 s' AND NOT EXISTS (
@@ -116,14 +140,11 @@ LANGUAGE sql STABLE AS $$
             WHERE e.queue_id = q.id AND e.kind = 'polled' AND e.consumer_group = queen._queue_mode()
               AND e.at > r.seen_at + interval '14 s') AS deserted OFFSET 0) d
     CROSS JOIN LATERAL (
-        SELECT v.reason, NULL::text, v.messages, NULL::timestamptz
+        SELECT v.reason, NULL::text, NULL::text, v.messages, NULL::timestamptz
         FROM (VALUES
             ('paused', NULL::bigint, q.paused),
             ('maintenance', NULL, s.backlog > 0 AND (SELECT m.pop_maintenance FROM queen.read_switches_v1() m)),
             ('frozen', NULL, q.frozen),
-            ('no_worker', s.backlog, CASE WHEN d.deserted THEN
-                s.processing > 0 OR queen._has_due_work(q, s, queen._queue_mode(), p_now) END),
-            ('jobs_unread', NULL, q.ack_mode = 'individual' AND queen._has_unread_jobs(q.id, p_now)),
             ('dead_letters', s.dead, s.dead > 0),
             ('leased', s.processing, s.processing > 0),
             ('backing_off', w.backing_off, w.backing_off > 0),
@@ -141,41 +162,66 @@ LANGUAGE sql STABLE AS $$
                                         WHERE t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C" OFFSET 0))
         ) v (reason, messages, holds) WHERE v.holds
         UNION ALL
-        SELECT 'no_consumer', g.consumer_group, g.messages, NULL FROM queen._unread_groups(s, p_now) g
-        WHERE ((r.live OR d.deserted) AND coalesce(g.consumer_group = queen._queue_mode(), true)) IS NOT TRUE
-          AND queen._has_due_work(q, s, g.consumer_group, p_now)
+        SELECT u.reason, o.outcome, u.consumer_group, u.messages, NULL
+        FROM (SELECT 'no_worker', NULL, s.backlog, coalesce(queen._due_since(q, s, queen._queue_mode(), p_now),
+                                                            CASE WHEN s.processing > 0 THEN r.seen_at END)
+              WHERE d.deserted
+              UNION ALL
+              SELECT 'no_consumer', g.consumer_group, g.messages, queen._due_since(q, s, g.consumer_group, p_now)
+              FROM queen._unread_groups(s, p_now) g
+              WHERE CASE WHEN g.consumer_group IS NULL THEN d.deserted
+                         WHEN g.consumer_group = queen._queue_mode() THEN d.deserted OR r.live END IS NOT TRUE
+              UNION ALL
+              SELECT 'jobs_unread', NULL, NULL, queen._jobs_unread_since(q, p_now) WHERE q.ack_mode = 'individual'
+              OFFSET 0) u (reason, consumer_group, messages, since),
+             queen._unserved_outcome(q, coalesce(u.consumer_group, queen._queue_mode()), u.since, p_now) o
         UNION ALL
-        SELECT e.kind, nullif(e.consumer_group, ''), NULL, e.at
+        SELECT e.kind, CASE WHEN e.kind IN ('undecryptable', 'corrupt') THEN 'broken' END,
+               nullif(e.consumer_group, ''), NULL, e.at
         FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind
-        WHERE e.queue_id = q.id AND e.at > p_now - k.lasts AND e.kind <> 'unknown_task' AND e.kind !~ '^source_'
+        WHERE e.queue_id = q.id AND e.at > p_now - k.lasts AND e.kind NOT IN ('polled', 'unknown_task')
+          AND NOT starts_with(e.kind, 'source_')
+          AND (e.kind <> 'expired' OR q.id NOT IN (SELECT l.queue_id FROM losses l))
           AND (e.kind <> 'throttled' OR s.backlog > s.processing + coalesce(w.backing_off, 0))) c
-    WHERE q.id = ANY (p_qids)
     UNION ALL
-    SELECT l.queue_id, 'locked', NULL, NULL, NULL, format(' Its process id is %s.', l.pid), NULL, NULL
+    SELECT l.queue_id, 'locked', NULL, NULL, NULL, NULL, format(' Its process id is %s.', l.pid), NULL, NULL
     FROM queen._locked_queues(p_qids) l
     UNION ALL
-    SELECT d.queue_id, d.reason, NULL, NULL, d.at, d.detail, NULL, NULL
+    SELECT d.queue_id, d.reason, NULL, NULL, NULL, d.at, d.detail, NULL, NULL
     FROM queen._declaration_conditions(p_qids, p_now) d
     UNION ALL
-    SELECT q.id, 'failing', NULL, f.failed, NULL,
+    SELECT q.id, 'failing', NULL, NULL, f.failed, NULL,
            concat(' The task ' || f.task || ' fails most' || coalesce(', usually with ' || f.error_type, '') || '.',
+                  format(' In 15 minutes, %s attempts have failed and %s jobs have completed.', f.failed, f.completed),
                   queen._failing_worker(q.id, p_now)),
            f.task, f.error_type
-    FROM unnest(p_qids) AS q (id), queen._failing_task(q.id, p_now) f
+    FROM unnest(p_qids) AS q (id), queen._most_failing_task(q.id, p_now) f
     UNION ALL
-    SELECT q.id, e.kind, NULL, NULL, e.at, ' The task is ' || e.consumer_group || '.', e.consumer_group, NULL
+    SELECT s.queue_id, 'jobs_lost', t.outcome, NULL, t.dead, NULL, t.detail, t.task, t.error_type
+    FROM queen.queue_stats s, queen._dying_tasks(s.queue_id, p_now) t
+    WHERE s.queue_id = ANY (p_qids) AND s.dead > 0
+    UNION ALL
+    SELECT l.queue_id, 'expired', l.outcome, l.consumer_group, l.messages, l.at,
+           format(' Retention has removed %s that %s had not finished.', l.messages,
+                  coalesce('the group ' || l.consumer_group, 'the consumers')), NULL, NULL
+    FROM losses l
+    UNION ALL
+    SELECT h.queue_id, 'hook_dead', queen._loss_outcome(h.notice_queue_id, false), NULL, h.messages, h.at,
+           concat(' The task is ' || h.task || '.', ' The error is ' || h.error_type || '.'), NULL, h.error_type
+    FROM queen._dead_hooks(p_qids) h
+    UNION ALL
+    SELECT q.id, e.kind, NULL, NULL, NULL, e.at, ' The task is ' || e.consumer_group || '.', e.consumer_group, NULL
     FROM queen.queues q JOIN queen.queue_stats s ON s.queue_id = q.id
     JOIN queen.queue_events e ON e.queue_id = q.id AND e.kind = 'unknown_task' JOIN queen._condition_kinds() k
         ON k.reason = e.kind
     WHERE q.id = ANY (p_qids) AND s.backlog > 0 AND e.at > p_now - k.lasts
       AND NOT queen._has_worker_for(q, e.consumer_group, p_now)
     UNION ALL
-    SELECT e.queue_id, e.kind, NULL, NULL, e.at,
-           concat(' The source is ', e.consumer_group, '.', ' Its error: ' || e.error), NULL, NULL
+    SELECT e.queue_id, e.kind, NULL, NULL, NULL, e.at, ' The source is ' || e.consumer_group || '.', NULL, NULL
     FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind
-    WHERE e.queue_id = ANY (p_qids) AND e.kind ~ '^source_' AND e.at > p_now - k.lasts
+    WHERE e.queue_id = ANY (p_qids) AND starts_with(e.kind, 'source_') AND e.at > p_now - k.lasts
     UNION ALL
-    SELECT q.id, 'crashing', NULL, m.failed, NULL, ' The task is ' || m.task || '.', m.task, 'LeaseExpired'
+    SELECT q.id, 'crashing', NULL, NULL, m.failed, NULL, ' The task is ' || m.task || '.', m.task, 'LeaseExpired'
     FROM unnest(p_qids) AS q (id),
          LATERAL (SELECT m.task, sum(m.failed)::bigint AS failed FROM queen.task_minutes m
                   WHERE m.queue_id = q.id AND m.minute > p_now - interval '15 minutes' GROUP BY m.task
@@ -183,93 +229,8 @@ LANGUAGE sql STABLE AS $$
                   HAVING sum(m.failed) FILTER (WHERE m.error_type = 'LeaseExpired') >= greatest(3,
                                                                                                 sum(m.completed) / 9)) m
     UNION ALL
-    SELECT q.id, 'staged', NULL, count(*), NULL, NULL, NULL, NULL
+    SELECT q.id, 'staged', 'broken', NULL, count(*), NULL, NULL, NULL, NULL
     FROM (SELECT s.tenant_id, s.queue, s.created_at FROM queen.log_staged s ORDER BY s.id LIMIT 10000) s
     JOIN queen.queues q ON q.tenant_id = s.tenant_id AND q.name = s.queue COLLATE "default"
     WHERE q.id = ANY (p_qids) AND s.created_at < p_now - interval '10 s' GROUP BY q.id
-$$;
-
--- One pop creates a group, so a group without a consumer is often a leftover.
-CREATE OR REPLACE FUNCTION queen._unused_group_advice(p_qid uuid, p_group text, p_messages bigint) RETURNS text
-LANGUAGE plpgsql STABLE AS $$
-BEGIN
-    RETURN (SELECT concat(
-                CASE WHEN q.retention_enabled AND q.completed_retention_seconds > 0 THEN format(
-                    'This group keeps retention from removing the messages that it has not read (%s so far). ',
-                    p_messages) END,
-                format('Start a consumer, or delete the group if it is unused: queenctl groups delete %s %s',
-                       queen._shell_word(p_group), queen._shell_word(q.name)))
-            FROM queen.queues q WHERE q.id = p_qid);
-END $$;
-
--- The conditions of some queues as the API shows them, each with its place.
-CREATE OR REPLACE FUNCTION queen._shown_conditions(p_qids uuid[])
-RETURNS TABLE (queue_id uuid, ord integer, needs_action boolean, shown jsonb)
-LANGUAGE sql STABLE AS $$
-    SELECT c.queue_id, k.ord, k.needs_action, jsonb_build_object(
-               'reason', c.reason, 'needsAction', k.needs_action, 'group', c.consumer_group, 'messages', c.messages,
-               'level', CASE WHEN k.needs_action THEN queen._level_of(c.reason) END,
-               'at', queen._iso_ms(c.at), 'message', concat(k.message, c.detail),
-               'nextStep', CASE WHEN c.reason = 'no_consumer' AND c.consumer_group <> queen._queue_mode()
-                                THEN queen._unused_group_advice(c.queue_id, c.consumer_group, c.messages)
-                                ELSE k.next_step END)
-           || jsonb_strip_nulls(jsonb_build_object('taskName', c.task, 'errorType', c.error_type))
-    FROM queen._conditions(p_qids, queen._clock()) c JOIN queen._condition_kinds() k USING (reason)
-    UNION ALL
-    SELECT c.queue_id, k.ord, k.needs_action, c.shown
-    FROM queen._progress_conditions(p_qids) c JOIN queen._condition_kinds() k USING (reason)
-$$;
-
--- {conditions, truncated, oldestSnapshotSeconds}: the first p_limit conditions of a tenant's queues that need action,
--- from the cached statistics.
-CREATE OR REPLACE FUNCTION queen.tenant_conditions_v1(p_tenant uuid, p_limit integer) RETURNS jsonb
-LANGUAGE sql STABLE SET enable_seqscan = off AS $$
-    SELECT jsonb_build_object('truncated', count(*) > p_limit,
-                              'oldestSnapshotSeconds', queen._oldest_snapshot_seconds(),
-                              'conditions',
-                              coalesce(jsonb_agg(l.shown ORDER BY l.n) FILTER (WHERE l.n <= p_limit), '[]'))
-    FROM (SELECT c.shown || jsonb_build_object('queue', q.name) AS shown,
-                 row_number() OVER (ORDER BY c.shown ->> 'level' <> 'critical', c.ord,
-                                             (c.shown ->> 'messages')::bigint DESC NULLS LAST, q.name,
-                                             c.shown ->> 'group', c.shown ->> 'taskName') AS n
-          FROM queen._shown_conditions(queen._queue_ids(p_tenant, NULL)) c JOIN queen.queues q ON q.id = c.queue_id
-          WHERE c.needs_action) l
-$$;
-
--- {queue, pending, conditions, suspended, backlogs}, after a refresh of the queue's statistics. A large queue has those
--- of the last scheduled refresh, so that the cost is bounded. Null for an unknown queue.
-CREATE OR REPLACE FUNCTION queen.queue_conditions_v1(p_tenant uuid, p_queue text) RETURNS jsonb
-LANGUAGE plpgsql SET enable_seqscan = off AS $$
-DECLARE
-    v_qids uuid[] := queen._queue_ids(p_tenant, p_queue);
-BEGIN
-    IF v_qids = '{}' THEN
-        RETURN NULL;
-    END IF;
-    PERFORM queen.refresh_stats_step_v1(
-        (SELECT q.id FROM queen.queues q WHERE q.id < v_qids[1] ORDER BY q.id DESC LIMIT 1), 1, false)
-    WHERE NOT EXISTS (SELECT FROM queen.large_queue_stats l WHERE l.queue_id = v_qids[1]);
-    RETURN (SELECT jsonb_build_object(
-        'queue', p_queue, 'suspended', queen._suspended_jobs(v_qids),
-        'backlogs', queen._backlog_forecasts(v_qids[1], queen._clock()),
-        'pending', coalesce((SELECT s.backlog - s.processing FROM queen.queue_stats s WHERE s.queue_id = v_qids[1]), 0),
-        'conditions', coalesce(jsonb_agg(c.shown ORDER BY c.ord, c.shown ->> 'group', c.shown ->> 'taskName'), '[]'))
-        FROM queen._shown_conditions(v_qids) c);
-END $$;
-
--- [{queue, reason, task, errorType, tenant, level}] over all tenants, for the metrics. Those that need action come
--- first. Only a condition that is below its usual level has one.
-CREATE OR REPLACE FUNCTION queen._condition_series(p_limit integer, p_now timestamptz) RETURNS jsonb
-LANGUAGE sql STABLE SET enable_seqscan = off AS $$
-    SELECT coalesce(jsonb_agg(jsonb_strip_nulls(jsonb_build_object(
-               'queue', l.name, 'reason', l.reason, 'task', l.task, 'errorType', l.error_type, 'level', l.level,
-               'tenant', nullif(l.tenant_id, '00000000-0000-0000-0000-000000000001')))), '[]')
-    FROM (SELECT DISTINCT k.ord, q.name, q.tenant_id, c.reason, c.task, c.error_type, c.level
-          FROM (SELECT c.queue_id, c.reason, c.task, c.error_type, NULL AS level
-                FROM queen._conditions(ARRAY(SELECT q.id FROM queen.queues q), p_now) c
-                UNION ALL
-                SELECT c.queue_id, c.reason, c.task, NULL, nullif(c.shown ->> 'level', queen._level_of(c.reason))
-                FROM queen._progress_conditions(ARRAY(SELECT q.id FROM queen.queues q)) c) c
-          JOIN queen._condition_kinds() k USING (reason) JOIN queen.queues q ON q.id = c.queue_id
-          ORDER BY k.ord, q.name LIMIT p_limit) l
 $$;

@@ -11,15 +11,15 @@
 CREATE OR REPLACE FUNCTION queen._stem(p_name text) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT rtrim(p_name, '0123456789') $$;
 
--- The lag of a queue's slowest group, and the same with the time under limits. Without groups, both are the
--- age of the oldest message.
+-- The lag of a queue's slowest group, and the same with the time under limits and in retries. Without groups,
+-- both are the age of the oldest message.
 CREATE OR REPLACE FUNCTION queen._queue_ages(s queen.queue_stats) RETURNS TABLE (seconds bigint, oldest bigint)
 LANGUAGE sql STABLE AS $$
     SELECT queen._seconds_since(CASE WHEN count(*) > 0 THEN min(g.since) ELSE s.waits_oldest END,
                                 coalesce(s.as_of, queen._clock())),
            queen._seconds_since(CASE WHEN count(*) > 0 THEN min(g.oldest_at) ELSE s.waits_oldest END,
                                 coalesce(s.as_of, queen._clock()))
-    FROM queen._group_waits(s.queue_id) g WHERE s.backlog > 0
+    FROM queen._group_waits(s.queue_id) g WHERE s.backlog > 0 OR g.backlog = 0 AND g.oldest_at IS NOT NULL
 $$;
 
 -- Queues with their cached statistics.

@@ -28,20 +28,27 @@ BEGIN
         waits = m.waits + excluded.waits;
 END $$;
 
--- The task of a queue that keeps failing most, with its most common error type; no row if none does. A task keeps
--- failing if a tenth of its attempts and at least five have failed in 15 minutes. Without task names, the queue's acks
--- count as one task. The planner inlines this.
-CREATE OR REPLACE FUNCTION queen._failing_task(p_qid uuid, p_now timestamptz)
-RETURNS TABLE (task text, error_type text, failed bigint)
+-- The attempts of the last 15 minutes. Without task names, the queue counts as one task. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._recent_attempts(p_qid uuid, p_now timestamptz)
+RETURNS TABLE (task text, error_type text, failed numeric, dead numeric, completed numeric)
 LANGUAGE sql STABLE AS $$
     WITH named AS (
-        SELECT m.task, m.error_type, sum(m.failed) AS failed, sum(m.completed) AS completed FROM queen.task_minutes m
+        SELECT m.task, m.error_type, sum(m.failed), sum(m.dead), sum(m.completed) FROM queen.task_minutes m
         WHERE m.queue_id = p_qid AND m.minute > p_now - interval '15 minutes' GROUP BY 1, 2)
-    SELECT t.task, nullif((array_agg(t.error_type ORDER BY t.failed DESC))[1], ''), sum(t.failed)::bigint
-    FROM (TABLE named
-          UNION ALL
-          SELECT NULL, NULL, sum(m.ack_failed), sum(m.ack_completed) FROM queen.queue_minutes m
-          WHERE m.queue_id = p_qid AND m.minute > p_now - interval '15 minutes' AND NOT EXISTS (TABLE named)) t
+    TABLE named
+    UNION ALL
+    SELECT NULL, NULL, sum(m.ack_failed), sum(m.dead_letters), sum(m.ack_completed) FROM queen.queue_minutes m
+    WHERE m.queue_id = p_qid AND m.minute > p_now - interval '15 minutes' AND NOT EXISTS (TABLE named)
+$$;
+
+-- The task of a queue that keeps failing most, with its most common error type; no row if none does. A task keeps
+-- failing if a tenth of its recent attempts and at least five have failed. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._most_failing_task(p_qid uuid, p_now timestamptz)
+RETURNS TABLE (task text, error_type text, failed bigint, completed bigint)
+LANGUAGE sql STABLE AS $$
+    SELECT t.task, nullif((array_agg(t.error_type ORDER BY t.failed DESC))[1], ''), sum(t.failed)::bigint,
+           sum(t.completed)::bigint
+    FROM queen._recent_attempts(p_qid, p_now) t
     GROUP BY t.task HAVING sum(t.failed) >= greatest(5, sum(t.completed) / 9)
     ORDER BY 3 DESC LIMIT 1
 $$;
