@@ -199,6 +199,9 @@ void collect_cluster(Page& page, const broker::ClusterMetrics& figures) {
     for (const auto& [state, workers] : figures.workers) {
         page.add(m::kWorkers, {state}, number(workers));
     }
+    for (const auto& line : figures.losses) {
+        page.add(m::kGroupLosses, {line.queue, line.group}, number(line.messages));
+    }
     page.add(m::kOldestSnapshot, seconds(figures.oldest_snapshot));
     if (!figures.age) {
         return; // nobody has made statistics yet: zeros would say that there is nothing

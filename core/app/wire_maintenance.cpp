@@ -25,7 +25,9 @@ constexpr std::chrono::milliseconds kNeverAgain = std::chrono::days{36'500};
 
 void BrokerApp::Parts::open_system() {
     readiness = std::make_unique<broker::Readiness>(*database, *ticker, clock);
-    statistics = std::make_unique<broker::Statistics>(*database, *executor, clock);
+    statistics = std::make_unique<broker::Statistics>(
+        *database, *executor, clock,
+        [](const std::string& line) { Poco::Logger::get("queend").warning(line); });
     cluster_metrics =
         std::make_unique<broker::ClusterMetricsCache>(*database, *ticker, *executor, clock);
 }

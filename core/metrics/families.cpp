@@ -64,6 +64,7 @@ constexpr std::array kAll{
     &kGroupLag,
     &kGroupAge,
     &kTaskFailing,
+    &kGroupLosses,
     &kQueueCondition,
     &kSuspendedJobs,
     &kSuspendedAge,

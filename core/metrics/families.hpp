@@ -155,12 +155,15 @@ inline constexpr Family kGroupAge{"queen_group_lag_seconds", Kind::gauge, "queue
     "How long the oldest message that the consumer group could run has waited. Running jobs, "
     "back-off and `delayedProcessing` do not count. Limits count only while the group is "
     "stalled or falling behind."};
+inline constexpr Family kGroupLosses{"queen_group_lost_messages_total", Kind::counter, "queue group",
+    "Messages that retention removed before the consumer group had finished them, over all "
+    "brokers. At most 500 series, latest first."};
 inline constexpr Family kQueueCondition{"queen_queue_condition", Kind::gauge,
     "queue reason tenant? task? level?",
     "1 while messages of the queue wait, are rejected or are lost for this reason. The default "
-    "tenant has no label, and `task` names a crashing, unknown, stalled or slower task. At most "
-    "2,000 series; those that need action come first. `level` is `warning` for a stall "
-    "beside which other work goes on."};
+    "tenant has no label, and `task` names a crashing, unknown, stalled, dying or slower task. At most "
+    "2,000 series; critical ones come first. `level` is present if it is not the "
+    "reason's usual one."};
 inline constexpr Family kSuspendedJobs{"queen_suspended_jobs", Kind::gauge, "queue task kind",
     "Suspended jobs that wait for a `signal`, a `sleep`, `children` or a step's `retry`. At most "
     "500 series, largest first."};
@@ -174,8 +177,8 @@ inline constexpr Family kTaskFailing{"queen_task_failing", Kind::gauge, "queue t
 inline constexpr Family kStatisticsAge{"queen_statistics_age_seconds", Kind::gauge, "",
     "Age of the statistics behind the dead letter and consumer group lag metrics."};
 inline constexpr Family kOldestSnapshot{"queen_db_oldest_snapshot_seconds", Kind::gauge, "",
-    "Age of the oldest transaction that holds back vacuum. Other roles' transactions count only "
-    "if the broker's role has pg_monitor."};
+    "Age of the oldest transaction or standby snapshot that holds back vacuum. Other roles' "
+    "transactions count only if the broker's role has pg_monitor."};
 inline constexpr Family kPopMaintenance{"queen_pop_maintenance_mode_enabled", Kind::gauge, "",
     "1 while pop maintenance is on and pops return no messages."};
 

@@ -105,7 +105,10 @@ groups:
           description: Raise limits.connections or the file descriptor limit, or add a broker.
 
       - alert: QueenQueueStalled
-        expr: max by (job, tenant, queue, reason) (max_over_time(queen_queue_condition{reason=~"no_worker|no_consumer|jobs_unread|locked|staged"}[2m]))
+        expr: >-
+          max by (job, tenant, queue, reason) (
+          max_over_time(queen_queue_condition{reason=~"no_worker|no_consumer|jobs_unread|locked|staged", level!="warning"}[2m])
+          or max_over_time(queen_queue_condition{reason="timers_overdue", level="critical"}[2m]))
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -123,9 +126,9 @@ groups:
           summary: Jobs of {{ $labels.queue }} are waiting, and none finishes.
           description: *why
 
-      # Some jobs hang, keep being postponed or wait behind a failing one, and the queue's other work goes on.
+      # Some jobs hang, keep being postponed or wait behind a failing one or a lock, and the queue's other work goes on.
       - alert: QueenJobsStuck
-        expr: max by (job, tenant, queue, task) (max_over_time(queen_queue_condition{reason="stalled", level="warning"}[2m]))
+        expr: max by (job, tenant, queue, task) (max_over_time(queen_queue_condition{reason=~"stalled|locked|no_worker|no_consumer|jobs_unread", level="warning"}[2m]))
         for: 3m
         labels: {severity: warning}
         annotations:
@@ -188,7 +191,14 @@ groups:
             Run `queenctl why{{ with $labels.tenant }} --tenant {{ . }}{{ end }}
             {{ if match "^-" $labels.queue }}-- {{ end }}'{{ reReplaceAll "'" "'\\''" $labels.queue }}'`.
 
-      # These conditions last for five minutes after a single event, so the next two rules have no `for`.
+      # These conditions outlast their events by at least five minutes, so the next three rules have no `for`.
+      - alert: QueenWorkLost
+        expr: max by (job, tenant, queue, reason, task) (max_over_time(queen_queue_condition{reason=~"jobs_lost|expired|hook_dead", level="critical"}[2m]))
+        labels: {severity: critical}
+        annotations:
+          summary: Queue {{ $labels.queue }} is losing work ({{ $labels.reason }}).
+          description: *why
+
       - alert: QueenQueueLosingMessages
         expr: max by (job, tenant, queue, reason) (max_over_time(queen_queue_condition{reason=~"rejected|dropped|expired"}[2m]))
         labels: {severity: warning}

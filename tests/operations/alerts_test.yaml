@@ -460,3 +460,21 @@ tests:
             exp_annotations:
               summary: A transaction holds back vacuum, so jobs become slower.
               description: Run `queenctl doctor` to find its session, and end it.
+
+  - name: the severity follows the level
+    interval: 1m
+    input_series:
+      - {series: 'queen_queue_condition{job="queen", queue="q", reason="expired", level="critical"}', values: 1x10}
+      - {series: 'queen_queue_condition{job="queen", queue="q", reason="jobs_lost", level="critical"}', values: 1x10}
+      - {series: 'queen_queue_condition{job="queen", queue="q", reason="hook_dead", level="critical"}', values: 1x10}
+      - {series: 'queen_queue_condition{job="queen", queue="q", reason="timers_overdue", level="critical"}', values: 1x10}
+      - {series: 'queen_queue_condition{job="queen", queue="a", reason="locked", level="warning"}', values: 1x10}
+      - {series: 'queen_queue_condition{job="queen", queue="b", reason="no_worker", level="warning"}', values: 1x10}
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="QueenWorkLost", severity="critical"}', value: 3}
+          - {labels: '{alertname="QueenQueueLosingMessages", severity="warning"}', value: 1}
+          - {labels: '{alertname="QueenQueueStalled", severity="critical"}', value: 1}
+          - {labels: '{alertname="QueenJobsStuck", severity="warning"}', value: 2}

@@ -53,6 +53,13 @@ ClusterMetricsCache::Snapshot parse(std::string_view text) {
                                        std::string(conditions.at(i)["tenant"].string()),
                                        std::string(conditions.at(i)["level"].string())});
     }
+    const auto losses = root["losses"];
+    for (std::size_t i = 0; i < losses.size(); ++i) {
+        const auto loss = losses.at(i);
+        metrics->losses.push_back({std::string(loss["queue"].string()),
+                                   std::string(loss["group"].string()),
+                                   loss["messages"].integer().value_or(0)});
+    }
     metrics->oldest_snapshot = seconds_of(root["oldestSnapshot"]);
     const auto suspended = root["suspended"];
     for (std::size_t i = 0; i < suspended.size(); ++i) {

@@ -23,7 +23,11 @@ struct ClusterMetrics {
         std::string queue, reason;
         std::string task{}, error_type{}; ///< if the condition is about one task
         std::string tenant{};             ///< empty for the default one
-        std::string level{};              ///< only if it is below the usual one
+        std::string level{};              ///< only if it is not the usual one
+    };
+    struct Loss {
+        std::string queue, group;
+        std::int64_t messages = 0;
     };
     struct Suspended {
         std::string queue, task, kind;
@@ -40,6 +44,7 @@ struct ClusterMetrics {
     Seconds oldest_snapshot{0};
     std::map<std::string, std::int64_t> workers{}; ///< by state
     std::vector<Suspended> suspended{};            ///< the largest waits
+    std::vector<Loss> losses{};                    ///< the groups with the latest ones
 };
 
 /// Reads the cluster's metrics for scrapes. Concurrent scrapes share one statement, its result is

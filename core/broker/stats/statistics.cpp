@@ -1,5 +1,6 @@
 #include "broker/stats/statistics.hpp"
 
+#include "base/json/json.hpp"
 #include "store/database.hpp"
 
 namespace queen::broker {
@@ -20,6 +21,10 @@ struct Step {
     std::int64_t queues, partitions, written;
     std::optional<Uuid> next; ///< NULL after the last queue
 };
+struct GroupLoss {
+    std::string tenant, queue, group;
+    std::int64_t messages;
+};
 
 const Query<LastRefresh()> kLastRefresh{"stats_state", "select * from queen.stats_state_v1()",
                                         kRead};
@@ -30,8 +35,9 @@ const Query<Step(std::optional<Uuid> after, std::int32_t queues, bool force)> kS
     {.limit = StatementClass::maintenance}};
 const Query<void(milliseconds took)> kFinish{"stats_refreshed",
                                              "select queen.stats_refreshed_v1($1)"};
-const Query<void()> kCheckProgress{
-    "stats_progress", "select queen.check_progress_v1()", {.limit = StatementClass::maintenance}};
+const Query<std::vector<GroupLoss>()> kCheckProgress{"stats_progress",
+                                                     "select * from queen.check_progress_v2()",
+                                                     {.limit = StatementClass::maintenance}};
 const Query<void()> kCountTimers{"stats_timers",
                                  "select queen.refresh_timer_stats_v1()",
                                  {.limit = StatementClass::maintenance}};
@@ -87,7 +93,12 @@ Task<Result<Refreshed>> Statistics::recount(const Run& run) {
     } while (step.next);
     total.took = std::chrono::ceil<milliseconds>(clock_.now() - started);
     QUEEN_CHECK(database_.run(kFinish(total.took)));
-    QUEEN_CHECK(database_.run(kCheckProgress()));
+    QUEEN_TRY(const auto losses, database_.run(kCheckProgress()));
+    for (const GroupLoss& loss : losses) {
+        warn_("retention removed messages that a group had not finished queue=" +
+              json::quoted(loss.queue) + " group=" + json::quoted(loss.group) +
+              " messages=" + std::to_string(loss.messages) + " tenant=" + loss.tenant);
+    }
     // This reads every timer. It comes last, so that its cost cannot delay the queue statistics.
     QUEEN_CHECK(database_.run(kCountTimers()));
     co_return total;

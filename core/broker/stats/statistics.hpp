@@ -4,6 +4,9 @@
 #include "broker/maintenance/scheduler.hpp"
 #include "broker/shared_reads.hpp"
 
+#include <functional>
+#include <string>
+
 namespace queen::broker {
 
 struct Refreshed {
@@ -21,10 +24,14 @@ struct Refreshed {
 /// @thread any
 class Statistics {
 public:
+    using Warn = std::function<void(const std::string&)>;
+
+    /// @param warn logs the messages that groups have lost
     /// @param queues_per_step the default should take some tenths of a second (guess)
-    Statistics(store::Database& database, Workers& workers, const Clock& clock,
+    Statistics(store::Database& database, Workers& workers, const Clock& clock, Warn warn,
                std::int32_t queues_per_step = 500)
-        : database_(database), clock_(clock), queues_per_step_(queues_per_step), turn_(workers) {}
+        : database_(database), clock_(clock), warn_(std::move(warn)),
+          queues_per_step_(queues_per_step), turn_(workers) {}
 
     /// Recounts every queue, including large ones that were counted recently.
     Task<Result<Refreshed>> refresh() { return join(nullptr); }
@@ -43,6 +50,7 @@ private:
 
     store::Database& database_;
     const Clock& clock_;
+    const Warn warn_;
     const std::int32_t queues_per_step_;
     std::mutex mutex_;
     std::weak_ptr<Run> next_; ///< the refresh that has callers and has not started

@@ -91,7 +91,8 @@ protected:
                                .age = 14s,
                                .conditions = {{"q", "paused"}, {"q", "failing", "mail", "Timeout"}},
                                .workers = {{"live", 2}},
-                               .suspended = {{"q", "order", "signal", 3, 60s}}});
+                               .suspended = {{"q", "order", "signal", 3, 60s}},
+                               .losses = {{"q", "g", 17}}});
         collect_switches(page, {.pop_maintenance = true});
         collect_spool(page, {2, 3, 4, 5, 6, 7, 8, false, true});
         collect_relay(page, {.relayed = 41, .failures = 42});

@@ -16,7 +16,7 @@ protected:
     bool forced() { return argument("stats_refresh", 2) == 1; }
 
     const TaskLease lease_{clock_, SteadyTime::max(), stop_.get_token()};
-    Statistics statistics_{database_, workers_, clock_};
+    Statistics statistics_{database_, workers_, clock_, [](const std::string&) {}};
 };
 
 TEST_F(StatisticsTest, ARefreshAddsUpItsStepsAndCountsTheTimersLast) {
