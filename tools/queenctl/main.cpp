@@ -2,6 +2,7 @@
 #include "queenctl/queenctl.hpp"
 
 #include <Poco/Event.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -14,6 +15,11 @@ namespace {
 void pause_for(std::chrono::milliseconds time) {
     Poco::Event never;
     never.tryWait(static_cast<long>(time.count()));
+}
+
+std::size_t terminal_columns() {
+    winsize size{};
+    return ::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 ? std::size_t{size.ws_col} : 0;
 }
 
 } // namespace
@@ -30,7 +36,8 @@ int main(int argc, char** argv) {
                                   isatty(STDERR_FILENO) != 0,
                                   queen::SystemClock::instance(),
                                   pause_for,
-                                  queen::settings::process_environment()};
+                                  queen::settings::process_environment(),
+                                  terminal_columns()};
     try {
         const auto exit = queen::ctl::run(words, terminal);
         if (!std::cout.flush() && exit == queen::ctl::Exit::ok) {

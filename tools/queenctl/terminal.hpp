@@ -18,6 +18,7 @@ struct Terminal {
     const Clock& clock;
     std::function<void(std::chrono::milliseconds)> pause; ///< between two tries or looks
     settings::Environment environment;
+    std::size_t columns = 0; ///< the width of `out`, or 0 if it is not a terminal
 };
 
 /// What queenctl's end means to a script.

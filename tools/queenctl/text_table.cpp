@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <ostream>
+#include <sstream>
 
 namespace queen::ctl {
 namespace {
@@ -112,6 +113,23 @@ std::string cut_to(std::string_view utf8, std::size_t columns) {
         end += length;
     }
     return std::string(utf8.substr(0, end)) + "\xe2\x80\xa6";
+}
+
+std::string wrap_to(std::string_view text, std::size_t columns, std::size_t indent) {
+    std::istringstream words(printable(text));
+    std::string lines;
+    std::size_t used = 0;
+    for (std::string word; std::getline(words, word, ' ');) {
+        const std::size_t width = display_width(word);
+        if (columns > 0 && used > 0 && used + 1 + width > columns) {
+            lines += '\n';
+            used = 0;
+        }
+        const std::size_t blanks = used == 0 ? indent : 1;
+        lines.append(blanks, ' ').append(word);
+        used += blanks + width;
+    }
+    return lines.empty() ? lines : lines + '\n';
 }
 
 void TextTable::add(std::vector<std::string> cells) {

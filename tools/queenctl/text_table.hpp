@@ -25,6 +25,10 @@ std::size_t display_width(std::string_view utf8);
 /// The text, cut to `columns` with an ellipsis at the end when it is wider.
 std::string cut_to(std::string_view utf8, std::size_t columns);
 
+/// Printable lines that start with `indent` spaces and fit into `columns`, unless that is 0. A word
+/// is never split.
+std::string wrap_to(std::string_view text, std::size_t columns, std::size_t indent = 0);
+
 /// Rows of text under titles, aligned by what the terminal shows.
 class TextTable {
 public:

@@ -8,7 +8,7 @@
 namespace queen::ctl {
 namespace {
 
-void print_conditions(std::ostream& out, json::Value conditions) {
+void print_condition_table(std::ostream& out, json::Value conditions) {
     TextTable table({TextTable::if_used("QUEUE"),
                      TextTable::if_used("LEVEL"),
                      {"REASON"},
@@ -27,6 +27,35 @@ void print_conditions(std::ostream& out, json::Value conditions) {
                    to_plain(condition["nextStep"])});
     }
     table.print(out);
+}
+
+std::string heading_of(json::Value condition) {
+    std::string heading;
+    const auto add = [&](std::string_view before, std::string_view text, std::string_view after) {
+        if (!text.empty() && text != kQueueModeGroup) {
+            heading.append(before).append(text).append(after);
+        }
+    };
+    add("", condition["level"].string(), ": ");
+    add("", condition["reason"].string(), "");
+    add(", queue ", condition["queue"].string(), "");
+    add(", group ", condition["group"].string(), "");
+    add(", messages ", to_plain(condition["messages"]), "");
+    return heading;
+}
+
+/// A terminal gets paragraphs that fit it, and a pipe gets one line for each condition.
+void print_conditions(Terminal& terminal, json::Value conditions) {
+    if (terminal.columns == 0) {
+        print_condition_table(terminal.out, conditions);
+        return;
+    }
+    for (std::size_t i = 0; i < conditions.size(); ++i) {
+        const json::Value condition = conditions.at(i);
+        terminal.out << (i == 0 ? "" : "\n") << wrap_to(heading_of(condition), terminal.columns)
+                     << wrap_to(condition["message"].string(), terminal.columns, 2)
+                     << wrap_to(condition["nextStep"].string(), terminal.columns, 2);
+    }
 }
 
 void print_slot_holders(std::ostream& out, json::Value conditions) {
@@ -70,7 +99,7 @@ void print_all_queues(Terminal& terminal, json::Value report) {
         terminal.out << "No queue needs action.\n";
         return;
     }
-    print_conditions(terminal.out, report["conditions"]);
+    print_conditions(terminal, report["conditions"]);
     if (report["truncated"].boolean() == true) {
         terminal.err << "these are the worst; there are more\n";
     }
@@ -83,10 +112,11 @@ void print_one_queue(Terminal& terminal, json::Value report) {
                              ? "Nothing holds messages back, and consumers are polling.\n"
                              : "No message is waiting.\n");
     } else {
-        print_conditions(terminal.out, conditions);
+        print_conditions(terminal, conditions);
     }
     for (std::size_t i = 0; i < report["backlogs"].size(); ++i) {
-        terminal.out << "\n" << printable(report["backlogs"].at(i)["message"].string()) << "\n";
+        terminal.out << "\n"
+                     << wrap_to(report["backlogs"].at(i)["message"].string(), terminal.columns);
     }
     print_slot_holders(terminal.out, conditions);
     print_suspended_jobs(terminal.out, report["suspended"]);

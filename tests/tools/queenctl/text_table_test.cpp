@@ -16,6 +16,12 @@ TEST(TextTable, WidthIsWhatATerminalShows) {
     EXPECT_EQ(display_width(""), 0u);
 }
 
+TEST(TextTable, WrappingKeepsWordsWhole) {
+    EXPECT_EQ(wrap_to("ab 日本 c unbreakable", 9, 2), "  ab 日本\n  c\n  unbreakable\n");
+    EXPECT_EQ(wrap_to("a b\n", 0), "a b\\x0a\n");
+    EXPECT_EQ(wrap_to("", 9, 2), "");
+}
+
 TEST(TextTable, PrintableTextCannotActOnATerminal) {
     EXPECT_EQ(printable("a\x1b[2J\n\x7f"), "a\\x1b[2J\\x0a\\x7f");
     EXPECT_EQ(printable("\xc2\x9b"), "\\xc2\\x9b");          // CSI as one C1 control
