@@ -1,11 +1,11 @@
 foreach(name IN ITEMS openapi cleanup
     states queues tasks steps waits children freeze options limits limits_model notices stored_values claim_oracle operators keys
     declarations versions_model backlog sagas key_controls reports bursts rates running scheduling progress slots commands short_paths idle
-    search alarms ownership replays)
+    search alarms levels incidents ownership replays)
   queen_python_test(jobs.${name} ${name}_test BROKER LABELS http TIMEOUT 600)
 endforeach()
 # These have tests marked @slow, or run more seeds.
-foreach(name IN ITEMS claim_oracle progress rates running short_paths stored_values)
+foreach(name IN ITEMS claim_oracle levels progress rates running short_paths stored_values)
   queen_python_test(jobs.${name}.slow --all ${name}_test BROKER LABELS slow TIMEOUT 600 ENVIRONMENT QUEEN_TEST_SEEDS=40)
 endforeach()
 queen_quick(jobs.states jobs.steps jobs.limits)
