@@ -45,6 +45,10 @@ LANGUAGE sql IMMUTABLE AS $$
      'Give its tasks a key and let fairshare serve it, or remove the weights.'),
     ('source_paused', true, '2 minutes', 'The candidate source was paused for slow calls, so its order and the '
                                          'weights did not apply.', 'Read the broker''s log, and fix the plugin.'),
+    ('source_error', true, '2 minutes', 'The candidate source could not decide about some keys, so they went last '
+                                        'or got the default.', 'Fix the script or plugin, and reload.'),
+    ('source_crashed', true, '2 minutes', 'Arm b of the queue''s split crashed the broker, so arm a serves alone.',
+     'Fix the plugin, or remove the split. A reload tries it again.'),
     ('declaration_failed', true, NULL, 'The queue does not have the options that a worker declares.',
      'Correct the code or the worker''s role, or set the values with queenctl queues configure.'),
     ('declaration_conflict', true, NULL, 'Two applications declare different values, so the stored one stays.',

@@ -217,7 +217,8 @@ LANGUAGE sql STABLE AS $$
     WHERE q.id = ANY (p_qids) AND s.backlog > 0 AND e.at > p_now - k.lasts
       AND NOT queen._has_worker_for(q, e.consumer_group, p_now)
     UNION ALL
-    SELECT e.queue_id, e.kind, NULL, NULL, NULL, e.at, ' The source is ' || e.consumer_group || '.', NULL, NULL
+    SELECT e.queue_id, e.kind, NULL, NULL, NULL, e.at,
+           concat(' The source is ', e.consumer_group, '.', ' Its error: ' || e.error), NULL, NULL
     FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind
     WHERE e.queue_id = ANY (p_qids) AND starts_with(e.kind, 'source_') AND e.at > p_now - k.lasts
     UNION ALL
