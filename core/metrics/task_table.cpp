@@ -18,6 +18,7 @@ void TaskFigures::add(const TaskFigures& other) {
     completed += other.completed;
     failed += other.failed;
     dead += other.dead;
+    dropped += other.dropped;
     timed += other.timed;
     duration_ms += other.duration_ms;
     longest_ms = std::max(longest_ms, other.longest_ms);

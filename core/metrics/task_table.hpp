@@ -21,6 +21,7 @@ struct TaskFigures {
     std::int64_t timed = 0, duration_ms = 0, longest_ms = 0; ///< attempts with a duration
     std::int64_t started = 0, wait_ms = 0;                   ///< first attempts with a wait
     TimeHistogram durations{}, waits{};
+    std::int64_t dropped = 0; ///< jobs that were given up without a dead letter
 
     void add(const TaskFigures& other);
     void add_duration(std::chrono::milliseconds duration);

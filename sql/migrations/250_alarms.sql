@@ -2,6 +2,10 @@
 ALTER TABLE queen.queues ADD COLUMN loss_expected boolean NOT NULL DEFAULT false;
 
 -- @
+-- The jobs that were given up without a dead letter.
+ALTER TABLE queen.task_minutes ADD COLUMN dropped bigint NOT NULL DEFAULT 0;
+
+-- @
 ALTER TABLE queen.group_progress
     ADD COLUMN unserved_at timestamptz,    -- when it last had no consumer, filled a batch, or its source held jobs back
     ADD COLUMN hold_until timestamptz,     -- the end of the first hold since its last progress

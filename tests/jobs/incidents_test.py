@@ -171,6 +171,13 @@ class Losses(Progress):
         for reason in "jobs_lost", "failing":
             self.assertIn("Add workers", found[reason]["nextStep"])
 
+    def test_jobs_that_leave_no_dead_letter_are_lost_too(self) -> None:
+        queue = self.queue(retryLimit=0, deadLetterQueue=False, dlqAfterMaxRetries=False)
+        queue.add(10)
+        end(queue.run(10), "failed")
+        self.assertEqual(queue.dead_letters(), [])
+        self.assert_has(queue.conditions()["jobs_lost"], level="critical", taskName="t", messages=10)
+
     def test_jobs_that_die_without_an_ack_are_lost_too(self) -> None:
         queue = self.queue(maxDeliveries=2)
         queue.add(10)

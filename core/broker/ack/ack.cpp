@@ -314,7 +314,7 @@ private:
             }
             tally.add(set.items[i]->status, result.success);
             if (result.success && !result.noop) {
-                tally.add_attempt(*set.items[i], result.dlq);
+                tally.add_attempt(*set.items[i], result.dlq, result.dropped);
                 finished.add(*set.items[i]);
                 logged.add(*set.items[i], result.dlq || result.dropped);
             }

@@ -139,7 +139,7 @@ void AckTally::add(const AckEffect& effect) {
         static_cast<std::uint64_t>(effect.completed);
 }
 
-void AckTally::add_attempt(const AckItem& item, bool dead_letter) {
+void AckTally::add_attempt(const AckItem& item, bool dead_letter, bool is_dropped) {
     if (item.status == AckStatus::postponed && item.error_type == "UnknownTask" &&
         !item.task.empty()) {
         unknown_tasks.insert(item.task);
@@ -152,6 +152,7 @@ void AckTally::add_attempt(const AckItem& item, bool dead_letter) {
     metrics::TaskFigures& task = tasks[{item.task, failed ? item.error_type : std::string_view()}];
     ++(failed ? task.failed : task.completed);
     task.dead += dead_letter || item.redriven ? 1 : 0;
+    task.dropped += is_dropped && !item.redriven ? 1 : 0;
     if (item.duration) {
         task.add_duration(*item.duration);
     }

@@ -100,7 +100,7 @@ struct AckTally {
     void add(AckStatus status, bool accepted);
     void add(const AckEffect& effect);
     /// Counts an accepted ack for its task, if it names one. The item must outlive the tally.
-    void add_attempt(const AckItem& item, bool dead_letter);
+    void add_attempt(const AckItem& item, bool dead_letter, bool is_dropped);
     /// @param queue empty if it is unknown; the acks then count only for the process
     void record(metrics::Activity& activity, std::string_view tenant, std::string_view queue) const;
 };

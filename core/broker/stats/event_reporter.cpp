@@ -53,8 +53,9 @@ struct TaskBucket {
     QUEEN_SQL_ROW(task_bucket, line, bucket, durations, waits)
 };
 
-const Query<void(std::vector<TaskCounts>, std::vector<TaskBucket>)> kRecordTasks{
-    "record_tasks", "select queen.record_tasks_v1($1, $2)"};
+const Query<void(std::vector<TaskCounts>, std::vector<TaskBucket>,
+                 std::vector<std::int64_t> dropped)>
+    kRecordTasks{"record_tasks", "select queen.record_tasks_v1($1, $2, $3)"};
 const Query<void(std::vector<EventArgument>, std::vector<std::string> errors)> kNoteEvents{
     "note_events", "select queen.note_events_v2($1, $2)", {.repeat = Repeat::once}};
 const Query<std::optional<std::string>(Tenant, Text queue)> kQueueConditions{
@@ -105,12 +106,14 @@ Task<Result<void>> EventReporter::report_tasks() {
     }
     std::vector<TaskCounts> counts;
     std::vector<TaskBucket> buckets;
+    std::vector<std::int64_t> dropped;
     counts.reserve(lines.size());
     for (const auto& line : lines) {
         const metrics::TaskFigures& sum = line.figures;
         counts.push_back({line.tenant, line.queue, line.task, line.error_type, sum.completed,
                           sum.failed, sum.dead, sum.timed, sum.duration_ms, sum.longest_ms,
                           sum.started, sum.wait_ms});
+        dropped.push_back(sum.dropped);
         const auto number = static_cast<std::int32_t>(counts.size());
         for (const auto& bucket : sum.durations.buckets()) {
             buckets.push_back({number, bucket.index, bucket.count, 0});
@@ -119,7 +122,7 @@ Task<Result<void>> EventReporter::report_tasks() {
             buckets.push_back({number, bucket.index, 0, bucket.count});
         }
     }
-    QUEEN_RETURN(with_.database.run(kRecordTasks(counts, buckets)));
+    QUEEN_RETURN(with_.database.run(kRecordTasks(counts, buckets, dropped)));
 }
 
 Task<Result<void>> EventReporter::report() {

@@ -226,11 +226,11 @@ private:
             FinishedJobs finished;
             for (const auto i : acks.positions) {
                 tally.add(request_.acks.at(i).item.status, true);
-                tally.add_attempt(request_.acks.at(i).item, std::ranges::count(acks.filed, i) > 0);
+                const bool is_filed = std::ranges::count(acks.filed, i) > 0;
+                const bool is_dropped = std::ranges::count(acks.dropped, i) > 0;
+                tally.add_attempt(request_.acks.at(i).item, is_filed, is_dropped);
                 finished.add(request_.acks.at(i).item);
-                logged.add(request_.acks.at(i).item,
-                           std::ranges::count(acks.filed, i) + std::ranges::count(acks.dropped, i) >
-                               0);
+                logged.add(request_.acks.at(i).item, is_filed || is_dropped);
             }
             parts_.announcer.completed(request_.tenant, acks.effect.queue, acks.group,
                                        finished.count, finished.seconds);

@@ -3,15 +3,16 @@
 -- Adds a broker's counts to the current minute. Lock order: queues, skipping those that are being deleted, then rows
 -- by key.
 CREATE OR REPLACE FUNCTION queen.record_tasks_v1(
-    p_counts queen.task_counts[], p_buckets queen.task_bucket[] DEFAULT '{}')
+    p_counts queen.task_counts[], p_buckets queen.task_bucket[] DEFAULT '{}', p_dropped bigint[] DEFAULT '{}')
 RETURNS void
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 BEGIN
     INSERT INTO queen.task_minutes AS m
         (queue_id, minute, completed, failed, dead, timed, duration_ms, longest_ms, started, wait_ms, task, error_type,
-         durations, waits)
+         durations, waits, dropped)
     SELECT q.id, date_trunc('minute', now.at), c.completed, c.failed, c.dead, c.timed, c.duration_ms, c.longest_ms,
-           c.started, c.wait_ms, c.task, c.error_type, coalesce(h.durations, 0), coalesce(h.waits, 0)
+           c.started, c.wait_ms, c.task, c.error_type, coalesce(h.durations, 0), coalesce(h.waits, 0),
+           coalesce(p_dropped[c.ordinality], 0)
     FROM queen._clock() AS now (at), unnest(p_counts) WITH ORDINALITY c
     LEFT JOIN (SELECT b.line, sum(queen._histogram(b.bucket, b.durations)) AS durations,
                       sum(queen._histogram(b.bucket, b.waits)) AS waits
@@ -21,7 +22,7 @@ BEGIN
     ORDER BY q.id, c.task, c.error_type
     ON CONFLICT (queue_id, minute, task, error_type) DO UPDATE SET
         completed = m.completed + excluded.completed, failed = m.failed + excluded.failed,
-        dead = m.dead + excluded.dead,
+        dead = m.dead + excluded.dead, dropped = m.dropped + excluded.dropped,
         timed = m.timed + excluded.timed, duration_ms = m.duration_ms + excluded.duration_ms,
         longest_ms = greatest(m.longest_ms, excluded.longest_ms), started = m.started + excluded.started,
         wait_ms = m.wait_ms + excluded.wait_ms, durations = m.durations + excluded.durations,
@@ -33,7 +34,7 @@ CREATE OR REPLACE FUNCTION queen._recent_attempts(p_qid uuid, p_now timestamptz)
 RETURNS TABLE (task text, error_type text, failed numeric, dead numeric, completed numeric)
 LANGUAGE sql STABLE AS $$
     WITH named AS (
-        SELECT m.task, m.error_type, sum(m.failed), sum(m.dead), sum(m.completed) FROM queen.task_minutes m
+        SELECT m.task, m.error_type, sum(m.failed), sum(m.dead + m.dropped), sum(m.completed) FROM queen.task_minutes m
         WHERE m.queue_id = p_qid AND m.minute > p_now - interval '15 minutes' GROUP BY 1, 2)
     TABLE named
     UNION ALL
