@@ -85,7 +85,8 @@ private:
         const auto pass_to = [&](const auto& deserves) {
             Entry* other = by_time([&](const Entry& entry) {
                 // An old count is refreshed before it excludes the entry.
-                return accepts(entry) && (deserves(entry) || is_charge_due(entry));
+                return accepts(entry) && leads_its_share(entry) &&
+                       (deserves(entry) || is_charge_due(entry));
             });
             return other != nullptr && other->level == next->level ? other : next;
         };
@@ -99,6 +100,10 @@ private:
             });
         }
         return next;
+    }
+    /// The slots decide between shares and between equal ranks, and never against a rank.
+    static bool leads_its_share(const Entry& entry) {
+        return entry.rank <= (*entry.account->queued.begin())->rank;
     }
     bool has_its_slots(const Entry& entry) const {
         return state_.usage.has_its_slots(entry, shares_.part_of(*entry.account), now_);
