@@ -160,8 +160,8 @@ void apply_change(Setup& setup, const Change& change) {
 } // namespace
 
 Setup::Setup(const replay::Recording& recording)
-    : keys(recording.partitions), delivery(recording.delivery), rules(recording.rules),
-      workers(recording.workers), source(recording.source) {}
+    : queue(recording.queue), keys(recording.partitions), delivery(recording.delivery),
+      rules(recording.rules), workers(recording.workers), source(recording.source) {}
 
 void Setup::apply(const std::string& changes) {
     for (const Change& change : parse_changes(changes)) {
@@ -192,6 +192,7 @@ conformance::Scenario Setup::scenario() const {
                     "--set source=PATH with the script or library that served it");
     }
     target.options = source.options;
+    target.queue = queue.empty() ? target.queue : queue;
     return {std::move(target), rules, delivery == DeliveryMode::unordered, workers};
 }
 

@@ -13,6 +13,7 @@ struct Setup {
     /// Finds the plugin. @throws std::invalid_argument if the set-up is incomplete or impossible
     conformance::Scenario scenario() const;
 
+    std::string queue;
     std::span<const std::string> keys;
     DeliveryMode delivery;
     conformance::QueueRules rules;

@@ -11,12 +11,13 @@ namespace {
 using Seconds = std::chrono::duration<double>;
 
 constexpr std::array kFunctionNames{"rank", "share", "not_before", "worker"};
+constexpr const char* kKeyMetatable = "key";
 constexpr Sandbox::Budget kLoadBudget{10'000'000, std::chrono::seconds(1)};
 constexpr Sandbox::Budget kCallBudget{10'000, std::chrono::milliseconds(50)};
 constexpr std::size_t kMaxNameBytes = 255;
 constexpr int kMaxWeight = 1'000'000;
 
-/// How often a name occurs outside the lines that are comments, up to 2.
+/// How often a name occurs outside line comments, up to 2.
 int count_uses(std::string_view text, std::string_view name) {
     const auto continues = [&](std::size_t at) {
         return at < text.size() &&
@@ -25,9 +26,10 @@ int count_uses(std::string_view text, std::string_view name) {
     int uses = 0;
     for (auto at = text.find(name); at != std::string_view::npos && uses < 2;
          at = text.find(name, at + 1)) {
-        const auto line = text.find_first_not_of(" \t", text.rfind('\n', at) + 1);
+        const auto line = text.rfind('\n', at) + 1;
         const bool is_word = !continues(at - 1) && !continues(at + name.size());
-        uses += is_word && text.substr(std::min(line, at), 2) != "--" ? 1 : 0;
+        uses +=
+            is_word && text.substr(line, at - line).find("--") == std::string_view::npos ? 1 : 0;
     }
     return uses;
 }
@@ -64,10 +66,20 @@ void reject_unused_functions(lua_State* lua, std::string_view text) {
     }
 }
 
+int reject_field(lua_State* lua) {
+    return luaL_error(lua,
+                      "a key has no field %s; it has name, queue, group and tenant, and in rank "
+                      "and not_before also backlog, oldest and running",
+                      luaL_tolstring(lua, 2, nullptr));
+}
+
 std::optional<double> read_number(lua_State* lua) {
     const bool is_number = lua_type(lua, 1) == LUA_TNUMBER;
     if (!is_number || std::isnan(lua_tonumber(lua, 1))) {
         luaL_error(lua, "must return a number, not %s", is_number ? "NaN" : luaL_typename(lua, 1));
+    }
+    if (lua_type(lua, 2) == LUA_TNUMBER) {
+        luaL_error(lua, "must return one number, not two");
     }
     return lua_tonumber(lua, 1);
 }
@@ -77,8 +89,14 @@ bool has_result(lua_State* lua) {
     return lua_toboolean(lua, 1) != 0;
 }
 
+/// A duration would silently mean no wait, and milliseconds a wait without end.
 std::optional<double> read_time(lua_State* lua) {
-    return has_result(lua) ? read_number(lua) : std::nullopt;
+    constexpr double kYear2001 = 1e9, kYear2286 = 1e10;
+    const auto time = has_result(lua) ? read_number(lua) : std::nullopt;
+    if (time && *time > 0 && std::isfinite(*time) && (*time < kYear2001 || *time > kYear2286)) {
+        luaL_error(lua, "must return seconds of Unix time, such as key.oldest + 10, not %f", *time);
+    }
+    return time;
 }
 
 std::string_view read_name(lua_State* lua) {
@@ -98,7 +116,8 @@ std::optional<plugin::Share> read_share(lua_State* lua) {
     }
     const lua_Integer weight = lua_isnil(lua, 2) ? 1 : lua_tointeger(lua, 2);
     if (weight < 1 || weight > kMaxWeight) {
-        luaL_error(lua, "must return an integer from 1 to %d as the weight", kMaxWeight);
+        luaL_error(lua, "must return an integer from 1 to %d as the weight, not %s", kMaxWeight,
+                   luaL_tolstring(lua, 2, nullptr));
     }
     return plugin::Share{std::string(read_name(lua)), static_cast<std::uint32_t>(weight)};
 }
@@ -134,6 +153,9 @@ Policy::Policy(const std::string& name, std::string_view text, SteadyTime now)
         lua_call(lua, 0, 0);
         reject_unused_functions(lua, text);
         find_functions(lua);
+        luaL_newmetatable(lua, kKeyMetatable);
+        lua_pushcfunction(lua, reject_field);
+        lua_setfield(lua, -2, "__index");
     });
     if (failure) {
         throw std::invalid_argument(failure->message);
@@ -183,6 +205,7 @@ void Policy::push_key(lua_State* lua, const plugin::PendingPartition& key,
         lua_pushnumber(lua, unix_time_at_load_ + Seconds(key.backlog.oldest - loaded_at_).count());
         lua_setfield(lua, -2, "oldest");
     }
+    luaL_setmetatable(lua, kKeyMetatable);
 }
 
 template <class Value>

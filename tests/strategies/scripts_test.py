@@ -72,6 +72,14 @@ class Recipes(ScriptCase):
         self.assertEqual([key for key in order if key != "b/free"], ["a/gold"] * 20 + ["a/other"] * 2 + ["a/free"] * 2)
         self.assertLess(order.index("b/free"), order.index("a/other"))
 
+    def test_an_earlier_deadline_may_take_all_slots_of_its_customer(self):
+        self.serve((RECIPES / "deadlines.lua").read_text(), {"a/free": 10, "a/gold": 60})
+        self.broker.call("workers", {"id": self.queue, "queues": [{"name": self.queue, "slots": 10}]})
+        self.broker.call("workers")  # stores the report
+        for _ in range(3):
+            jobs = self.broker.call(f"pop/queue/{self.queue}?batch=10&partitions=10&wait=true")["messages"]
+            self.assertEqual([job["partition"] for job in jobs], ["a/gold"] * 10)
+
     def test_a_small_backlog_goes_first_until_a_large_one_has_aged(self):
         self.serve((RECIPES / "ageing.lua").read_text(), {"aged": 2, "large": 50}, maxRunning=1)
         time.sleep(1.5)  # the age that makes up for one job
@@ -137,7 +145,8 @@ class Mistakes(ScriptCase):
                 "return (''):rep(1 << 60)": "policy.lua:1: rank must return a number, not string",
                 "return": "must return a number, not nil",
                 "return 0/0": "must return a number, not NaN",
-                "return key.oldst + 1": "policy.lua:2: attempt to perform arithmetic on a nil value (field 'oldst')",
+                "return key.oldst": "policy.lua:2: a key has no field oldst",
+                "return 0, 0": "must return one number, not two",
                 "error({})": "policy.lua:2: an error was raised",
                 "assert(false, 'a\\xff\\27b')": "policy.lua:2: a b"}.items():
             with self.subTest(code):
@@ -150,6 +159,7 @@ class Mistakes(ScriptCase):
         for name, result, error in (
                 ("share", "{}", "a string or nil, not table"), ("share", "'a', 0.5", "an integer from 1"),
                 ("share", "('x'):rep(1000)", "at most 255 bytes"), ("not_before", "0/0", "a number, not NaN"),
+                ("not_before", "10", "seconds of Unix time"), ("not_before", "key.oldest * 1000", "seconds of Unix"),
                 ("not_before", "true", "a number, not boolean"), ("worker", "'region', 'eu'", "one label")):
             with self.subTest(name=name, result=result):
                 self.serve(f"function {name}(key) return {result} end", {"a": 1})
@@ -174,7 +184,7 @@ class Mistakes(ScriptCase):
                 "local t = {} for i = 1, 1e9 do t[i] = i end": "exceeded the budget of 32 MiB",
                 "": "defines none of the functions",
                 "rank = 5": "rank must be a function",
-                "function share() end\n-- rnak orders\nfunction rnak() end": "lua:3: nothing calls the function rnak",
+                "function share() end -- rnak orders\nfunction rnak() end": "lua:2: nothing calls the function rnak",
                 "function share() end local function rank() end": "remove `local`",
                 "\x1bLua": "attempt to load a binary chunk",
                 "-" * 2**21: "policy.lua"}.items():

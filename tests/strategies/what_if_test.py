@@ -58,6 +58,11 @@ class WhatIf(unittest.TestCase):
         self.assertIn("--set source=PATH", self.bench(status=2))
         self.assert_near(self.setups("--set", "source=policy.lua")[0]["backlogEndsSeconds"], 20)
 
+    def test_a_script_sees_the_recorded_queue_and_its_error_is_shown(self):
+        (self.folder / "policy.lua").write_text("function rank(key) error('in ' .. key.queue) end")
+        self.write(jobs("a", 10), queue="exports")
+        self.assertIn("policy.lua:1: in exports, for the key a", self.bench("--set", "source=policy.lua", status=1))
+
     def test_the_plugin_decides_the_shares(self):
         self.write(jobs("fast", 30_000, 0.2) + jobs("slow", 3000, 2) + jobs("late", 1, at=500))
         setups = self.setups("--try", "weight.fast=4", "--try", "source=hotlist")

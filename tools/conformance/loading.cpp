@@ -1,5 +1,6 @@
 #include "loading.hpp"
 
+#include "base/text/one_line.hpp"
 #include "check.hpp"
 
 namespace queen::conformance {
@@ -18,7 +19,22 @@ Host load_plugin(const Target& target, pluginhost::HostServices services) {
     for (const auto& [name, text] : target.options) {
         plugin.options.push_back({name, {text}});
     }
-    auto host = std::make_shared<pluginhost::PluginHost>(config, std::move(services));
+    struct FirstError {
+        std::mutex mutex;
+        std::string text;
+    };
+    const auto error = std::make_shared<FirstError>();
+    services.log = [error](std::string_view, auto level, std::string_view text) {
+        const std::lock_guard lock(error->mutex);
+        if (level == QUEEN_LOG_ERROR && error->text.empty()) {
+            error->text = one_line(text);
+        }
+    };
+    auto host = std::make_shared<ObservedHost>(config, std::move(services));
+    host->first_error = [error] {
+        const std::lock_guard lock(error->mutex);
+        return error->text;
+    };
     std::string problems;
     for (const std::string& problem : host->load({plugin})) {
         problems += problem + "\n";
@@ -36,7 +52,8 @@ std::string violations_of(const Host& host) {
                     std::to_string(counts[kind]);
         }
     }
-    return text;
+    const std::string error = host->first_error();
+    return text.empty() || error.empty() ? text : text + " (" + error + ")";
 }
 
 } // namespace queen::conformance

@@ -5,13 +5,18 @@
 
 namespace queen::conformance {
 
-using Host = std::shared_ptr<pluginhost::PluginHost>;
+/// A plugin host that keeps the first error that its plugin logs.
+struct ObservedHost : pluginhost::PluginHost {
+    using PluginHost::PluginHost;
+    std::function<std::string()> first_error;
+};
+using Host = std::shared_ptr<ObservedHost>;
 
 /// The environment is not passed on, because it may name the peers of a real cluster.
 /// @throws std::runtime_error
 Host load_plugin(const Target& target, pluginhost::HostServices services);
 
-/// The kinds and numbers of the plugin's contract violations; empty for none.
+/// The kinds and numbers of the plugin's contract violations, and its first error; empty for none.
 std::string violations_of(const Host& host);
 
 } // namespace queen::conformance

@@ -16,6 +16,7 @@ struct Target {
     pluginhost::Inherited inherited;
     std::string conninfo;                ///< empty: no database
     std::vector<std::string> partitions; ///< extra names for the delivery checks
+    std::string queue = "jobs";          ///< the name of the queue in a simulation
 };
 
 struct Check {

@@ -1,5 +1,7 @@
 #include "simulated_broker.hpp"
 
+#include "model/names.hpp"
+
 #include <algorithm>
 
 namespace queen::conformance {
@@ -7,9 +9,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr plugin::Scope kSimulated{{"00000000-0000-0000-0000-000000000001\x1fjobs",
-                                    "00000000-0000-0000-0000-000000000001", "jobs"},
-                                   "__QUEUE_MODE__"};
 // The broker's defaults.
 constexpr auto kAuditInterval = 30s;
 constexpr auto kWithholdLimit = 10min;
@@ -22,7 +21,10 @@ constexpr std::size_t kReseedPage = 10'000;
 
 SimulatedBroker::SimulatedBroker(const Target& source, const QueueRules& rules, bool unordered,
                                  bool guarded, std::int64_t slots)
-    : queue_(clock_, rules, unordered),
+    : name_(source.queue),
+      key_(queue_key(kDefaultTenant, name_)), scope_{{key_, kDefaultTenant, name_},
+                                                     kQueueModeGroup},
+      queue_(clock_, rules, unordered),
       audit_at_(guarded ? now() + kAuditInterval : SteadyTime::max()),
       host_(load_plugin(
           source, {.clock = &clock_,
@@ -77,37 +79,36 @@ void SimulatedBroker::run_reseeds() {
     for (std::size_t left = reseeds_.size(); left > 0; --left) {
         const auto [ticket, window] = reseeds_.front();
         reseeds_.pop_front();
-        source_->configured(kSimulated.queue,
-                            {queue_.rules().delay, queue_.rules().window, now(), 0});
+        source_->configured(scope_.queue, {queue_.rules().delay, queue_.rules().window, now(), 0});
         const auto all = queue_.pending(window > 0s ? window + 2min : window);
         std::span rest(all);
         bool wants_more = true;
         do {
             const auto page = rest.first(std::min(rest.size(), kReseedPage));
-            wants_more = source_->reseed_page(kSimulated, ticket, page);
+            wants_more = source_->reseed_page(scope_, ticket, page);
             for (const plugin::ReseedRow& row : page) {
                 report_priority(queue_.key_of(row.partition));
             }
             rest = rest.subspan(page.size());
         } while (wants_more && !rest.empty());
-        source_->reseed_done(kSimulated, ticket, rest.empty());
+        source_->reseed_done(scope_, ticket, rest.empty());
     }
 }
 
 void SimulatedBroker::push(std::uint32_t key, std::uint8_t priority) {
     queue_.push(key, priority);
     const plugin::Mark mark = queue_.mark_of(key);
-    source_->mark(kSimulated.queue, {}, plugin::Origin::push, {&mark, 1});
+    source_->mark(scope_.queue, {}, plugin::Origin::push, {&mark, 1});
     report_priority(key);
 }
 
 void SimulatedBroker::offer(std::uint32_t key) {
     const plugin::Mark mark = queue_.mark_of(key);
-    source_->learn(kSimulated.queue, mark.partition, mark.partition_id);
+    source_->learn(scope_.queue, mark.partition, mark.partition_id);
     if (wants_backlog_) {
-        source_->mark(kSimulated.queue, kSimulated.group, plugin::Origin::transaction, {&mark, 1});
+        source_->mark(scope_.queue, scope_.group, plugin::Origin::transaction, {&mark, 1});
     }
-    source_->released(kSimulated.queue, kSimulated.group, mark.partition_id, false);
+    source_->released(scope_.queue, scope_.group, mark.partition_id, false);
     report_priority(key);
 }
 
@@ -115,7 +116,7 @@ void SimulatedBroker::report_priority(std::uint32_t key) {
     if (const int priority = queue_.priority_of(key); priority > 0) {
         const plugin::Mark mark = queue_.mark_of(key);
         const plugin::WaitingPriority waiting{mark.partition, mark.partition_id, priority};
-        source_->prioritized(kSimulated.queue, kSimulated.group, {&waiting, 1});
+        source_->prioritized(scope_.queue, scope_.group, {&waiting, 1});
     }
 }
 
@@ -129,12 +130,12 @@ void SimulatedBroker::ack(const Job& job, std::optional<Nanoseconds> duration,
                                      .finished = 1,
                                      .duration = duration,
                                      .leased_for = now() - job.claimed};
-        source_->report_running(kSimulated, {&change, 1});
+        source_->report_running(scope_, {&change, 1});
     }
     if (freed && (queue_.unordered() || retry_after)) {
         offer(job.key);
     } else if (freed || queue_.unordered()) {
-        source_->released(kSimulated.queue, kSimulated.group, id, true);
+        source_->released(scope_.queue, scope_.group, id, true);
     }
 }
 
@@ -147,7 +148,7 @@ SimulatedBroker::pop(std::string_view consumer, std::int64_t batch, std::int64_t
         return {};
     }
     std::vector<Job> jobs = pop_overdue(false, batch, partitions);
-    if (jobs.empty() && source_->peek(kSimulated).state != plugin::ReadyState::nothing) {
+    if (jobs.empty() && source_->peek(scope_).state != plugin::ReadyState::nothing) {
         jobs = pop_offered(consumer, batch, partitions);
         owed_starts_ = std::max<std::int64_t>(owed_starts_ - std::ssize(jobs), 0);
         delivered_at_ = jobs.empty() ? delivered_at_ : now();
@@ -156,7 +157,7 @@ SimulatedBroker::pop(std::string_view consumer, std::int64_t batch, std::int64_t
         jobs = pop_overdue(true, batch, partitions);
     }
     if (jobs.empty() && queue_.waiting() > 0) {
-        const plugin::Readiness ready = source_->peek(kSimulated);
+        const plugin::Readiness ready = source_->peek(scope_);
         poll_at_ = std::min(
             {poll_at_, now() + kPollInterval,
              ready.state == plugin::ReadyState::ready ? now() + kRetryPause : ready.next_due});
@@ -176,7 +177,7 @@ std::vector<SimulatedBroker::Job> SimulatedBroker::pop_overdue(bool source_idle,
         const SteadyTime served = queue_.served_at(overdue_.back());
         const bool excused = withholds_ &&
                              now() - std::max(served, delivered_at_) < kWithholdLimit &&
-                             source_->withheld_until(kSimulated, name) > now() - kAuditInterval;
+                             source_->withheld_until(scope_, name) > now() - kAuditInterval;
         if (served < audited_at_ && !excused) {
             offers.add_counted(name, 0, 1);
         }
@@ -195,7 +196,7 @@ std::vector<SimulatedBroker::Job> SimulatedBroker::pop_offered(std::string_view 
                                                                std::int64_t partitions) {
     using plugin::Pick;
     const QueueRules& rules = queue_.rules();
-    plugin::Take take{.scope = kSimulated,
+    plugin::Take take{.scope = scope_,
                       .partitions = static_cast<std::uint32_t>(
                           rules.keyed ? std::min(partitions, batch) : partitions),
                       .messages = rules.keyed ? UINT64_MAX : static_cast<std::uint64_t>(batch),
@@ -232,14 +233,14 @@ std::vector<SimulatedBroker::Job> SimulatedBroker::pop_offered(std::string_view 
             claim.reduce_to_scan();
         }
         if (must_settle) {
-            source_->settle(kSimulated, std::move(selection.cookie), claim.verdicts);
+            source_->settle(scope_, std::move(selection.cookie), claim.verdicts);
         }
         if (wants_backlog_ && !claim.running.empty()) {
-            source_->report_running(kSimulated, claim.running);
+            source_->report_running(scope_, claim.running);
         }
         for (const plugin::Verdict& verdict : claim.verdicts) {
             if (verdict.frames > 0) {
-                source_->learn(kSimulated.queue, verdict.partition, verdict.partition_id);
+                source_->learn(scope_.queue, verdict.partition, verdict.partition_id);
             }
         }
         if (!claim.jobs.empty() || selection.pick != Pick::names) {
@@ -251,9 +252,9 @@ std::vector<SimulatedBroker::Job> SimulatedBroker::pop_offered(std::string_view 
 
 /// What follows every claim, before its verdicts.
 void SimulatedBroker::announce(const SimulatedQueue::Claim& claim) {
-    source_->configured(kSimulated.queue, {queue_.rules().delay, queue_.rules().window, now()});
+    source_->configured(scope_.queue, {queue_.rules().delay, queue_.rules().window, now()});
     if (!claim.priorities.empty()) {
-        source_->prioritized(kSimulated.queue, kSimulated.group, claim.priorities);
+        source_->prioritized(scope_.queue, scope_.group, claim.priorities);
     }
     for (const Timed& key : claim.hidden) {
         hidden_.push(key);

@@ -55,6 +55,8 @@ private:
                                  std::int64_t partitions);
     void announce(const SimulatedQueue::Claim& claim);
 
+    const std::string name_, key_;
+    const plugin::Scope scope_;
     plugin::ManualClock clock_;
     SimulatedQueue queue_;
     SteadyTime tick_at_{};

@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include <cctype>
-#include <mutex>
 
 namespace queen::conformance {
 namespace {
@@ -23,18 +22,8 @@ Loaded load_source(const Target& target, const DeliverySubject::Reseed& reseed) 
             reseed(request...);
         };
     }
-    const auto error = std::make_shared<std::string>();
-    const auto once = std::make_shared<std::once_flag>();
-    services.log = [error, once](std::string_view, auto level, std::string_view text) {
-        if (level == QUEEN_LOG_ERROR) {
-            std::call_once(*once, [&] { *error = " (" + std::string(text) + ")"; });
-        }
-    };
     const Host host = load_plugin(target, services);
-    return {clock, host->sources().front().source, host, [host, error] {
-                const std::string found = violations_of(host);
-                return found.empty() ? found : found + *error;
-            }};
+    return {clock, host->sources().front().source, host, [host] { return violations_of(host); }};
 }
 
 LoadedDriver load_driver(const Target& target, const std::shared_ptr<ScriptedTimers>& store,

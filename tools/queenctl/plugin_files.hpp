@@ -36,7 +36,7 @@ inline constexpr const char* kScriptLibrary = "script.so";
 inline constexpr const char* kScriptOption = "file";
 
 inline bool is_script(std::string_view file) {
-    return file.ends_with(".lua");
+    return file.ends_with(".lua") || file.ends_with(".LUA");
 }
 
 /// A library or a script to test or simulate, with the broker's default settings.

@@ -48,7 +48,7 @@ LANGUAGE sql IMMUTABLE AS $$
     ('source_error', true, '2 minutes', 'The candidate source could not decide about some keys, so they went last '
                                         'or got the default.', 'Fix the script or plugin, and reload.'),
     ('source_crashed', true, '2 minutes', 'Arm b of the queue''s split crashed the broker, so arm a serves alone.',
-     'Fix the plugin, or remove the split. A reload tries it again.'),
+     'Fix the plugin, or remove it and its split. A reload tries it again.'),
     ('declaration_failed', true, NULL, 'The queue does not have the options that a worker declares.',
      'Correct the code or the worker''s role, or set the values with queenctl queues configure.'),
     ('declaration_conflict', true, NULL, 'Two applications declare different values, so the stored one stays.',
