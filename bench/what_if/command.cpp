@@ -38,7 +38,9 @@ std::vector<std::string> model_assumptions(const Setup& setup) {
         "One broker with default settings serves them, with the source " + source +
             ". A source reads only the host's clock.",
         "A round trip takes " + replay::format_time(round_trip) +
-            " at any load. CPU is not predicted; queen-bench ab measures it."};
+            " at any load. CPU is not predicted; queen-bench ab measures it.",
+        "No pop is held. On a busy queue, the workers' gather adds up to 25 ms to a wait by "
+        "default."};
 }
 
 /// Describes what decides where the jobs of a set-up run.

@@ -34,7 +34,9 @@ void Announcer::arrived(std::string_view tenant, std::string_view queue, plugin:
             entry.source->prioritized(named, {}, priorities);
         }
     }
-    if (!priorities.empty()) {
+    // Transactions and timers continue other work, such as a workflow, whose waits would add up.
+    if (!priorities.empty() || origin == plugin::Origin::transaction ||
+        origin == plugin::Origin::timer) {
         gathering_.hurry(key);
     }
     if (origin == plugin::Origin::peer) { // it may stand for freed()

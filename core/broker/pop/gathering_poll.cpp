@@ -19,7 +19,7 @@ std::optional<PollOutcome> GatheringPoll::hold(std::optional<std::uint64_t> read
     if (pop.fill.began_before(*view_.caught_up_at)) { // another pop has taken those messages
         pop.fill.end(view_.at);
     }
-    const bool follows_a_pause = view_.at - *view_.caught_up_at > 2 * pop.request.gather;
+    const bool follows_a_pause = view_.at - *view_.caught_up_at > pop.request.gather;
     if (follows_a_pause && !pop.fill.waits()) {
         return std::nullopt;
     }

@@ -1,5 +1,6 @@
 // gather: the messages of a steady load share a claim.
 #include "core/broker/pop/pop_fixture.hpp"
+#include "settings/settings.hpp"
 
 #include <random>
 
@@ -23,11 +24,12 @@ protected:
     void report_ready(std::uint64_t messages) {
         source_->readiness = {plugin::ReadyState::ready, 1, messages};
     }
-    void arrive(int messages = 1, std::int32_t priority = 0) {
+    void arrive(int messages = 1, std::int32_t priority = 0,
+                plugin::Origin origin = plugin::Origin::peer) {
         push("p", messages);
         report_ready(source_->readiness.messages + static_cast<std::uint64_t>(messages));
         const Arrival arrival{.partition = "p", .partition_id = {}, .priority = priority};
-        announcer_.arrived(kDefaultTenant, queue_, plugin::Origin::transaction, {&arrival, 1});
+        announcer_.arrived(kDefaultTenant, queue_, origin, {&arrival, 1});
         run();
     }
     /// Delivers messages every 50 ms, for as long as the broker needs to measure their rate.
@@ -71,7 +73,7 @@ TEST_F(GatheringPops, AQuietQueueHoldsNothing) {
 
 TEST_F(GatheringPops, TheFirstMessageAfterAPauseIsNotHeld) {
     load(5);
-    pass(60ms);
+    pass(26ms);
     EXPECT_FALSE(holds_the_next_message());
 }
 
@@ -89,6 +91,15 @@ TEST_F(GatheringPops, APriorityEndsTheHold) {
     arrive(1, 3);
     EXPECT_EQ(results_, Names{"p*2"});
     EXPECT_TRUE(holds_the_next_message());
+}
+
+TEST_F(GatheringPops, TheNextStepOfAWorkflowEndsTheHold) {
+    load(5);
+    for (const auto origin : {plugin::Origin::transaction, plugin::Origin::timer}) {
+        ASSERT_TRUE(holds_the_next_message());
+        arrive(1, 0, origin);
+        EXPECT_EQ(results_, Names{"p*2"});
+    }
 }
 
 TEST_F(GatheringPops, TheRestOfABacklogIsNotHeld) {
@@ -123,6 +134,33 @@ TEST_F(GatheringPops, TheQueuesOwnWaitAppliesUnchanged) {
     EXPECT_EQ(results_, Names{});
     pass(1ms);
     EXPECT_EQ(results_, Names{"p*2"});
+}
+
+TEST_F(GatheringPops, AnAckEndsTheHoldsOnlyIfMessagesHaveWaitedForIt) {
+    struct OrderedSource : plugin::CandidateSource {
+        plugin::Readiness peek(const plugin::Scope& /*scope*/) override { return readiness; }
+        plugin::Selection take(const plugin::Take& /*take*/, plugin::Names& /*out*/) override {
+            return {};
+        }
+        void settle(const plugin::Scope& /*scope*/, std::unique_ptr<plugin::Cookie> /*cookie*/,
+                    std::span<const plugin::Verdict> /*verdicts*/) override {}
+        void released(const plugin::Queue& /*queue*/, std::string_view /*group*/,
+                      const Uuid& /*id*/, bool /*covered*/) override {
+            readiness.partitions += waiting;
+        }
+        plugin::Readiness readiness;
+        std::uint64_t waiting = 0;
+    };
+    load(5);
+    const auto source = std::make_shared<OrderedSource>();
+    sources_.replace({{"ordered", source}}, "ordered", {});
+    const auto group = announcer_.gathering().find(key_, "g");
+    group->note_claim(group->view(clock_.now()), {1, true, 25ms, source});
+    for (const std::uint64_t waiting : {0, 1}) {
+        source->waiting = waiting;
+        announcer_.released(kDefaultTenant, queue_, "p", {}, "g", true);
+        EXPECT_EQ(group->view(clock_.now()).holds, waiting == 0);
+    }
 }
 
 /// Feeds a trial with claims, at one rate while it holds and at another while it does not.

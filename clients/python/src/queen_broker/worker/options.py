@@ -70,7 +70,8 @@ class WorkerOptions:
         if self.concurrency < 1:
             raise ValueError(f"concurrency must be positive, not {self.concurrency}")
         limit("grace", self.grace)
-        seconds("gather", self.gather, _MAX_GATHER)
+        if self.gather_seconds > _MAX_GATHER:
+            raise ValueError(f"gather must be at most 1s, such as 25ms, not {self.gather}")
         for label in (self.labels or {}).items():
             if not all(isinstance(part, str) and _LABEL_PART.fullmatch(part) for part in label):
                 raise ValueError(f"a label needs a name and a value without = or , not {label}")
