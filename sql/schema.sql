@@ -190,7 +190,9 @@ CREATE TYPE due_work AS (
     hold jsonb,
     busy uuid[],
     blocked_since timestamp with time zone[],
-    open uuid[]
+    open uuid[],
+    started uuid[],
+    has_retries boolean
 );
 
 CREATE TYPE failed_message AS (
@@ -414,6 +416,17 @@ CREATE TYPE reached_key AS (
     priority integer,
     urgent integer,
     runs log_runs[]
+);
+
+CREATE TYPE removal AS (
+    waiting bigint,
+    scheduled bigint,
+    retrying bigint,
+    suspended bigint,
+    cancelled bigint,
+    left_running bigint,
+    left_scheduled bigint,
+    schedules text[]
 );
 
 CREATE TYPE replayed_frame AS (
@@ -665,6 +678,17 @@ CREATE TYPE timer_write AS (
     timezone text
 );
 
+CREATE TYPE unfinished_work AS (
+    cause text,
+    task text,
+    since timestamp with time zone,
+    jobs bigint,
+    waits boolean,
+    started bigint,
+    timeout interval,
+    evidence jsonb
+);
+
 CREATE TYPE unit_completion AS (
     unit integer,
     completion completion,
@@ -904,6 +928,19 @@ CREATE TABLE group_limits (
 ) WITH (fillfactor=50,
         vacuum_truncate=false);
 
+CREATE TABLE group_losses (
+    queue_id uuid NOT NULL,
+    consumer_group text NOT NULL,
+    id uuid NOT NULL DEFAULT gen_random_uuid(),
+    at timestamp with time zone NOT NULL,
+    total bigint NOT NULL,
+    recent bigint NOT NULL,
+    unlogged bigint NOT NULL,
+    FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
+    PRIMARY KEY (queue_id, consumer_group, id)
+) WITH (fillfactor=50,
+        vacuum_truncate=false);
+
 CREATE TABLE group_progress (
     queue_id uuid NOT NULL,
     consumer_group text NOT NULL,
@@ -916,6 +953,9 @@ CREATE TABLE group_progress (
     postponed jsonb,
     samples progress_sample[],
     conditions jsonb[] NOT NULL,
+    unserved_at timestamp with time zone,
+    hold_until timestamp with time zone,
+    failing_since timestamp with time zone,
     FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
     PRIMARY KEY (queue_id, consumer_group)
 ) WITH (toast_tuple_target=8160,
@@ -1590,6 +1630,7 @@ CREATE TABLE queue_events (
     kind text NOT NULL,
     consumer_group text NOT NULL,
     at timestamp with time zone NOT NULL,
+    error text,
     FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
     PRIMARY KEY (queue_id, kind, consumer_group)
 ) WITH (fillfactor=50,
@@ -1745,6 +1786,7 @@ CREATE TABLE queues (
     rates_changed_at timestamp with time zone,
     implicit boolean NOT NULL DEFAULT false,
     tolerated_wait_seconds integer NOT NULL DEFAULT 0,
+    loss_expected boolean NOT NULL DEFAULT false,
     CHECK (((name)::text <> ''::text)),
     PRIMARY KEY (id),
     UNIQUE (tenant_id, name)
@@ -1809,6 +1851,7 @@ CREATE TABLE suspended_stats (
     waits_for text NOT NULL,
     jobs bigint NOT NULL,
     oldest_at timestamp with time zone NOT NULL,
+    overdue bigint,
     FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
     PRIMARY KEY (queue_id, task, kind, waits_for)
 ) WITH (fillfactor=50,
@@ -1836,6 +1879,7 @@ CREATE TABLE task_minutes (
     error_type text NOT NULL,
     durations numeric NOT NULL DEFAULT 0,
     waits numeric NOT NULL DEFAULT 0,
+    dropped bigint NOT NULL DEFAULT 0,
     FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
     PRIMARY KEY (queue_id, minute, task, error_type)
 ) WITH (fillfactor=80,
@@ -1894,3 +1938,9 @@ CREATE TABLE workers (
 ) WITH (fillfactor=50,
         vacuum_truncate=false);
 CREATE INDEX workers_tag ON queen.workers USING btree (tag, tenant_id);
+
+CREATE TABLE xid_samples (
+    at timestamp with time zone NOT NULL,
+    next_xid bigint NOT NULL,
+    PRIMARY KEY (at)
+) WITH (vacuum_truncate=false);
