@@ -30,6 +30,8 @@ const FIRST = {
   timeout: 'workers/jobs.html',
   priority: 'workers/jobs.html',
   'cancel a job': 'workers/jobs.html',
+  'see failed jobs': 'workers/jobs.html',
+  'run a job after another finishes': 'workers/jobs.html',
   'quiet hours': 'workers/schedules.html',
 };
 
