@@ -30,7 +30,7 @@ std::unique_ptr<Policy> load_policy(const plugin::Host& host) {
     }
     const std::string name = path.empty() ? "script" : path.substr(path.rfind('/') + 1);
     try {
-        return std::make_unique<Policy>(name, path.empty() ? script : content, host.clock().now());
+        return std::make_unique<Policy>(name, path.empty() ? script : content, host.clock());
     } catch (const std::invalid_argument& error) {
         throw plugin::ConfigError(path.empty() ? "script" : "file", error.what());
     }

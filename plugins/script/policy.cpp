@@ -1,5 +1,7 @@
 #include "policy.hpp"
 
+#include "system_clocks.hpp"
+
 #include <queen/plugin/withholding.hpp>
 
 #include <algorithm>
@@ -140,9 +142,9 @@ std::optional<std::string> read_worker(lua_State* lua) {
 
 } // namespace
 
-Policy::Policy(const std::string& name, std::string_view text, SteadyTime now)
-    : name_(name.substr(0, LUA_IDSIZE - 1)), loaded_at_(now),
-      unix_time_at_load_(Seconds(std::chrono::system_clock::now().time_since_epoch()).count()) {
+Policy::Policy(const std::string& name, std::string_view text, const Clock& clock)
+    : name_(name.substr(0, LUA_IDSIZE - 1)), clock_(clock), loaded_at_(clock.now()),
+      unix_time_at_load_(unix_time().count()) {
     if (text.starts_with("#!")) {
         text.remove_prefix(std::min(text.find('\n'), text.size()));
     }
@@ -217,8 +219,7 @@ Outcome<Value> Policy::call(Decision decision, const plugin::PendingPartition& k
     const auto index = static_cast<std::size_t>(decision);
     Function& function = functions_.at(index);
     const std::lock_guard lock(mutex_);
-    // Overruns waste real time, also under a simulated clock.
-    const SteadyTime start = std::chrono::steady_clock::now();
+    const SteadyTime start = clock_.now();
     if (const std::string* error = function.overruns.error_for(key.name, start)) {
         return {.error = *error};
     }
@@ -239,7 +240,7 @@ Outcome<Value> Policy::call(Decision decision, const plugin::PendingPartition& k
     }
     error.append(", for the key ").append(key.name);
     if (failure->is_overrun) {
-        function.overruns.add(key.name, error, start, std::chrono::steady_clock::now());
+        function.overruns.add(key.name, error, start, clock_.now());
     }
     return {.error = std::move(error)};
 }

@@ -24,9 +24,9 @@ struct Outcome {
 class Policy {
 public:
     /// @param name of the script in error messages
-    /// @param now the host's time, which scripts see as Unix time
+    /// @param clock the host's, whose times scripts see as Unix time
     /// @throws std::invalid_argument if the script is not valid
-    Policy(const std::string& name, std::string_view text, SteadyTime now);
+    Policy(const std::string& name, std::string_view text, const Clock& clock);
 
     bool defines(Decision decision) const noexcept;
     Outcome<double> rank(const plugin::PendingPartition& key);
@@ -50,6 +50,7 @@ private:
                         std::optional<Value> (*read)(lua_State*));
 
     const std::string name_;
+    const Clock& clock_;
     const SteadyTime loaded_at_;
     const double unix_time_at_load_;
     std::mutex mutex_;

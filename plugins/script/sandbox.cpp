@@ -1,7 +1,8 @@
 #include "sandbox.hpp"
 
+#include "system_clocks.hpp"
+
 #include <cstdlib>
-#include <ctime>
 #include <new>
 #include <string_view>
 #include <utility>
@@ -12,12 +13,6 @@ namespace {
 /// Most calls end before their first check, and so never read the clock.
 constexpr int kInstructionsPerCheck = 100;
 constexpr std::size_t kMaxMessageBytes = 200;
-
-std::chrono::nanoseconds thread_cpu_time() {
-    timespec time{};
-    ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
-    return std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec);
-}
 
 /// string.rep, which would otherwise loop over an empty string without using any memory.
 int repeat_string(lua_State* lua) {

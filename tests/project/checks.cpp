@@ -275,7 +275,8 @@ Findings clocks(const Tree& tree) {
                                          "core/app/embedded/data_directory.cpp"};
     Findings findings;
     for (const std::string& path : files(tree, "", kSources)) {
-        if (path == "core/base/clock.cpp") {
+        // A plugin cannot link the broker's clocks, and the SDK has only the steady one.
+        if (path == "core/base/clock.cpp" || path == "plugins/script/system_clocks.hpp") {
             continue;
         }
         const std::string code = code_only(tree.at(path));

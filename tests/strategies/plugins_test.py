@@ -28,7 +28,8 @@ class Plugins(Scenario):
         library = shutil.copy(os.environ["QUEEN_UNFAIR_PLUGIN"], self.broker.folder)
         plugins = [{"name": "hotlist", "path": "hotlist.so"}, {"name": "vendor", "path": library, "options": options}]
         routes = [{"queue": "*", "split": {"a": "hotlist", "b": "vendor", "percent": 100}}]
-        self.broker = self.second_broker(f"plugins: {json.dumps(plugins)}\ncandidates: {{routes: {json.dumps(routes)}}}")
+        self.broker = self.second_broker(
+            f"plugins: {json.dumps(plugins)}\ncandidates: {{routes: {json.dumps(routes)}}}")
         self.create_queue(keyed=True)
         return library
 
