@@ -13,6 +13,11 @@ std::optional<PollOutcome> GatheringPoll::hold(std::optional<std::uint64_t> read
     PopState& pop = poll_.pop;
     ready_ = ready.value_or(0);
     const Nanoseconds of_queue = pop.context.configs.min_pop_wait(pop.key);
+    // The messages that this pop was held for have gone to another, whose claim it need not join.
+    if (of_queue == Nanoseconds::zero() && !ready && has_caught_up() && pop.fill.waits()) {
+        pop.fill.end(view_.at);
+        return PollOutcome{.next_due = view_.at + pop.request.gather};
+    }
     if (of_queue > Nanoseconds::zero() || !may_gather || !ready || !view_.holds) {
         return poll_.hold_for_fuller_batch(of_queue, ready);
     }
