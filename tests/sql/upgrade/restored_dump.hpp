@@ -48,6 +48,19 @@ protected:
         return kSchema;
     }
 
+    /// Moves every deadline and timestamp into the past.
+    void age(const std::string& interval) {
+        sql.script(sql.one(
+            "select string_agg(format('update queen.%I set %2$I = %2$I - %3$L::interval where "
+            "%2$I > ''epoch''', table_name, column_name, $1::text), ';') from "
+            "information_schema.columns where table_schema = 'queen' and udt_name = 'timestamptz' "
+            "and is_generated = 'NEVER'",
+            {interval}));
+    }
+
+    /// Otherwise a broker would remove more and more of the dump, as real time passes.
+    void make_recent() { age(sql.one("select max(created_at) - now() from queen.log_segments")); }
+
     const std::string database;
     SqlSession sql;
 };

@@ -9,19 +9,7 @@ namespace queen::test {
 /// A dump whose deadlines lie as far ahead as when it was made.
 class ServedDump : public RestoredDump {
 protected:
-    explicit ServedDump(const char* file) : RestoredDump(file) {
-        age(sql.one("select max(created_at) - now() from queen.log_segments"));
-    }
-
-    /// Moves every deadline and timestamp into the past.
-    void age(const std::string& interval) {
-        sql.script(sql.one(
-            "select string_agg(format('update queen.%I set %2$I = %2$I - %3$L::interval where "
-            "%2$I > ''epoch''', table_name, column_name, $1::text), ';') from "
-            "information_schema.columns where table_schema = 'queen' and udt_name = 'timestamptz' "
-            "and is_generated = 'NEVER'",
-            {interval}));
-    }
+    explicit ServedDump(const char* file) : RestoredDump(file) { make_recent(); }
 
     Api start() {
         broker_.reset();

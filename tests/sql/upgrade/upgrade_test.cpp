@@ -336,6 +336,7 @@ TEST_F(UpgradeFromSchema3, TheUpgradeDoesNotDeadlockWithAnAck) {
 class UpgradeFromSchema4 : public RestoredDump {
 protected:
     UpgradeFromSchema4() : RestoredDump("release_4.sql") {
+        make_recent();
         sql.script("update queen.log_consumers set lease_expires_at = now() + interval '1 hour' "
                    "where batch_end is not null");
     }
