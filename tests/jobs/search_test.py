@@ -4,7 +4,7 @@ import random
 from collections import Counter
 from typing import Any
 
-from harness import HOUR, Broker, Case, Queue, column
+from harness import HOUR, Broker, Case, Queue, column, fence
 from support.waiting import eventually
 
 Json = dict[str, Any]
@@ -128,6 +128,21 @@ class Search(Case):
         eventually(lambda: queue.state() == "waiting")
         self.assertEqual(remove(queue, taskName="t", unfinished=True), [1, 0, 0])
         self.assertEqual((queue.state(), queue.pop()), ("cancelled", []))
+
+    def test_a_workflow_that_suspends_during_a_removal_is_cancelled(self) -> None:
+        queue, filters = Queue(broker), {"taskName": "t", "unfinished": True}
+        broker.post("/push", items=[call(queue, {}, job="j")])
+        job, page = queue.take(), broker.post(queue.path + "/remove-matching", **filters)
+        broker.wait(job, "approval")
+        while page["next"]:
+            page = broker.post(queue.path + "/remove-matching", **filters, after=page["next"])
+        self.assertEqual(queue.state(), "cancelled")
+
+    def test_a_child_that_has_not_started_is_cancelled(self) -> None:
+        parents, queue = Queue(broker), Queue(broker)
+        broker.post("/steps/children", **fence(parents.start()), name="all", items=[call(queue, {})], last=True)
+        self.assertEqual(remove(queue, taskName="t", unfinished=True), [1, 0, 0])
+        self.assertEqual(column(find(queue, taskName="t"), "state"), ["cancelled"])
 
     def test_removing_a_retry_frees_its_ordered_key(self) -> None:
         queue = Queue(broker, ordering="partition", ackMode="individual")

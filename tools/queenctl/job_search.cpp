@@ -137,10 +137,10 @@ std::string removal_warning(const Session& session, const RemovalTotals& totals)
         }
     }
     text += totals.paths.empty() ? ")" : ") that match at " + first_names(totals.paths);
-    return text + (totals.cancelled == 0
-                       ? ", and runs no failure hook"
-                       : "; those with saved steps (" + std::to_string(totals.cancelled) +
-                             ") are cancelled, so their failure hooks run");
+    return text + (totals.cancelled == 0 ? ", and runs no failure hook"
+                                         : "; those with saved steps or a parent (" +
+                                               std::to_string(totals.cancelled) +
+                                               ") are cancelled, so their failure hooks run");
 }
 
 std::string removal_json(const RemovalTotals& totals) {

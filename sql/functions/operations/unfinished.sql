@@ -1,14 +1,8 @@
 -- Removes the unfinished jobs that the broker has found by their payloads, whether they wait, are delayed or are
--- retrying. Running jobs and recurring schedules stay. functions/reports/find_jobs.sql describes the places.
+-- retrying. Running jobs and recurring schedules stay. A job with saved steps or a parent is cancelled instead, so that
+-- its failure hook runs. functions/reports/find_jobs.sql describes the places.
 --
 -- Lock order: timers or else partitions and their cursors, then jobs.
-
--- Whether a job may have done something that its failure hook must undo. It is then cancelled, and not removed.
-CREATE OR REPLACE FUNCTION queen._needs_its_hook(j queen.jobs) RETURNS boolean
-LANGUAGE plpgsql STABLE AS $$
-BEGIN
-    RETURN j.run_id IS NOT NULL AND queen._has_begun(j);
-END $$;
 
 CREATE OR REPLACE FUNCTION queen._remove_timers(
     q queen.queues, p_keys text[], p_checksums bigint[], p_dry boolean, INOUT r queen.removal)
@@ -41,7 +35,7 @@ BEGIN
                                                AND j.timer_key = v_at.timer_key AND j.outcome IS NULL);
         r.scheduled := r.scheduled + (v_job.waits_for IS NULL)::integer;
         r.suspended := r.suspended + (v_job.waits_for IS NOT NULL)::integer;
-        IF queen._needs_its_hook(v_job) THEN
+        IF queen._has_begun(v_job) THEN
             v_cancelled := array_append(v_cancelled, v_job.job_id);
         ELSE
             v_rows := array_append(v_rows, v_at.tid);
@@ -84,7 +78,7 @@ BEGIN
     SELECT coalesce(array_agg(j.job_id), '{}'), p_offsets - queen._set_of(array_agg(j."offset"))
     INTO v_cancelled, v_plain FROM queen.jobs j
     WHERE j.partition_id = p_pid AND j."offset" BETWEEN lower(p_offsets) AND upper(p_offsets)
-      AND p_offsets @> j."offset" AND queen._needs_its_hook(j);
+      AND p_offsets @> j."offset" AND queen._has_begun(j);
 
     v_count := cardinality(v_cancelled);
     IF NOT isempty(v_plain) THEN
@@ -112,7 +106,9 @@ DECLARE
     r    queen.removal := ROW(0, 0, 0, 0, 0, 0, 0, '{}');
     v_at record;
 BEGIN
-    IF p_source = 0 THEN
+    IF p_source = 3 AND p_dry THEN  -- it would count the same timers again
+        RETURN r;
+    ELSIF p_source IN (0, 3) THEN
         RETURN queen._remove_timers(q, p_keys, p_positions, p_dry, r);
     END IF;
     PERFORM FROM queen.log_partitions p WHERE p.id = ANY (p_keys::uuid[]) ORDER BY p.id FOR KEY SHARE;

@@ -5,6 +5,7 @@
 --   0  timers        by their keys; in a scan for `removable` jobs, pos is a checksum of the payload
 --   1  messages      by the id of their partition, and then by descending offset
 --   2  dead letters  newest first; key is the id, and pos the microsecond of the failure
+--   3  timers again  only for `removable` jobs, because a workflow may have suspended since the first pass
 
 CREATE OR REPLACE FUNCTION queen._in_microseconds(p_at timestamptz) RETURNS bigint
 LANGUAGE sql STABLE AS $$ SELECT (extract(epoch FROM p_at) * 1000000)::bigint $$;
@@ -27,12 +28,15 @@ DECLARE
     v_bytes    bigint := 4 << 20;
     v_queue    queen.queues := (SELECT q FROM queen.queues q WHERE q.id = p_qid);
     v_open     boolean := p_state IN ('waiting', 'running', 'retrying', 'unfinished', 'removable');
-    v_id       uuid := coalesce(CASE WHEN p_source > 0 THEN p_key END, '00000000-0000-0000-0000-000000000000')::uuid;
+    v_id       uuid := coalesce(CASE WHEN p_source IN (1, 2) THEN p_key END,
+                                '00000000-0000-0000-0000-000000000000')::uuid;
     v_rows     refcursor;
 BEGIN
-    IF p_source = 0 AND coalesce(p_state IN ('scheduled', 'suspended', 'unfinished', 'removable'), true) THEN
+    IF p_source = 0 AND coalesce(p_state IN ('scheduled', 'suspended', 'unfinished', 'removable'), true)
+       OR p_source = 3 AND p_state = 'removable' THEN
         OPEN v_rows NO SCROLL FOR
-        SELECT t.timer_key, c.pos, c.pos, CASE WHEN t.recurrence IS NULL OR p_state = 'removable' THEN t.payload END,
+        SELECT t.timer_key, c.pos, c.pos,
+               CASE WHEN t.recurrence IS NULL OR p_state = 'removable' AND p_source = 0 THEN t.payload END,
                t.encrypted, t.payload_zstd
         FROM queen.log_timers t,
              LATERAL (SELECT CASE WHEN p_state = 'removable' THEN queen._payload_checksum(t.payload) ELSE 0 END) c (pos)
