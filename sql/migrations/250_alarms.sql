@@ -16,9 +16,16 @@ ALTER TABLE queen.group_progress
 ALTER TABLE queen.suspended_stats ADD COLUMN overdue bigint;
 
 -- @
-ALTER TYPE queen.due_work
-    ADD ATTRIBUTE started uuid[],       -- all partitions with delivered, unfinished jobs,
-    ADD ATTRIBUTE has_retries boolean;  -- and whether some of those have come back
+-- What a group has waiting. It replaces due_work, which the functions of schema 10 use.
+CREATE TYPE queen.due_jobs AS (
+    jobs          bigint,
+    since         timestamptz,
+    hold          jsonb,          -- the workers' hold on them, as the API shows it
+    busy          uuid[],         -- some partitions with leases,
+    blocked_since timestamptz[],  -- and since when their other jobs have waited for those leases
+    open          uuid[],         -- some partitions with delivered, unfinished jobs
+    started       uuid[],         -- all such partitions,
+    has_retries   boolean);       -- and whether some of their jobs have come back
 
 -- Work of one task that is unfinished for one cause. It replaces waiting_work, which the functions of schema 10 use.
 CREATE TYPE queen.unfinished_work AS (

@@ -45,6 +45,35 @@ class Outages(Progress):
         self.assert_has(found, level="critical", group="sink", messages=6)
         self.assertIn('"sink is down"', found["message"])
 
+    def test_a_first_retry_may_wait_behind_a_backlog_that_moves(self) -> None:
+        queue = self.queue()
+        queue.add(8)
+        end(queue.run(8), "failed", delayMs=1000)
+        for _ in minutes(10, 2):
+            queue.work(task="other", key="other")
+        self.assertNotIn("stalled", queue.reasons())
+
+    def test_holds_on_both_keys_of_a_queue_are_critical(self) -> None:
+        queue = self.queue(keyed=True)
+        for _ in minutes(9):
+            for key in "ab":
+                queue.add(2, key=key)
+                end(queue.run(1, key), "postponed", delayMs=30_000, hold="partition")
+        self.assertEqual(self.assert_found(queue, "stalled", "t", cause="hold")["level"], "critical")
+
+    def test_restarts_that_let_no_job_finish_are_critical(self) -> None:
+        queue = self.queue()
+        queue.add(1)
+        queue.add(3, key="behind")
+        queue.keep_worker_alive()
+        end(queue.run(1), "postponed", interrupted=True)
+        refresh_after(MINUTE // 2)
+        for _ in range(18):
+            jobs = queue.run(1)
+            refresh_after(MINUTE // 2)
+            end(jobs, "postponed", interrupted=True)
+        self.assertIn("critical", column(queue.found(), "level"))
+
     def report_for(self, count: int, queue: Tasks, **group: object) -> None:
         for _ in range(0, count, 2):
             progress_test.clock.advance(2 * MINUTE)
@@ -170,6 +199,31 @@ class Losses(Progress):
         self.assertIn("9 jobs have completed", found["failing"]["message"])
         for reason in "jobs_lost", "failing":
             self.assertIn("Add workers", found[reason]["nextStep"])
+
+    def test_a_healthy_group_does_not_hide_one_whose_messages_die(self) -> None:
+        queue = self.queue()
+        queue.add(300, None)
+        for _ in minutes(4):
+            for group, dead, completed in ("billing", 5, 0), ("search", 5, 50):
+                for status, count in ("dlq", dead), ("completed", completed):
+                    jobs = queue.pop(batch=count, consumerGroup=group) if count else []
+                    for job in jobs:
+                        broker.ack(job, status, consumerGroup=group, error="Traceback (most recent):\nKeyError: 7\n")
+        [lost] = [each for each in broker.get(queue.path + "/conditions")["conditions"] if each["level"] == "critical"
+                  and each["reason"] == "jobs_lost"]
+        self.assertIn('of the group billing have died, some with "KeyError: 7"', lost["message"])
+
+    def test_a_group_that_keeps_up_can_lose_its_messages_too(self) -> None:
+        own = Broker()
+        self.addCleanup(own.close)
+        queue = Tasks(own)
+        own.post("/push", items=[queue.item(None)] * 12)
+        for group, status in ("billing", "dlq"), ("search", "completed"):
+            for job in queue.pop(batch=12, consumerGroup=group):
+                own.ack(job, status, consumerGroup=group)
+        own.stop()  # stores the queue's statistics
+        own.start()
+        self.assert_has(queue.conditions()["jobs_lost"], level="critical", group="billing", messages=12)
 
     def test_jobs_that_leave_no_dead_letter_are_lost_too(self) -> None:
         queue = self.queue(retryLimit=0, deadLetterQueue=False, dlqAfterMaxRetries=False)

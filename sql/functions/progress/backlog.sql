@@ -13,7 +13,7 @@ END $$;
 --
 -- A job that waits for its key's limit or share does not count. It must therefore have been passed over within its
 -- key, or its key must get no turn while another has priorities.
-CREATE OR REPLACE FUNCTION queen._overtaken_json(q queen.queues, d queen.due_work, p_now timestamptz) RETURNS jsonb
+CREATE OR REPLACE FUNCTION queen._overtaken_json(q queen.queues, d queen.due_jobs, p_now timestamptz) RETURNS jsonb
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_old  timestamptz := p_now - queen._least_tolerance(q);

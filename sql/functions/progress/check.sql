@@ -29,7 +29,7 @@ CREATE OR REPLACE FUNCTION queen._checked_group(
 RETURNS queen.group_progress
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
-    v_due       queen.due_work := queen._due_work(q, b.consumer_group, p_now);
+    v_due       queen.due_jobs := queen._due_jobs(q, b.consumer_group, p_now);
     v_may_stall boolean;
     v_watched   boolean := queen._is_within(g.checked_at, interval '10 minutes', p_now);
     v_running   queen.running_job[];

@@ -51,7 +51,7 @@ BEGIN
         v_next := 'Check the service that throttles the jobs.';
     WHEN 'postponed' THEN
         v_text := format('Workers keep postponing %s, and none has finished for %s.', v_jobs, v_time);
-        v_next := 'Find out what those jobs wait for.';
+        v_next := 'Find out what those jobs wait for, or whether restarts of the workers interrupt them.';
     WHEN 'hook' THEN
         v_text := format('A failure hook of the queue %s has been failing for %s%s.', w.evidence #>> '{hook,queue}',
                          v_time, ', with ' || (w.evidence #>> '{hook,errorType}'));
@@ -59,7 +59,7 @@ BEGIN
     WHEN 'schedule' THEN
         v_text := format('The schedule %s skips its runs, because its job %s has not finished in %s.%s',
                          w.evidence #>> '{schedule,timerKey}', w.evidence #>> '{schedule,jobId}', v_time, v_usual);
-        v_next := 'Find out why that job does not finish, or cancel it.';
+        v_next := 'Find out why that job does not finish. Run its retry, or cancel it.';
     WHEN 'hanging' THEN
         v_text := format('Some %s are running, and none has finished for %s.%s', v_jobs, v_time, v_usual);
         v_next := 'Find out what those jobs wait for. A long job can report its progress.';
@@ -72,7 +72,7 @@ BEGIN
     WHEN 'blocked' THEN
         v_text := format('Failing %s have held back the key %s%s for %s.', v_jobs, w.evidence ->> 'partition',
                          ' and ' || nullif((w.evidence ->> 'keys')::bigint - 1, 0) || ' more', v_time);
-        v_next := 'Read their errors. Fix the cause, or dead-letter those jobs.';
+        v_next := 'Read their errors. Fix the cause and run their retries, or dead-letter those jobs.';
     WHEN 'idle' THEN
         v_text := format('No job is running although the queue has consumers, and none has finished for %s.', v_time);
         v_next := CASE (SELECT mode() WITHIN GROUP (ORDER BY i.waits_for)
@@ -94,7 +94,7 @@ BEGIN
 END $$;
 
 CREATE OR REPLACE FUNCTION queen._falling_behind_json(
-    q queen.queues, g queen.group_progress, d queen.due_work, p_running queen.running_job[])
+    q queen.queues, g queen.group_progress, d queen.due_jobs, p_running queen.running_job[])
 RETURNS jsonb
 LANGUAGE plpgsql STABLE AS $$
 DECLARE

@@ -1,8 +1,8 @@
--- The time that does not count against a group's tolerance. _due_work leaves out delays and the limits of keys.
+-- The time that does not count against a group's tolerance. _due_jobs leaves out delays and the limits of keys.
 
 -- Records the first hold since a group's last progress, and excuses the time until its stated end. Short holds between
 -- which jobs finish excuse nothing, because they would hide a task that fails beside them.
-CREATE OR REPLACE FUNCTION queen._with_hold(q queen.queues, INOUT g queen.group_progress, d queen.due_work)
+CREATE OR REPLACE FUNCTION queen._with_hold(q queen.queues, INOUT g queen.group_progress, d queen.due_jobs)
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
     IF d.hold IS NULL AND g.hold_until > g.checked_at THEN  -- it was lifted
@@ -18,7 +18,7 @@ END $$;
 
 -- Whether a group starts no jobs because it has no consumer, which is a condition of its own, or because a candidate
 -- source, whose pace is unknown, throttles it. Neither excuses the jobs that have failed.
-CREATE OR REPLACE FUNCTION queen._is_unserved(q queen.queues, g queen.group_progress, d queen.due_work) RETURNS boolean
+CREATE OR REPLACE FUNCTION queen._is_unserved(q queen.queues, g queen.group_progress, d queen.due_jobs) RETURNS boolean
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_recent timestamptz := g.checked_at - interval '2 minutes';

@@ -1,7 +1,7 @@
 -- Reads the jobs that have failed and are not finished. Their age counts from their first attempt, through every delay.
 
--- Whether a job is suspended until a step's retry, or runs again. due_work.has_retries covers the other retries.
-CREATE OR REPLACE FUNCTION queen._has_retried(g queen.group_progress, d queen.due_work) RETURNS boolean
+-- Whether a job is suspended until a step's retry, or runs again. due_jobs.has_retries covers the other retries.
+CREATE OR REPLACE FUNCTION queen._has_retried(g queen.group_progress, d queen.due_jobs) RETURNS boolean
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN EXISTS (SELECT FROM queen.suspended_stats s WHERE s.queue_id = g.queue_id AND s.kind = 'retry')
@@ -9,17 +9,25 @@ BEGIN
                    WHERE r.partition_id = ANY (d.open) AND r.consumer_group = g.consumer_group AND r.attempts > 1);
 END $$;
 
+-- The line of an error that says most. A traceback of Python has it at the end.
+CREATE OR REPLACE FUNCTION queen._error_line(p_error text) RETURNS text
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT nullif(left(split_part(rtrim(p_error, E'\n'), E'\n',
+                                  CASE WHEN starts_with(p_error, 'Traceback ') THEN -1 ELSE 1 END), 120), '')
+$$;
+
 -- The oldest runs of some partitions, or with ordering the first message of each, if they have failed. A job whose task
 -- no worker knows counts too. `behind` jobs have been waiting for it since blocked_since. The planner inlines this.
 CREATE OR REPLACE FUNCTION queen._failed_runs(q queen.queues, p_group text, p_pids uuid[], p_now timestamptz)
 RETURNS TABLE (task text, error_type text, error text, has_crashed boolean, failures integer, jobs bigint,
-               since timestamptz, "partition" text, behind bigint, blocked_since timestamptz)
+               since timestamptz, "partition" text, behind bigint, blocked_since timestamptz, is_due boolean)
 LANGUAGE sql STABLE AS $$
-    SELECT r.task, r.error_type, r.error, r.expiries > 0, r.failures, r.jobs, r.first_at, b.name, b.jobs, b.since
+    SELECT r.task, r.error_type, r.error, r.expiries > 0, r.failures, r.jobs, r.first_at, b.name, b.jobs, b.since,
+           r.is_due
     FROM unnest(p_pids) AS u (pid) CROSS JOIN queen._cursor(u.pid, p_group) c
     CROSS JOIN LATERAL (
         SELECT r.task, r.error_type, r.error, r.expiries, r.failures, r.attempts, r.first_at,
-               r.state = 'leased' AS has_lease,
+               r.state = 'leased' AS has_lease, r.state = 'released' AND r.visible_at <= p_now AS is_due,
                CASE WHEN (c.whole).shared THEN queen._size(r.offsets) ELSE 1 END AS jobs,
                CASE WHEN r.state = 'leased' AND r.visible_at > p_now THEN r.charged_at END AS running_since
         FROM generate_series(0, coalesce((c.whole).top_priority, 0)) p,
@@ -29,7 +37,7 @@ LANGUAGE sql STABLE AS $$
         UNION ALL  -- a cumulative cursor does not record the first attempt
         SELECT NULL, NULL, (c.whole).last_error, (c.whole).expiries, (c.whole).batch_retry_count,
                greatest((c.whole).attempt_count, (c.whole).batch_retry_count),
-               s.created_at + make_interval(secs => q.delayed_processing), (c.whole).batch_end IS NOT NULL, 1,
+               s.created_at + make_interval(secs => q.delayed_processing), (c.whole).batch_end IS NOT NULL, false, 1,
                CASE WHEN queen._is_leased(c.whole, p_now) THEN (c.whole).lease_acquired_at END
         FROM queen._next_segment(u.pid, c.committed + 1) s WHERE (c.whole).unfinished IS NULL) r
     LEFT JOIN LATERAL (
@@ -79,7 +87,7 @@ END $$;
 -- The failing work of a group, and since when the oldest of it is unfinished. It includes the jobs that are suspended
 -- until a step's retry.
 CREATE OR REPLACE FUNCTION queen._failing_work(
-    q queen.queues, g queen.group_progress, d queen.due_work,
+    q queen.queues, g queen.group_progress, d queen.due_jobs,
     OUT o_work queen.unfinished_work[], OUT o_since timestamptz)
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
@@ -95,15 +103,17 @@ BEGIN
                END AS name,
                min(r.since) AS since, sum(r.jobs) AS jobs, sum(r.overdue) AS overdue,
                mode() WITHIN GROUP (ORDER BY r.error_type) AS error_type,
-               min(split_part(left(r.error, 120), E'\n', 1)) FILTER (WHERE r.error_type IS NULL) AS error,
+               min(queen._error_line(r.error)) FILTER (WHERE r.error_type IS NULL) AS error,
                count(r.behind) AS keys, sum(r.behind) AS behind, min(r.blocked_since) AS blocked_since,
                min(r.blocked_since) FILTER (WHERE r.failures >= 3) AS poisoned_since,
                (array_agg(r.partition ORDER BY r.failures < 3, r.behind DESC) FILTER (WHERE r.behind > 0))[1] AS key
-        FROM (SELECT f.*, CASE WHEN f.since < v_old THEN f.jobs END AS overdue
+        -- A first retry that waits for a slot is part of a backlog, as long as that backlog moves.
+        FROM (SELECT f.*, CASE WHEN f.is_due AND f.failures = 1 AND g.progress_at >= v_old THEN NULL
+                               WHEN f.since < v_old THEN f.jobs END AS overdue
               FROM queen._failed_runs(q, g.consumer_group, d.started, g.checked_at) f
               WHERE NOT v_is_hook OR f.error_type IS DISTINCT FROM 'UnknownTask'  -- a notice may wait for its worker
               UNION ALL
-              SELECT nullif(s.task, ''), NULL, NULL, false, NULL, s.jobs, s.oldest_at, NULL, NULL, NULL,
+              SELECT nullif(s.task, ''), NULL, NULL, false, NULL, s.jobs, s.oldest_at, NULL, NULL, NULL, false,
                      nullif(s.overdue, 0)
               FROM queen.suspended_stats s
               WHERE s.queue_id = q.id AND s.kind = 'retry' AND g.consumer_group = queen._queue_mode()) r
@@ -118,7 +128,7 @@ BEGIN
         v_work.jobs := v_task.jobs;
         v_work.waits := false;
         v_work.started := v_task.overdue;
-        v_work.evidence := jsonb_build_object('errorType', v_task.error_type, 'error', nullif(v_task.error, ''));
+        v_work.evidence := jsonb_build_object('errorType', v_task.error_type, 'error', v_task.error);
         IF v_is_hook THEN  -- the application waits for each of its hooks, whatever the others do
             v_work.cause := 'hook';
             v_work.since := v_task.since;

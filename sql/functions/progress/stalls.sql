@@ -10,9 +10,9 @@ $$;
 -- The work that waits or runs. The planner inlines this.
 --
 -- The tasks of undelivered jobs are unknown. They wait for the running tasks if nothing in the group finishes, or if
--- those block their key. A postponed job has asked for its delay, so it neither waits nor runs.
+-- those block their key. A postponed job has asked for its delay, so it counts only with the jobs that wait beside it.
 CREATE OR REPLACE FUNCTION queen._pending_work(
-    q queen.queues, g queen.group_progress, d queen.due_work, p_running queen.running_job[])
+    q queen.queues, g queen.group_progress, d queen.due_jobs, p_running queen.running_job[])
 RETURNS SETOF queen.unfinished_work
 LANGUAGE sql STABLE AS $$
     SELECT w.cause, w.task, greatest(w.since, queen._progress_of(g, w.task)), nullif(d.jobs, 0), w.waits, w.started,
@@ -33,7 +33,7 @@ LANGUAGE sql STABLE AS $$
              WHERE d.hold IS NOT NULL OR p_running IS NULL OR p_running = '{}'
              UNION ALL
              SELECT CASE WHEN d.hold IS NULL THEN 'postponed' ELSE 'hold' END, nullif(p.key, ''), p.value::timestamptz,
-                    d.hold IS NOT NULL, 0,
+                    d.hold IS NOT NULL OR (idle.since < g.checked_at - queen._least_tolerance(q)) IS TRUE, 0,
                     (SELECT max(r.timeout) FROM unnest(p_running) r  -- they may be waiting for a long job
                      WHERE r.task = p.key AND r.started_at < g.checked_at - interval '1 minute')
              FROM jsonb_each_text(g.postponed) p) w
@@ -41,7 +41,7 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 -- False if no work that waits or runs can be old enough. This spares a healthy backlog half the cost of a check.
-CREATE OR REPLACE FUNCTION queen._may_stall(q queen.queues, g queen.group_progress, d queen.due_work) RETURNS boolean
+CREATE OR REPLACE FUNCTION queen._may_stall(q queen.queues, g queen.group_progress, d queen.due_jobs) RETURNS boolean
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_old timestamptz := g.checked_at - queen._least_tolerance(q);
@@ -56,7 +56,7 @@ END $$;
 
 -- _pending_work, and the runs that schedules skip.
 CREATE OR REPLACE FUNCTION queen._all_pending_work(
-    q queen.queues, g queen.group_progress, d queen.due_work, p_running queen.running_job[])
+    q queen.queues, g queen.group_progress, d queen.due_jobs, p_running queen.running_job[])
 RETURNS queen.unfinished_work[]
 LANGUAGE plpgsql STABLE AS $$
 DECLARE

@@ -45,7 +45,7 @@ BEGIN
 END $$;
 
 -- Since when a group has been falling behind; null if it is not.
-CREATE OR REPLACE FUNCTION queen._behind_since(q queen.queues, g queen.group_progress, d queen.due_work)
+CREATE OR REPLACE FUNCTION queen._behind_since(q queen.queues, g queen.group_progress, d queen.due_jobs)
 RETURNS timestamptz
 LANGUAGE plpgsql STABLE AS $$
 DECLARE

@@ -3,15 +3,15 @@
 -- The jobs that would run if there were room for them.
 --
 -- A key's rate and an operator's hold excuse its waiting. So do its running limit and a worker's hold, as long as they
--- restrain only a few of the active keys: the cause then lies with those customers. A hold counts for a minute after
--- its end, because the next job may renew it.
-CREATE OR REPLACE FUNCTION queen._due_work(q queen.queues, p_group text, p_now timestamptz) RETURNS queen.due_work
+-- restrain one key, or only a few of the active ones: the cause then lies with those customers. A hold counts for a
+-- minute after its end, because the next job may renew it.
+CREATE OR REPLACE FUNCTION queen._due_jobs(q queen.queues, p_group text, p_now timestamptz) RETURNS queen.due_jobs
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     c_listed CONSTANT integer := 20;
     v_recent timestamptz := p_now - interval '1 minute';
     v_pids   uuid[] := queen._partitions_with_backlog(q.id, p_now);
-    v_work   queen.due_work;
+    v_work   queen.due_jobs;
 BEGIN
     WITH keys AS MATERIALIZED (
         SELECT f.pid, f.backlog - f.processing - f.delayed AS jobs, f.processing > 0 AS busy, k.held, k.is_full,
@@ -36,7 +36,11 @@ BEGIN
     restraint AS (
         SELECT count(*) >= 3 AND 2 * count(*) >= (
                    SELECT count(*) FROM queen.log_partitions p
-                   WHERE p.queue_id = q.id AND p.last_write_at > p_now - interval '15 minutes') AS is_general
+                   WHERE p.queue_id = q.id AND p.last_write_at > p_now - interval '15 minutes')
+               OR count(*) FILTER (WHERE k.held) = (SELECT greatest(count(*), 2) FROM keys) AND NOT EXISTS (
+                   SELECT FROM queen.log_partitions p
+                   WHERE p.queue_id = q.id AND p.last_write_at > p_now - interval '15 minutes'
+                     AND p.id NOT IN (SELECT h.pid FROM keys h)) AS is_general
         FROM keys k WHERE k.restrained)
     SELECT coalesce(sum(k.jobs) FILTER (WHERE k.counts AND k.since IS NOT NULL), 0),
            min(k.since) FILTER (WHERE k.counts),
@@ -74,7 +78,7 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT interval '1 hour' $$;
 
 -- Some of the longest leases' jobs. SQL cannot read a message, so the task of an untracked job comes from its worker's
 -- report, or else from the queue's history.
-CREATE OR REPLACE FUNCTION queen._running_jobs(q queen.queues, p_group text, d queen.due_work, p_now timestamptz)
+CREATE OR REPLACE FUNCTION queen._running_jobs(q queen.queues, p_group text, d queen.due_jobs, p_now timestamptz)
 RETURNS queen.running_job[]
 LANGUAGE plpgsql STABLE AS $$
 BEGIN

@@ -197,12 +197,12 @@ LANGUAGE sql STABLE AS $$
            f.task, f.error_type
     FROM unnest(p_qids) AS q (id), queen._most_failing_task(q.id, p_now) f
     UNION ALL
-    SELECT s.queue_id, 'jobs_lost', t.outcome, NULL, t.dead, NULL, t.detail, t.task, t.error_type
+    SELECT s.queue_id, 'jobs_lost', t.outcome, t.consumer_group, t.dead, NULL, t.detail, t.task, t.error_type
     FROM (SELECT s.queue_id FROM queen.queue_stats s WHERE s.queue_id = ANY (p_qids) AND s.dead > 0
           UNION
           SELECT e.queue_id FROM queen.queue_events e
           WHERE e.queue_id = ANY (p_qids) AND e.kind = 'dropped' AND e.at > p_now - interval '15 minutes') s,
-         queen._dying_tasks(s.queue_id, p_now) t
+         queen._lost_jobs(s.queue_id, p_now) t
     UNION ALL
     SELECT l.queue_id, 'expired', l.outcome, l.consumer_group, l.messages, l.at,
            format(' Retention has removed %s that %s had not finished.', l.messages,

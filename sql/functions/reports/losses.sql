@@ -1,28 +1,85 @@
 -- Reports the work that ends without being done: jobs that die or expire, and messages that retention removes unread.
 
--- The tasks of a queue that have lost most of their jobs in 15 minutes. Without task names, the queue counts as one.
+-- The newest dead letters of the last 15 minutes. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._recent_letters(p_qid uuid, p_now timestamptz) RETURNS SETOF queen.log_dlq
+LANGUAGE sql STABLE AS $$
+    SELECT * FROM queen.log_dlq l
+    WHERE l.queue_id = p_qid AND l.failed_at >= date_trunc('minute', p_now) - interval '14 minutes'
+    ORDER BY l.failed_at DESC LIMIT 1000
+$$;
+
+-- The tasks of a queue that have lost most of their jobs in 15 minutes.
 -- The statistics lack the jobs that died without an ack, so the newest dead letters count too.
 CREATE OR REPLACE FUNCTION queen._dying_tasks(p_qid uuid, p_now timestamptz)
-RETURNS TABLE (task text, error_type text, dead bigint, outcome text, detail text)
+RETURNS TABLE (task text, error_type text, dead bigint, completed bigint)
 LANGUAGE plpgsql STABLE ROWS 1 AS $$
 BEGIN
     RETURN QUERY
     WITH letters AS MATERIALIZED (
         SELECT l.task, count(*) AS dead
-        FROM (SELECT l.task FROM queen.log_dlq l
-              WHERE l.queue_id = p_qid AND l.failed_at >= date_trunc('minute', p_now) - interval '14 minutes'
-              ORDER BY l.failed_at DESC LIMIT 1000) l GROUP BY l.task)
-    SELECT t.task, t.error_type, t.dead, o.outcome,
-           concat(' In 15 minutes, ', t.dead, ' of ', t.dead + t.completed, ' jobs',
-                  ' of the task ' || t.task, ' have ',
-                  CASE t.error_type WHEN 'Expired' THEN 'expired'
-                                    ELSE concat('died', ', usually with ' || t.error_type) END, '.')
+        FROM queen._recent_letters(p_qid, p_now) l WHERE l.consumer_group = queen._queue_mode() GROUP BY l.task)
+    SELECT t.task, t.error_type, t.dead, t.completed::bigint
     FROM (SELECT a.task, nullif((array_agg(a.error_type ORDER BY a.dead DESC, a.failed DESC))[1], '') AS error_type,
                  greatest(sum(a.dead), (SELECT l.dead FROM letters l WHERE l.task = a.task))::bigint AS dead,
                  sum(a.completed) AS completed
-          FROM queen._recent_attempts(p_qid, p_now) a GROUP BY a.task) t,
-         queen._loss_outcome(p_qid, t.error_type = 'Expired') AS o (outcome)
-    WHERE queen._are_many_dead(t.dead, t.completed) AND o.outcome IS NOT NULL;
+          FROM queen._recent_attempts(p_qid, p_now) a WHERE a.task IS NOT NULL GROUP BY a.task) t
+    WHERE queen._are_many_dead(t.dead, t.completed);
+END $$;
+
+-- The same for groups, apart from the tasks of queue mode.
+--
+-- Only the whole queue has statistics. A group with a backlog has samples of its progress, which show what it has
+-- ended. Otherwise it counts as having ended as many messages as the average group, and at least the new ones.
+CREATE OR REPLACE FUNCTION queen._dying_groups(p_qid uuid, p_now timestamptz)
+RETURNS TABLE (consumer_group text, error_type text, error text, dead bigint, completed bigint)
+LANGUAGE plpgsql STABLE ROWS 1 AS $$
+DECLARE
+    v_since timestamptz := p_now - interval '15 minutes';
+BEGIN
+    RETURN QUERY
+    WITH letters AS MATERIALIZED (
+        SELECT l.consumer_group, l.task, l.error_type, l.error, l.failed_at FROM queen._recent_letters(p_qid, p_now) l),
+    queue AS MATERIALIZED (
+        SELECT sum(m.dead_letters) AS dead, sum(m.ack_completed + m.dead_letters) AS ended,
+               sum(m.push_messages) AS pushed, (SELECT count(*) FROM letters) AS letters,
+               (SELECT count(*) FROM queen.group_stats b WHERE b.queue_id = p_qid) AS groups
+        FROM queen.queue_minutes m WHERE m.queue_id = p_qid AND m.minute > v_since)
+    SELECT d.name, d.error_type, queen._error_line(d.error), e.dead::bigint, greatest(e.ended - e.dead, 0)::bigint
+    FROM (SELECT l.consumer_group AS name, array_agg(l.failed_at) AS times, min(l.error) AS error,
+                 mode() WITHIN GROUP (ORDER BY l.error_type) AS error_type
+          FROM letters l WHERE l.task IS NULL OR l.consumer_group <> queen._queue_mode()
+          GROUP BY 1 HAVING queen._are_many_dead(count(*), 0)) d,
+         LATERAL (
+             SELECT * FROM (
+                 SELECT n.dead * cardinality(d.times) / n.letters,
+                        CASE WHEN n.groups > 1 THEN greatest(n.ended / n.groups, n.pushed) ELSE n.ended END
+                 FROM queue n
+                 UNION ALL
+                 (SELECT (SELECT count(*) FROM unnest(d.times) t WHERE t >= s.at AND t < g.checked_at),
+                         g.finished - s.finished
+                  FROM queen.group_progress g, unnest(g.samples) s
+                  WHERE g.queue_id = p_qid AND g.consumer_group = d.name AND s.at > v_since
+                  ORDER BY s.at LIMIT 1)) e (dead, ended)
+             WHERE e.ended > 0 AND queen._are_many_dead(e.dead, e.ended - e.dead) LIMIT 1) e;
+END $$;
+
+-- The condition jobs_lost, unless the queue expects that loss.
+CREATE OR REPLACE FUNCTION queen._lost_jobs(p_qid uuid, p_now timestamptz)
+RETURNS TABLE (consumer_group text, task text, error_type text, dead bigint, outcome text, detail text)
+LANGUAGE plpgsql STABLE ROWS 1 AS $$
+BEGIN
+    RETURN QUERY
+    SELECT d.name, d.task, d.error_type, d.dead, o.outcome,
+           concat(' In 15 minutes, ', d.dead, ' of ', d.dead + d.completed, ' jobs', ' of the task ' || d.task,
+                  ' of the group ' || d.name, ' have ', CASE d.error_type WHEN 'Expired' THEN 'expired' ELSE concat(
+                      'died', coalesce(', usually with ' || d.error_type, ', some with "' || d.error || '"')) END, '.')
+    FROM (SELECT NULL AS name, t.task, t.error_type, NULL AS error, t.dead, t.completed
+          FROM queen._dying_tasks(p_qid, p_now) t
+          UNION ALL
+          SELECT nullif(g.consumer_group, queen._queue_mode()), NULL, g.error_type, g.error, g.dead, g.completed
+          FROM queen._dying_groups(p_qid, p_now) g) d,
+         queen._loss_outcome(p_qid, d.error_type = 'Expired') AS o (outcome)
+    WHERE o.outcome IS NOT NULL;
 END $$;
 
 -- The groups that have lately lost messages to retention. An expected loss counts only as long as other events do.
