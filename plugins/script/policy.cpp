@@ -144,7 +144,8 @@ std::optional<std::string> read_worker(lua_State* lua) {
 
 Policy::Policy(const std::string& name, std::string_view text, const Clock& clock)
     : name_(name.substr(0, LUA_IDSIZE - 1)), clock_(clock), loaded_at_(clock.now()),
-      unix_time_at_load_(unix_time().count()) {
+      unix_time_at_load_(unix_time().count()),
+      may_read_running_(text.find("running") != std::string_view::npos) {
     if (text.starts_with("#!")) {
         text.remove_prefix(std::min(text.find('\n'), text.size()));
     }

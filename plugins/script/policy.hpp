@@ -29,6 +29,8 @@ public:
     Policy(const std::string& name, std::string_view text, const Clock& clock);
 
     bool defines(Decision decision) const noexcept;
+    /// Whether its text names the field `running`.
+    bool may_read_running() const noexcept { return may_read_running_; }
     Outcome<double> rank(const plugin::PendingPartition& key);
     Outcome<SteadyTime> not_before(const plugin::PendingPartition& key);
     Outcome<plugin::Share> share(const plugin::Scope& scope, std::string_view key);
@@ -53,6 +55,7 @@ private:
     const Clock& clock_;
     const SteadyTime loaded_at_;
     const double unix_time_at_load_;
+    const bool may_read_running_;
     std::mutex mutex_;
     Sandbox sandbox_;
     std::array<Function, 4> functions_; ///< by Decision

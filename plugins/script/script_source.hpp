@@ -20,8 +20,11 @@ public:
     plugin::Share share(const plugin::Scope& scope, std::string_view key) const override;
     bool shares_time() const noexcept override { return has_share_ || !has_rank_; }
     bool uses_key_weights() const noexcept override { return !has_share_ && !has_rank_; }
-    /// A rank may depend on the running jobs, which a source that shares time counts anyway.
-    bool evens_running_jobs() const noexcept override { return !shares_time(); }
+    /// A source that shares time counts the running jobs anyway. Only a script that needs the count
+    /// pays for it: equal ranks then take turns, so each claim covers more keys.
+    bool evens_running_jobs() const noexcept override {
+        return !shares_time() && policy_->may_read_running();
+    }
     bool priorities_span_shares() const noexcept override { return !options_.strict_shares; }
 
 private:

@@ -112,6 +112,13 @@ class Decisions(ScriptCase):
         self.serve("function not_before(key) end", {"a": 50, "b": 50}, weights={"b": 3})
         self.assertAlmostEqual(self.pop_keys(48).count("a"), 12, delta=3)
 
+    def test_a_pop_covers_few_keys_unless_the_rank_reads_the_running_jobs(self):
+        for rank, expected in {"0": "aaaa", "key.running": "aabb"}.items():
+            with self.subTest(rank):
+                self.serve(f"function rank(key) return {rank} end", {"a": 9, "b": 9})
+                jobs = self.broker.call(f"pop/queue/{self.queue}?batch=4&partitions=4&wait=true")["messages"]
+                self.assertEqual("".join(sorted(job["partition"] for job in jobs)), expected)
+
     def test_a_key_waits_for_its_time_or_for_a_change(self):
         self.serve("function not_before(key) return key.backlog < 3 and math.huge end", {"few": 2, "many": 3})
         self.assertEqual(self.pop_keys(1), ["many"])
