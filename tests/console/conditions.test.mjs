@@ -97,6 +97,7 @@ describe('conditions in the console', () => {
     for (const queue of queues.slice(0, 12)) await api.run(queue, [{ taskName: 'bill', ack: { status: 'dlq' } }]);
     await fromOverview();
     await tab.sees('6 critical, 12 warnings');
+    await tab.sees(/^10(\.\d+)? min/, tab.tile('Oldest waiting')); // in a queue that has no group yet
     const list = tab.card('Needs action').getByRole('list');
     assert.deepEqual(
       await list.evaluate(({ children }) => [...children].map(({ dataset }) => dataset.level)),

@@ -9,6 +9,7 @@ import { UrgentConditions, useUrgentConditions } from './conditions';
 import { groupColumns, type GroupRow } from './groups';
 import { Health } from './health';
 import { PushMessage } from './queue-actions';
+import type { QueueRow } from './queues';
 import { SuspendedJobs } from './suspended';
 import { useReport } from './tasks';
 import { Traffic } from './traffic';
@@ -36,7 +37,7 @@ const backlogColumns = groupColumns.map((column) =>
 export function Overview() {
   const totals = usePoll<Totals>(v1`resources/overview?stats=cached`);
   const urgent = useUrgentConditions();
-  const oldest = usePoll<SearchResult<GroupRow>>(v1`resources/search/groups?sort=oldestSeconds&limit=1`);
+  const oldest = usePoll<SearchResult<QueueRow>>(v1`resources/search/queues?sort=oldestSeconds&limit=1`);
   const groups = usePoll<SearchResult<GroupRow>>(v1`resources/search/groups?sort=lag&limit=5`);
   const suspended = useReport(1).data?.suspended;
   return (

@@ -8,9 +8,9 @@ import { CreateQueue } from './queue-actions';
 
 type Count = 'partitions' | 'pending' | 'processing' | 'deadLetter' | 'total' | 'retainedBytes' | 'oldestSeconds';
 
-type Row = { name: string; paused: boolean; keyed: boolean } & Record<Count, number>;
+export type QueueRow = { name: string; paused: boolean; keyed: boolean } & Record<Count, number>;
 
-const counts: Column<Row>[] = [
+const counts: Column<QueueRow>[] = [
   numeric('Partitions', 'partitions'),
   numeric('Pending', 'pending'),
   numeric('Processing', 'processing'),
@@ -24,7 +24,7 @@ export function Queues() {
   const ratesOf = useRates();
   const strategyOf = useStrategies();
   const urgent = useUrgentConditions().data?.conditions;
-  const columns: Column<Row>[] = [
+  const columns: Column<QueueRow>[] = [
     {
       title: 'Name',
       sort: 'name',
