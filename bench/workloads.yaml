@@ -300,6 +300,17 @@ slow-customer:
   work_time: 20ms
   noisy_work_time: 180ms
 
+many-keys:
+  description: a backlog in 1,000 keys, to compare the cost of policies with --config
+  delivery: unordered
+  queue_options: {keyed: true}
+  partitions: 1000
+  backlog_per_second: 12000
+  backlog_segment: 30
+  consumers: 2
+  pop_batch: 24
+  pop_partitions: 24
+
 partitions:
   description: non-waiting pops at a fixed message rate; a fixed share of the partitions is recent
   duration: 48s
@@ -344,6 +355,7 @@ pipeline:
   consumers: 4
   pop_batch: 1000
   pop_partitions: 10
+  gather: 25ms
 
 soak:
   description: a fixed rate for 20 minutes with retention on

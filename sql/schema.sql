@@ -184,7 +184,7 @@ CREATE TYPE demand AS (
     millionths integer
 );
 
-CREATE TYPE due_work AS (
+CREATE TYPE due_jobs AS (
     jobs bigint,
     since timestamp with time zone,
     hold jsonb,
@@ -193,6 +193,15 @@ CREATE TYPE due_work AS (
     open uuid[],
     started uuid[],
     has_retries boolean
+);
+
+CREATE TYPE due_work AS (
+    jobs bigint,
+    since timestamp with time zone,
+    hold jsonb,
+    busy uuid[],
+    blocked_since timestamp with time zone[],
+    open uuid[]
 );
 
 CREATE TYPE failed_message AS (
