@@ -18,7 +18,7 @@ namespace {
 
 const Breaks kBreaks{
     {"registered", {"WHERE p.id = p_pid AND m.partition_name = ''", "WHERE false"}},
-    {"slowest", {"SELECT min(g.committed)", "SELECT max(g.committed)"}},
+    {"slowest", {"min(coalesce(CASE WHEN p_but_runs", "max(coalesce(CASE WHEN p_but_runs"}},
     {"whole", {"g.end_offset <= v_upto", "g.base_offset <= v_upto"}},
     {"younger", {"g.created_at < p_all_cutoff", "g.created_at <= p_all_cutoff"}},
     {"completed_younger", {"g.created_at < p_completed_cutoff", "true"}},

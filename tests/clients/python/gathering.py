@@ -96,6 +96,7 @@ class LongWaits(TestCase):
                 self.assertEqual(longest_wait(**{part: {name: value}}), gathering.SHORT_WAIT, name)
 
     def test_gather_is_at_most_a_second(self) -> None:
-        for value, error in (-1, "from 0"), (25, "at most 1s, such as"), ("1001ms", "at most 1s"):
+        for value, error in [(-1, "a number of seconds, not -1"), (25, "at most 1s, such as"),
+                             ("1001ms", "at most 1s")]:
             with self.assertRaisesRegex(ValueError, f"gather must be {error}"):
                 WorkerOptions(gather=value)
