@@ -1,168 +1,161 @@
-"""A simulated producer and worker for one queue, and the level that follows from what they did to its jobs.
+"""The level that docs/api/conditions.md gives to what a simulation did to its jobs. Times are in minutes."""
+from itertools import pairwise
+from math import ceil
+from typing import NamedTuple
 
-Times are in minutes. The model reads nothing from the broker except the jobs that a pop returns.
-"""
-from collections.abc import Callable
-from dataclasses import dataclass, field
-from itertools import takewhile
-from typing import Any
+from alarm_causes import Job
+from alarm_simulation import ACTIONS, ONSET, Simulation
 
-from harness import DAY, Broker, Queue, fence
-
-MINUTE = 60_000
-ONSET = 1  # before it, every queue is healthy
-Json = dict[str, Any]
+LATE = 3  # the broker may be this late, and is never early
+TOLERANCE, TIMEOUT = 5, 60  # the defaults
 
 
-@dataclass
-class Job:
-    number: int
-    task: str
-    key: str
-    due: int
-    state: str = "waiting"  # or running, failed, postponed, completed, dead, expired
-    attempts: int = 0
-    visible: float = 0
-    ended: int | None = None
+class Sample(NamedTuple):
+    waiting: int
+    wait: float
+    progress: int
 
 
-@dataclass(frozen=True)
-class Cause:
-    """`handler` returns an action and its delay. `queue` returns served, idle, absent or paused for a minute."""
-    handler: Callable[[Job, int], tuple[str, float]] = lambda job, now: ("complete", 0)
-    queue: Callable[[int], str] = lambda now: "served"
-    options: Json = field(default_factory=dict)
-    tasks: tuple[str, ...] = ("t",)
-    slots: int = 1000
-    shapes: tuple[str, ...] = ("tasks", "keyed", "ordered", "stream")
-    tracked: bool = False
+def per_hour(rate: str) -> int:
+    return int(rate.removesuffix("/h"))
 
 
-SHAPES: dict[str, Json] = {
-    "tasks": {}, "keyed": {"keyed": True}, "ordered": {"ordering": "partition", "ackMode": "individual"},
-    "stream": {"ordering": "partition"}}
-# For each action, the job's next state and the fields of its ack.
-ACTIONS: dict[str, tuple[str, Json | None]] = {
-    "complete": ("completed", {"status": "completed"}),
-    "fail": ("failed", {"status": "failed", "errorType": "AuthError", "error": "401"}),
-    "unknown": ("failed", {"status": "postponed", "errorType": "UnknownTask"}),
-    "hold": ("waiting", {"status": "postponed", "hold": "queue"}),
-    "postpone": ("postponed", {"status": "postponed"}),
-    "die": ("dead", {"status": "dlq", "errorType": "KeyError"}),
-    "expire": ("expired", {"status": "dlq", "errorType": "Expired"}),
-    "hang": ("running", None), "crash": ("failed", None), "fail a step": ("failed", None)}
+class Model:
+    def __init__(self, run: Simulation) -> None:
+        self.run, self.options = run, run.cause.options
+        self.tasks: tuple[str | None, ...] = (None,) if run.is_stream else run.cause.tasks
+        self.is_sliding = self.options.get("rateWindow") == "sliding"
+        for_rate = 60 if self.is_sliding else 2 * 60 / per_hour(self.options["rate"]) if "rate" in self.options else 0
+        self.least_tolerance = run.tolerated or TOLERANCE + for_rate
+        self.samples: list[Sample] = []
+        self.is_growing = False
+        self.warnings: list[bool] = []  # for each minute, whether the queue needed action
 
+    def running_time(self, task: str | None) -> float:
+        """How long a job may run. A named group has no history."""
+        timed = [(job.ended, job.duration) for job in self.run.jobs
+                 if job.state == "completed" and job.duration is not None and task in (None, job.task)]
+        if self.run.is_stream or len(timed) < 3:
+            return max(self.least_tolerance, TIMEOUT if self.run.running else 0)
+        longest = sorted(dict(sorted(timed)).values())  # of each minute
+        return max(self.least_tolerance, 3 * longest[ceil(0.9 * len(longest)) - 1])
 
-class Simulation:
-    def __init__(self, broker: Broker, cause: Cause, shape: str, per_minute: float, tolerated: int) -> None:
-        self.broker, self.cause, self.per_minute, self.tolerated = broker, cause, per_minute, tolerated
-        self.queue = Queue(broker, leaseTime=DAY // 1000, retryLimit=100, toleratedWaitSeconds=60 * tolerated,
-                           **SHAPES[shape], **cause.options)
-        self.is_ordered, self.is_stream = "ordering" in SHAPES[shape], shape == "stream"
-        self.group = {"consumerGroup": "sink"} if self.is_stream else {}
-        self.keys = ["Default"] if shape == "tasks" else ["a", "b"]
-        self.jobs: list[Job] = []
-        self.state, self.polled, self.failures = "served", 0, 0
-        self.asked_until: float = 0  # the end of the last pause or first hold
+    def tolerance(self, task: str | None = None) -> float:
+        return self.run.tolerated or self.running_time(task)
 
-    def produce(self, now: int) -> list[Json]:
-        tasks, first = self.cause.tasks, len(self.jobs)
-        self.jobs += [Job(n, tasks[n % len(tasks)], self.keys[n % len(self.keys)], now)
-                      for n in range(first, 6 + int(now * self.per_minute))]
-        return [self.queue.item(f"j{job.number}" if self.cause.tracked else None, payload=job.number,
-                                partition=job.key, **self.name_of(job)) for job in self.jobs[first:]]
+    def rate_allows(self, option: str, key: str | None = None) -> float:
+        """The time of the next start under a rate."""
+        if option not in self.options:
+            return 0
+        count = per_hour(self.options[option])
+        starts = sorted(job.started for job in self.run.jobs if job.started >= ONSET and key in (None, job.key))
+        if self.is_sliding:
+            return starts[-count] + 60 if len(starts) >= count else 0
+        return starts[-1] + 60 / count if starts else 0
 
-    def name_of(self, job: Job) -> Json:
-        return {} if self.is_stream else {"taskName": job.task}
+    def ages(self, now: float) -> list[tuple[Job, float]]:
+        """The unfinished jobs, without the time that was asked for."""
+        run = self.run
+        keys = set(run.keys) - run.held_keys or run.keys  # holds on all keys excuse none
+        asked = {key: max(run.asked_until, self.rate_allows("partitionRate", key)) for key in keys}
+        return [(job, now - max(job.due, asked[job.key])) for job in run.unfinished() if job.key in keys]
 
-    def unfinished(self, key: str | None = None) -> list[Job]:
-        return [job for job in self.jobs if job.ended is None and key in (None, job.key)]
+    def older(self, now: float, minutes: float, *states: str) -> list[Job]:
+        return [job for job, age in self.ages(now) if age > minutes and job.state in states]
 
-    def action(self, job: Job, now: int) -> tuple[str, float]:
-        return self.cause.handler(job, now) if now >= ONSET else ("complete", 0)
+    def stalled(self, now: float, task: str | None, *states: str) -> list[Job]:
+        """The overdue jobs of a task that has made no progress within its tolerance."""
+        if now - self.run.progress(task) <= self.tolerance(task):
+            return []
+        return [job for job in self.older(now, self.tolerance(task), *states) if task in (None, job.task)]
 
-    def work(self, now: int) -> None:
-        before, self.state = self.state, self.cause.queue(now) if now >= ONSET else "served"
-        if (before == "paused") != (self.state == "paused"):
-            self.broker.post(self.queue.path + ("/resume" if before == "paused" else "/pause"))
-        if self.state == "paused":
-            self.asked_until = now + 1
-        if self.state != "absent":
-            self.polled = now
-        for key in self.keys if self.state == "served" else []:
-            while self.run_batch(key, now):
-                pass
-
-    def run_batch(self, key: str, now: int) -> bool:
-        """With ordering, a job that will not complete comes alone."""
-        jobs = self.unfinished(key)
-        ready = [job for job in jobs if job.visible <= now and job.state != "running"]
-        if self.is_ordered and ready:
-            ready = [] if ready[0] is not jobs[0] else list(
-                takewhile(lambda job: self.action(job, now)[0] == "complete", jobs)) or jobs[:1]
-        count = min(len(ready), self.cause.slots - sum(job.state == "running" for job in self.jobs))
-        messages = self.queue.pop(key, batch=count, **self.group) if count else []
-        if acks := [ack for message in messages if (ack := self.run(message, now))]:
-            self.broker.post("/ack/batch", acknowledgments=acks, **self.group)
-        return bool(messages)
-
-    def run(self, message: Json, now: int) -> Json | None:
-        job = self.jobs[message["data"]]
-        action, delay = self.action(job, now)
-        job.state, ack = ACTIONS[action]
-        job.attempts += 1
-        job.visible, delay_ms = now + delay, int(delay * MINUTE)
-        self.failures += job.state in ("failed", "dead", "expired")
-        if job.state in ("completed", "dead", "expired"):
-            job.ended = now
-        elif action == "hold" and self.asked_until <= self.progress():
-            self.asked_until = job.visible
-        elif action == "crash":
-            self.broker.end_lease(message, delay_ms)
-        elif action == "fail a step":
-            self.broker.save(message, "reserve")
-            self.broker.step(message, "save", name="charge", kind="attempt", attempts=job.attempts, durationMs=0,
-                             timeoutMs=delay_ms, value={"classes": ["OSError"]})
-            self.broker.step(message, "await", suspend=True, waits=[], timeoutMs=delay_ms)
-        return ack and {**fence(message), **ack, **self.name_of(job), "durationMs": 50,
-                        **({"delayMs": delay_ms} if delay else {})}
-
-    def progress(self, task: str | None = None) -> int:
-        return max(job.ended for job in self.jobs if job.ended is not None and task in (None, job.task))
-
-    def overdue(self, now: float) -> list[Job]:
-        return [job for job in self.unfinished() if now - max(job.due, self.asked_until) > (self.tolerated or 5)]
+    def hanging(self, now: float, task: str | None) -> list[Job]:
+        allowed = self.running_time(task)
+        return [job for job in self.stalled(now, task, "running") if now - job.due > allowed]
 
     def has_stopped(self, now: float) -> bool:
         """Whether work is overdue, and nothing has progressed within the tolerance."""
-        is_deserted = self.state == "absent" and now - self.polled >= 2
-        if is_deserted and not self.tolerated and any(job.visible <= now for job in self.unfinished()):
-            return True
-        if self.is_stream and not self.tolerated and any(job.state == "running" for job in self.jobs):
-            return False  # without a task's history, a job may run for an hour
-        overdue, old = self.overdue(now), now - (self.tolerated or 5)
-        waiting = {job.key for job in overdue if job.state == "waiting" or is_deserted and job.visible <= now}
-        for task in [None] if self.is_stream else self.cause.tasks:
-            started = [job.key for job in overdue if job.state in ("running", "failed") and task in (None, job.task)]
-            if self.progress(task) < old and (len(started) >= 5 or self.is_ordered and waiting & set(started)):
+        run = self.run
+        if run.state in ("absent", "stopped") and now - run.polled >= 2:
+            jobs = self.stalled(now, None, "waiting", "failed") if run.tolerated else [
+                job for job, age in self.ages(now) if age >= 0]
+            if any(job.visible <= now for job in jobs):
                 return True
-        return bool(waiting) and self.progress() < old
+        for task in self.tasks:
+            started = {job.key for job in self.stalled(now, task, "running", "failed")}
+            blocked = {job.key for job in self.older(now, self.tolerance(task), "waiting") if run.is_ordered}
+            if started & blocked or started and run.is_skipping:
+                return True
+            if len(self.stalled(now, task, "failed") + self.hanging(now, task)) >= 5:
+                return True
+        # Hooks have their own queue, which declares no wait.
+        if run.cause.hook == "failed" and any(now - at > TOLERANCE for at in self.ends("dead")):
+            return True
+        return bool(self.stalled(now, None, "waiting")) and self.rate_allows("rate") < now
+
+    def ends(self, *states: str) -> list[int]:
+        return [job.ended for job in self.run.jobs if job.ended is not None and job.state in states]
 
     def is_losing(self, now: int) -> bool:
-        options = self.cause.options
-        losses = [] if options.get("lossExpected") else ["dead"] if "ttl" in options else ["dead", "expired"]
-        for task in self.cause.tasks:
-            ended = [job for job in self.jobs if job.task == task and job.ended is not None and job.ended > now - 15]
+        losses = [] if self.options.get("lossExpected") else ["dead"] if "ttl" in self.options else ["dead", "expired"]
+        if "expired" in losses and self.ends("removed") or self.run.cause.hook == "dlq" and self.ends("dead"):
+            return True
+        for task in self.run.cause.tasks:
+            ended = [job for job in self.run.jobs if job.task == task and job.ended is not None
+                     and job.ended > now - 15]
             if sum(job.state in losses for job in ended) >= max(10, len(ended) / 2):
                 return True
         return False
 
+    def has_grown(self, period: int) -> bool:
+        """Whether the waiting jobs and their wait have grown over three periods while jobs progressed."""
+        if len(self.samples) < 3 * period:
+            return False
+        parts = [self.samples[-n * period:][:period] for n in (3, 2, 1)]
+        bounds = [(min(each.waiting for each in part), *map(max, zip(*part))) for part in parts]
+        return all(old < new for pair in pairwise(bounds) for old, new in zip(*pair))
+
+    def sample_backlog(self, now: int) -> None:
+        """Under a rate, only an hour of growth counts."""
+        waits = [age for job, age in self.ages(now) if age >= 0 and job.state != "running" and job.visible <= now]
+        self.samples.append(Sample(len(waits), max(waits, default=0), self.run.progress()))
+        self.is_growing = self.samples[-1].wait >= 2 and (
+            self.is_growing and len(waits) > self.samples[-6].waiting
+            or any(map(self.has_grown, [20] if "rate" in self.options else [2, 5, 20])))
+
+    def is_behind(self, now: int) -> bool:
+        overdue = self.older(now, self.least_tolerance, "waiting")
+        if self.run.tolerated:
+            return bool(overdue)
+        finished = [job for at, job, action in self.run.attempts if action == "complete" and at >= now - 2]
+        return self.is_growing or any(new.priority > old.priority and new.due > old.due
+                                      for old in overdue for new in finished)
+
+    def failures(self, since: float, task: str | None = None) -> list[bool]:
+        """For each attempt, whether it failed."""
+        return [ACTIONS[action][0] in ("failed", "dead", "expired") for at, job, action in self.run.attempts
+                if at > since and action != "unknown" and task in (None, job.task)]
+
+    def needs_action(self, now: int) -> bool:
+        for task in self.tasks:
+            failed = self.failures(now - 15, task)
+            # The broker stores the failures of unnamed jobs at intervals of real time.
+            is_failing = task and sum(failed) >= max(5, len(failed) / 10)
+            hangs = any(now - job.started > self.running_time(task) for job in self.hanging(now, task))
+            if is_failing or hangs or self.stalled(now, task, "postponed"):
+                return True
+        return self.is_behind(now)
+
     def levels(self, now: int) -> set[str | None]:
-        """The right levels. The broker may be three minutes late, and is never early."""
-        if self.is_losing(now) or self.has_stopped(now - 3):
+        """The right levels. It must be called once for each minute."""
+        self.sample_backlog(now)
+        self.warnings.append(self.needs_action(now))
+        if self.is_losing(now) or self.has_stopped(now - LATE):
             return {"critical"}
         levels: set[str | None] = {"critical"} if self.has_stopped(now) else set()
-        if self.state == "paused" or any(job.state in ("dead", "expired") for job in self.jobs):
+        recent = self.warnings[-LATE - 1:]
+        if self.run.state == "paused" or self.ends("dead", "expired", "removed") or all(recent):
             return levels | {"warning"}
-        return levels | ({None, "warning"} if self.failures >= 3 or self.overdue(now) or any(
-            job.state == "failed" for job in self.jobs) else {None})
+        # The broker also repeats the event of an unknown task in real time.
+        has_errors = sum(self.failures(0)) >= 3 or any(action == "unknown" for _, _, action in self.run.attempts)
+        return levels | ({None, "warning"} if any(recent) or has_errors else {None})

@@ -3,49 +3,19 @@ import json
 from itertools import product
 
 import progress_test
-from alarm_model import Cause, Simulation
+from alarm_causes import CAUSES, Json
+from alarm_model import Model
+from alarm_simulation import MINUTE, Simulation
 from harness import Case
 from support.runner import slow
+from support.waiting import eventually
 
 TENANT = "00000000-0000-0000-0000-000000000001"
-UNORDERED, TASKS = ("tasks", "keyed"), ("tasks", "keyed", "ordered")
-DONE = ("complete", 0)
-TWO = ("t", "other")
-CAUSES = {
-    "nothing is wrong": Cause(),
-    "every attempt fails": Cause(lambda job, now: ("fail", 0.5 * 2 ** job.attempts)),
-    "the same with a long back-off": Cause(lambda job, now: ("fail", 60)),
-    "the same between visits of the worker": Cause(lambda job, now: ("fail", 1),
-                                                   lambda now: "served" if now % 4 == 2 else "absent"),
-    "an outage ends": Cause(lambda job, now: ("fail", 1) if now < 13 else DONE),
-    "one task of two fails": Cause(lambda job, now: ("fail", 2) if job.task == "t" else DONE, tasks=TWO),
-    "one job in seven fails once": Cause(lambda job, now: DONE if job.number % 7 or job.attempts else ("fail", 0.5)),
-    "one job always fails": Cause(lambda job, now: ("fail", 1) if job.number == 6 else DONE),
-    "the second step fails": Cause(lambda job, now: ("fail a step", 60), shapes=UNORDERED, tracked=True),
-    "one task crashes its workers": Cause(lambda job, now: ("crash", 0.5) if job.task == "t" else DONE, tasks=TWO,
-                                          shapes=TASKS),
-    "no worker knows one task": Cause(lambda job, now: ("unknown", 2) if job.task == "t" else DONE, tasks=TWO,
-                                      shapes=TASKS),
-    "jobs hang in all slots": Cause(lambda job, now: ("hang", 0), slots=2),
-    "jobs hang with slots to spare": Cause(lambda job, now: ("hang", 0), shapes=UNORDERED),
-    "jobs hang at the limit": Cause(lambda job, now: ("hang", 0), options={"maxRunning": 2}, shapes=UNORDERED),
-    "one job hangs": Cause(lambda job, now: ("hang", 0) if job.number == 6 else DONE),
-    "jobs poll": Cause(lambda job, now: ("postpone", 2), shapes=UNORDERED),
-    "one long hold": Cause(lambda job, now: ("hold", 15) if now < 4 else DONE, shapes=TASKS),
-    "an endless hold": Cause(lambda job, now: ("hold", 1), shapes=TASKS),
-    "a pause ends": Cause(queue=lambda now: "paused" if now < 14 else "idle" if now < 17 else "served"),
-    "an outage is paused": Cause(lambda job, now: ("fail", 60), lambda now: "paused" if now > 3 else "served"),
-    "the worker is gone": Cause(queue=lambda now: "absent"),
-    "the worker takes nothing": Cause(queue=lambda now: "idle"),
-    "drained every eight minutes": Cause(queue=lambda now: "absent" if now % 8 else "served"),
-    "most jobs expire": Cause(lambda job, now: ("expire", 0) if job.number % 3 else DONE, shapes=TASKS),
-    "jobs expire under a ttl": Cause(lambda job, now: ("expire", 0), options={"ttl": 86400}, shapes=UNORDERED),
-    "jobs die under a ttl": Cause(lambda job, now: ("die", 0), options={"ttl": 86400}, shapes=UNORDERED),
-    "jobs die as expected": Cause(lambda job, now: ("die", 0), options={"lossExpected": True}, shapes=UNORDERED),
-    "a few jobs die": Cause(lambda job, now: DONE if job.number % 4 else ("die", 0)),
-}
-# Jobs a minute, and tolerated minutes.
-LOADS = [(4, 0), (0.5, 10), (4, 10), (0.5, 0)]
+# The cause, the shape, the jobs a minute, and the tolerated minutes.
+Scenario = tuple[str, str, float, int]
+SCENARIOS: list[Scenario] = [
+    row for name, cause in CAUSES.items() for row in product([name], cause.shapes, [4, 0.5], [0, 10])]
+PARTS = 7  # it is odd, so that each part has every rate and tolerance
 
 
 def setUpModule() -> None:
@@ -54,8 +24,15 @@ def setUpModule() -> None:
     broker = progress_test.broker
 
 
-def run_minute(simulations: list[Simulation], now: int) -> dict[str, progress_test.Json]:
-    """Returns the worst condition of each queue."""
+def fire_timers() -> None:
+    broker.push("wakes-the-timer-driver", delayMs=1)
+    eventually(lambda: broker.sql("select count(*) from queen.log_timers where deliver_at <= queen._clock()") == "0")
+
+
+def run_minute(simulations: list[Simulation], now: int) -> dict[str, Json]:
+    """Returns the worst condition of each queue, including its failure hooks."""
+    progress_test.clock.advance(1)  # the work must be later than the last check
+    fire_timers()
     broker.post("/push", items=[item for each in simulations for item in each.produce(now)])
     for each in simulations:
         each.work(now)
@@ -63,25 +40,29 @@ def run_minute(simulations: list[Simulation], now: int) -> dict[str, progress_te
     broker.sql("; ".join(
         f"select queen._note_event({each.queue.id}, 'polled', '{each.group.get('consumerGroup', '__QUEUE_MODE__')}')"
         for each in simulations if each.polled == now))
-    progress_test.wait(1)
+    broker.get("/tasks", minutes=1)  # stores the task statistics
+    broker.get("/workers")  # stores the reports
+    progress_test.clock.advance_with_heartbeats(MINUTE - 1)
+    for each in simulations:
+        each.report_wait()
+    broker.get("/workers")
+    broker.post("/stats/refresh")
     broker.sql("select queen.check_progress_v1()")  # one refresh repeats only some of the checks
     report = json.loads(broker.sql(f"set local jit = off; select queen.tenant_conditions_v1('{TENANT}', 10000)"))
-    return {each["queue"]: each for each in reversed(report["conditions"])}
+    return {each["queue"].removesuffix("$failures"): each for each in reversed(report["conditions"])}
 
 
 class Levels(Case):
-    def simulate(self, shift: int) -> None:
-        """Each pair of a cause and a shape gets one of the loads, and `shift` chooses which."""
-        pairs = [pair for name, cause in CAUSES.items() for pair in product([name], cause.shapes)]
-        rows = [(*pair, *LOADS[(n + shift) % len(LOADS)]) for n, pair in enumerate(pairs)]
-        simulations = {row: Simulation(broker, CAUSES[row[0]], *row[1:]) for row in rows}
-        for each in simulations.values():
+    def simulate(self, rows: list[Scenario]) -> None:
+        simulations = [Simulation(broker, CAUSES[row[0]], *row[1:]) for row in rows]
+        for each in simulations:
             self.addCleanup(broker.native, "DELETE", each.queue.path)
+        models = dict(zip(rows, map(Model, simulations)))
         wrong, certain = {}, set()
         for now in range(20):
-            worst = run_minute(list(simulations.values()), now)
-            for row, each in simulations.items():
-                found, right = worst.get(each.queue.name, {}), each.levels(now + 1)
+            worst = run_minute(simulations, now)
+            for row, model in models.items():
+                found, right = worst.get(model.run.queue.name, {}), model.levels(now + 1)
                 certain |= right if len(right) == 1 else set()
                 if found.get("level") not in right:
                     wrong.setdefault(row, f"{row}, minute {now + 1}: {found.get('level')} instead of {right}. "
@@ -89,12 +70,23 @@ class Levels(Case):
         self.assertFalse(len(wrong), "\n" + "\n".join(wrong.values()))
         self.assertEqual(certain, {None, "warning", "critical"})
 
+    def simulate_parts(self, *parts: int) -> None:
+        for part in parts:
+            with self.subTest(part):
+                self.simulate(SCENARIOS[part::PARTS])
+            self.doCleanups()
+
     def test_the_level_follows_what_happened_to_the_jobs(self) -> None:
-        self.simulate(0)
+        self.simulate(SCENARIOS[::PARTS])
 
     @slow
-    def test_the_same_with_the_other_loads(self) -> None:
-        for shift in range(1, len(LOADS)):
-            with self.subTest(shift):
-                self.simulate(shift)
-            self.doCleanups()
+    def test_parts_1_and_2(self) -> None:
+        self.simulate_parts(1, 2)
+
+    @slow
+    def test_parts_3_and_4(self) -> None:
+        self.simulate_parts(3, 4)
+
+    @slow
+    def test_parts_5_and_6(self) -> None:
+        self.simulate_parts(5, 6)
