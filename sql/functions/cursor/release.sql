@@ -93,7 +93,7 @@ BEGIN
     FOR v_run IN SELECT * FROM queen._runs_among(p_cursor, p_offsets) r
                  WHERE r.state = 'waiting' OR NOT queen._is_live(r.visible_at, p_now)
     LOOP
-        v_part := queen._released(v_run, p_until, false);
+        v_part := queen._released(v_run, greatest(p_until, v_run.visible_at), false);
         v_part.offsets := v_run.offsets * p_offsets;
         v_rows := v_rows || queen._split_run(v_run, v_run.offsets - p_offsets, ARRAY[v_part]);
     END LOOP;

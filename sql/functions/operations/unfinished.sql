@@ -53,6 +53,24 @@ BEGIN
     PERFORM queen._cancel_jobs(q, ARRAY(SELECT j FROM unnest(v_locked) j WHERE j.job_id = ANY (v_cancelled)));
 END $$;
 
+-- Removes some messages that are not running, even if the queue's delay still hides them. Returns their number.
+CREATE OR REPLACE FUNCTION queen._remove_despite_delay(
+    q queen.queues, p_pid uuid, p_offsets int8multirange, p_dry boolean, OUT o_count bigint)
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_undelayed queen.queues := q;
+    v_first_new bigint := coalesce((SELECT c.delivered_to + 1 FROM queen._cursor(p_pid, queen._queue_mode()) c), 0);
+BEGIN
+    v_undelayed.delayed_processing := 0;
+    o_count := (queen._remove_waiting(v_undelayed, p_pid, 'infinity', lower(p_offsets),
+                                      (upper(p_offsets) - lower(p_offsets))::integer, p_offsets, p_dry,
+                                      p_started_too => true)).o_count;
+    IF q.delayed_processing > 0 AND NOT p_dry THEN
+        PERFORM queen._apply_delay(c, q, v_first_new, queen._clock())
+        FROM queen._locked_cursor(p_pid, queen._queue_mode()) c WHERE c.delivered_to >= v_first_new;
+    END IF;
+END $$;
+
 -- For some messages of one partition, whose cursor is locked if it exists.
 CREATE OR REPLACE FUNCTION queen._remove_messages(
     q queen.queues, p_pid uuid, p_offsets int8multirange, p_dry boolean, INOUT r queen.removal)
@@ -82,9 +100,7 @@ BEGIN
 
     v_count := cardinality(v_cancelled);
     IF NOT isempty(v_plain) THEN
-        v_count := v_count + (queen._remove_waiting(
-            q, p_pid, 'infinity', lower(v_plain), (upper(v_plain) - lower(v_plain))::integer, v_plain, p_dry,
-            p_started_too => true)).o_count;
+        v_count := v_count + queen._remove_despite_delay(q, p_pid, v_plain, p_dry);
     END IF;
     IF v_cancelled <> '{}' AND NOT p_dry THEN
         PERFORM queen._cancel_jobs(q, queen._lock_jobs(q, v_cancelled));
@@ -93,7 +109,7 @@ BEGIN
     r.retrying := r.retrying + queen._size(v_retrying - v_running);
     r.waiting := r.waiting + v_count - queen._size(v_retrying - v_running);
     r.left_running := r.left_running + queen._size(v_running);
-    r.left_scheduled := r.left_scheduled + queen._size(p_offsets) - v_count;  -- delayedProcessing holds them back
+    r.left_scheduled := r.left_scheduled + queen._size(p_offsets) - v_count;  -- a change of mode holds them back
 END $$;
 
 -- With p_dry it only counts.

@@ -360,6 +360,9 @@ BEGIN
     IF v_is ->> 'ordering' = 'partition' AND v_queue.ordering = 'none' THEN
         PERFORM queen._unorder_cursors(v_queue);
     END IF;
+    IF v_is -> 'delayedProcessing' NOT IN ('0', v_opt -> 'delayedProcessing') THEN
+        PERFORM queen._reapply_delay(v_queue);
+    END IF;
     IF EXISTS (SELECT FROM unnest('{rate,rateBurst,rateWindow}'::text[]) o WHERE v_is -> o <> v_opt -> o) THEN
         PERFORM queen._note_room(v_queue);
     END IF;

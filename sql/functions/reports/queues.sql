@@ -212,8 +212,8 @@ BEGIN
               FROM queen._queue_figures(v_qids, v_now) w
               WHERE p_group IS NULL) f,
              LATERAL (SELECT CASE WHEN v_queue.delays AND f.backlog > 0 AND f.newest_at > v_queue.visible
-                                  THEN f.last_offset - queen._offset_until(f.pid, v_queue.visible, f.done,
-                                                                           f.last_offset)
+                                  THEN queen._count_not_due(f.pid, v_group, f.done, f.last_offset, v_queue.visible,
+                                                            v_now)
                                   ELSE 0 END AS young OFFSET 0) y),
     figures AS MATERIALIZED (
         SELECT f.name, f.pending, f.processing, f.delayed, f.ready AS visible, least(f.ready, v_room, k.room) AS ready,

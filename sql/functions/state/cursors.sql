@@ -50,7 +50,7 @@ CREATE OR REPLACE FUNCTION queen._run_is_leased(r queen.log_runs, p_now timestam
 LANGUAGE sql IMMUTABLE AS $$ SELECT r.lease IS NOT NULL AND queen._is_live(r.visible_at, p_now) $$;
 
 CREATE OR REPLACE FUNCTION queen._run_is_delayed(r queen.log_runs, p_now timestamptz) RETURNS boolean
-LANGUAGE sql IMMUTABLE AS $$ SELECT r.lease IS NULL AND queen._is_live(r.visible_at, p_now) $$;
+LANGUAGE sql IMMUTABLE AS $$ SELECT r.lease IS NULL AND r.state <> 'waiting' AND queen._is_live(r.visible_at, p_now) $$;
 
 -- The next message of a cursor without runs, as the run that it would be if it had failed individually.
 CREATE OR REPLACE FUNCTION queen._head_run(c queen.log_consumers, p_now timestamptz) RETURNS queen.log_runs

@@ -20,8 +20,8 @@ LANGUAGE sql STABLE AS $$
     WHERE c.attempt_offset IS NOT NULL
 $$;
 
--- How many messages of a cursor wait for a retry delay, if p_leased are leased. The others are visible, so it counts
--- whichever of the two kinds has fewer runs.
+-- How many messages of a cursor wait for a retry delay, if p_leased are leased. The others are visible or were never
+-- delivered, so it counts whichever side has fewer runs.
 CREATE OR REPLACE FUNCTION queen._delayed_count(
     p_cursor queen.log_consumers, p_leased bigint, p_now timestamptz, OUT delayed bigint)
 LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
@@ -32,8 +32,9 @@ DECLARE
 BEGIN
     WHILE delayed IS NULL LOOP
         SELECT coalesce(
-            (SELECT coalesce(p_cursor.unfinished, 0) - p_leased - n.messages
-             FROM queen._count_runs(p_cursor, '{released,waiting,leased}', v_first, p_now, v_limit) n),
+            (SELECT coalesce(p_cursor.unfinished, 0) - p_leased - n.messages - w.messages
+             FROM queen._count_runs(p_cursor, '{released,leased}', v_first, p_now, v_limit) n,
+                  queen._count_runs(p_cursor, '{waiting}', v_first, 'infinity', v_limit) w),
             (SELECT n.messages FROM queen._count_runs(p_cursor, '{released}', v_later, 'infinity', v_limit) n))
         INTO delayed;
         v_limit := v_limit * 8;
