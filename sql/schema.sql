@@ -945,6 +945,7 @@ CREATE TABLE group_losses (
     total bigint NOT NULL,
     recent bigint NOT NULL,
     unlogged bigint NOT NULL,
+    since timestamp with time zone,
     FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
     PRIMARY KEY (queue_id, consumer_group, id)
 ) WITH (fillfactor=50,
@@ -1640,6 +1641,7 @@ CREATE TABLE queue_events (
     consumer_group text NOT NULL,
     at timestamp with time zone NOT NULL,
     error text,
+    since timestamp with time zone,
     FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
     PRIMARY KEY (queue_id, kind, consumer_group)
 ) WITH (fillfactor=50,

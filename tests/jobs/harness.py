@@ -169,7 +169,9 @@ class Queue:
         self.broker.push("wakes-the-timer-driver", delayMs=1)
 
     def conditions(self):
-        return {row["reason"]: row for row in self.broker.get(self.path + "/conditions")["conditions"]}
+        rows = self.broker.get(self.path + "/conditions")["conditions"]
+        assert all(("since" in row) == row["needsAction"] for row in rows), rows
+        return {row["reason"]: row for row in rows}
 
     def lags(self):
         self.conditions()  # refreshes the statistics

@@ -30,7 +30,9 @@ def damage(queue):
 
 class Conditions(unittest.TestCase):
     def reasons(self, queue, at=None):
-        return {each["reason"] for each in json.loads((at or broker).ctl("why", queue, "--json").stdout)["conditions"]}
+        found = json.loads((at or broker).ctl("why", queue, "--json").stdout)["conditions"]
+        self.assertEqual([each for each in found if each["needsAction"] and "since" not in each], [])
+        return {each["reason"] for each in found}
 
     def expect(self, cases, at=None, labels=""):
         """Each case is a queue, a reason and a part of its explanation."""

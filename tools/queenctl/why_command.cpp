@@ -15,7 +15,8 @@ void print_condition_table(std::ostream& out, json::Value conditions) {
                      TextTable::if_used("GROUP"),
                      {"MESSAGES"},
                      {"EXPLANATION"},
-                     TextTable::if_used("NEXT STEP")});
+                     TextTable::if_used("NEXT STEP"),
+                     TextTable::if_used("SINCE")});
     for (std::size_t i = 0; i < conditions.size(); ++i) {
         const json::Value condition = conditions.at(i);
         const std::string_view group = condition["group"].string();
@@ -24,7 +25,7 @@ void print_condition_table(std::ostream& out, json::Value conditions) {
                    to_plain(condition["reason"]),
                    std::string(group == kQueueModeGroup ? "" : group),
                    to_plain(condition["messages"]), to_plain(condition["message"]),
-                   to_plain(condition["nextStep"])});
+                   to_plain(condition["nextStep"]), to_plain(condition["since"])});
     }
     table.print(out);
 }
@@ -41,6 +42,7 @@ std::string heading_of(json::Value condition) {
     add(", queue ", condition["queue"].string(), "");
     add(", group ", condition["group"].string(), "");
     add(", messages ", to_plain(condition["messages"]), "");
+    add(", since ", condition["since"].string(), "");
     return heading;
 }
 

@@ -14,6 +14,7 @@ interface Condition {
   group: string | null;
   messages: number | null;
   at: string | null;
+  since?: string;
   message: string;
   nextStep: string | null;
   taskName?: string;
@@ -84,7 +85,7 @@ export const ReasonBadge = ({ reason, level }: Condition) => (
 );
 
 function Row({ queue, condition, namesQueue }: { queue: string; condition: Condition; namesQueue?: boolean }) {
-  const { reason, level, group, messages, at, message, nextStep, taskName, evidence } = condition;
+  const { reason, level, group, messages, at, since, message, nextStep, taskName, evidence } = condition;
   const [page, text] = PAGES[reason] ?? [];
   const target = {
     queue: reason === 'hook_dead' ? `${queue}$failures` : queue,
@@ -95,7 +96,8 @@ function Row({ queue, condition, namesQueue }: { queue: string; condition: Condi
     taskName && <TaskLink queue={queue} taskName={taskName} />,
     group !== null && group !== QUEUE_MODE && <GroupLink group={group} queue={queue} />,
     messages !== null && plural(messages, ['failing', 'crashing'].includes(reason) ? 'failure' : 'message'),
-    at !== null && `Last at ${time(at)}`,
+    since && `Since ${time(since)}`,
+    at !== null && at !== since && `Last at ${time(at)}`,
   ].filter(Boolean);
   return (
     <li class={level ? 'needs-action' : undefined} data-level={level}>

@@ -89,12 +89,12 @@ $$;
 
 -- The conditions of the versions that are still declared: for each queue and reason, the latest. A failure or a
 -- conflict outlasts its worker, which may have exited because of it.
-CREATE OR REPLACE FUNCTION queen._declaration_conditions(p_qids uuid[], p_now timestamptz)
-RETURNS TABLE (queue_id uuid, reason text, at timestamptz, detail text)
+CREATE OR REPLACE FUNCTION queen._version_conditions(p_qids uuid[], p_now timestamptz)
+RETURNS TABLE (queue_id uuid, reason text, at timestamptz, since timestamptz, detail text)
 LANGUAGE sql STABLE AS $$
     SELECT q.id, c.*
     FROM queen.queues q,
-         LATERAL (SELECT DISTINCT ON (v.reason) v.reason, v.seen_at, concat(' ', CASE
+         LATERAL (SELECT DISTINCT ON (v.reason) v.reason, v.seen_at, v.since, concat(' ', CASE
                              WHEN v.kind = 'schedule' THEN 'Timer ' || v.subject
                              WHEN v.subject = '' THEN 'An App without a name'
                              ELSE 'App ' || v.subject END, ': ', v.detail, '.')

@@ -17,7 +17,8 @@ BEGIN
     v_qid := (SELECT k.queue_id FROM queen.log_partition_keys k WHERE k.id = p_pid);
     UPDATE queen.group_losses l SET
         at = v_now, total = l.total + p_messages, unlogged = l.unlogged + p_messages,
-        recent = p_messages + CASE WHEN l.at > v_now - queen._loss_period() THEN l.recent ELSE 0 END
+        recent = p_messages + CASE WHEN l.at > v_now - queen._loss_period() THEN l.recent ELSE 0 END,
+        since = CASE WHEN l.at > v_now - queen._loss_period() THEN least(l.since, l.at) END
     WHERE l.queue_id = v_qid AND l.consumer_group = p_group
       AND l.id = (SELECT o.id FROM queen.group_losses o WHERE o.queue_id = v_qid AND o.consumer_group = p_group
                   LIMIT 1 FOR UPDATE SKIP LOCKED);

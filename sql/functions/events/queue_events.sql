@@ -1,12 +1,15 @@
--- Records when something last happened to a queue, for its conditions.
+-- Records when something began to happen, and last happened, to a queue, for its conditions.
 
 -- Records that something has just happened. It does not wait for another transaction that has updated the row.
+-- Events are one incident if they are closer together than the longest time for which one counts.
 CREATE OR REPLACE FUNCTION queen._note_event(p_qid uuid, p_kind text, p_group text DEFAULT '') RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
     IF EXISTS (SELECT FROM queen.queue_events e
                WHERE (e.queue_id, e.kind, e.consumer_group) = (p_qid, p_kind, p_group)) THEN
-        UPDATE queen.queue_events e SET at = queen._clock()
+        UPDATE queen.queue_events e SET
+            at = queen._clock(),
+            since = CASE WHEN e.at > queen._clock() - interval '6 minutes' THEN least(e.since, e.at) END
         WHERE e.ctid = (SELECT l.ctid FROM queen.queue_events l
                         WHERE (l.queue_id, l.kind, l.consumer_group) = (p_qid, p_kind, p_group)
                           AND l.at NOT BETWEEN queen._clock() - interval '1 s' AND queen._clock()

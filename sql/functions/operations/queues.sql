@@ -14,6 +14,7 @@ BEGIN
         RETURN;
     END IF;
     UPDATE queen.queues q SET paused = p_paused WHERE q.id = v_qid AND changed;
+    PERFORM queen._note_event(v_qid, 'paused') WHERE changed AND p_paused;
     groups := ARRAY(SELECT m.consumer_group FROM queen.consumer_groups_metadata m
                     WHERE m.queue_id = v_qid AND changed AND NOT p_paused ORDER BY 1);
     PERFORM queen._note_repair(p_tenant, p_queue, g, NULL, 'resumed') FROM unnest(groups) g;

@@ -51,10 +51,10 @@ BEGIN
     g.finished := s.pushed - b.backlog;
     g.consumed := s.consumed;
     g.checked_at := p_now;
-    g.conditions := '{}';
     g.failing_since := NULL;
     IF v_due.has_retries OR queen._has_retried(g, v_due) THEN
-        v_crashing := array_remove(ARRAY[queen._crashing_json(b.consumer_group, v_due.open, p_now)], NULL);
+        v_crashing := array_remove(ARRAY[queen._crashing_json(b.consumer_group, v_due.open, g.conditions, p_now)],
+                                   NULL);
         v_found := queen._failing_work(q, g, v_due);
         v_failing := v_found.o_work;
         g.failing_since := v_found.o_since;
@@ -91,6 +91,7 @@ BEGIN
         v_pending := CASE WHEN v_may_stall THEN queen._all_pending_work(q, g, v_due, v_running) END;
     END IF;
 
+    g.conditions := '{}';
     IF v_pending <> '{}' OR v_failing <> '{}' THEN
         g.conditions := queen._stalls(q, g, v_pending, v_failing, v_running);
     END IF;

@@ -9,10 +9,11 @@
 --
 -- The age of another role's transaction is hidden. It counts as slow if its id is older than the row of a
 -- maintenance task that ran over 5 s ago. A row that was locked after a savepoint has a subtransaction's id.
-CREATE OR REPLACE FUNCTION queen._locked_queues(p_qids uuid[]) RETURNS TABLE (queue_id uuid, pid integer)
+CREATE OR REPLACE FUNCTION queen._lock_holders(p_qids uuid[])
+RETURNS TABLE (queue_id uuid, pid integer, since timestamptz)
 LANGUAGE sql STABLE AS $$
-    SELECT q.id, a.pid
-    FROM (SELECT a.pid, queen._full_xid(a.backend_xid) AS first, h.horizon,
+    SELECT q.id, a.pid, a.xact_start
+    FROM (SELECT a.pid, a.xact_start, queen._full_xid(a.backend_xid) AS first, h.horizon,
                  ARRAY(SELECT l.transactionid FROM pg_locks l
                        WHERE l.pid = a.pid AND l.locktype = 'transactionid' AND l.granted) AS xids
           FROM (SELECT max(queen._full_xid(m.xmin)) AS horizon FROM queen.maintenance_leases m
@@ -120,12 +121,19 @@ LANGUAGE sql STABLE AS $$
                      WHERE f.backlog > f.processing) END
 $$;
 
--- progress/levels.sql defines the outcomes.
+-- progress/levels.sql defines the outcomes. `since` is null where it would cost a lookup, which onsets.sql then makes.
 CREATE OR REPLACE FUNCTION queen._current_conditions(p_qids uuid[], p_now timestamptz)
 RETURNS TABLE (queue_id uuid, reason text, outcome text, consumer_group text, messages bigint, at timestamptz,
-               detail text, task text, error_type text)
+               since timestamptz, detail text, task text, error_type text)
 LANGUAGE sql STABLE AS $$
-    WITH losses AS (SELECT * FROM queen._recent_losses(p_qids, p_now))
+    WITH losses AS (SELECT * FROM queen._recent_losses(p_qids, p_now)),
+    with_failures AS (
+        SELECT q.id FROM unnest(p_qids) AS q (id)
+        WHERE EXISTS (SELECT FROM queen.task_minutes m
+                      WHERE m.queue_id = q.id AND m.minute > p_now - interval '15 minutes' AND m.failed > 0
+                      UNION ALL
+                      SELECT FROM queen.queue_minutes m
+                      WHERE m.queue_id = q.id AND m.minute > p_now - interval '15 minutes' AND m.ack_failed > 0))
     SELECT q.id, c.*, NULL, NULL, NULL
     -- A full join is never a nested loop.
     FROM (SELECT * FROM unnest(p_qids) AS u (queue_id)
@@ -140,7 +148,7 @@ LANGUAGE sql STABLE AS $$
             WHERE e.queue_id = q.id AND e.kind = 'polled' AND e.consumer_group = queen._queue_mode()
               AND e.at > r.seen_at + interval '14 s') AS deserted OFFSET 0) d
     CROSS JOIN LATERAL (
-        SELECT v.reason, NULL::text, NULL::text, v.messages, NULL::timestamptz
+        SELECT v.reason, NULL::text, NULL::text, v.messages, NULL::timestamptz, NULL::timestamptz
         FROM (VALUES
             ('paused', NULL::bigint, q.paused),
             ('maintenance', NULL, s.backlog > 0 AND (SELECT m.pop_maintenance FROM queen.read_switches_v1() m)),
@@ -162,7 +170,7 @@ LANGUAGE sql STABLE AS $$
                                         WHERE t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C" OFFSET 0))
         ) v (reason, messages, holds) WHERE v.holds
         UNION ALL
-        SELECT u.reason, o.outcome, u.consumer_group, u.messages, NULL
+        SELECT u.reason, o.outcome, u.consumer_group, u.messages, NULL, NULL
         FROM (SELECT 'no_worker', NULL, s.backlog, coalesce(queen._due_since(q, s, queen._queue_mode(), p_now),
                                                             CASE WHEN s.processing > 0 THEN r.seen_at END)
               WHERE d.deserted
@@ -172,68 +180,72 @@ LANGUAGE sql STABLE AS $$
               WHERE CASE WHEN g.consumer_group IS NULL THEN d.deserted
                          WHEN g.consumer_group = queen._queue_mode() THEN d.deserted OR r.live END IS NOT TRUE
               UNION ALL
-              SELECT 'jobs_unread', NULL, NULL, queen._jobs_unread_since(q, p_now) WHERE q.ack_mode = 'individual'
+              SELECT 'jobs_unread', NULL, NULL, queen._jobs_unread_since(q, p_now)
+              WHERE q.ack_mode = 'individual' AND EXISTS (
+                  SELECT FROM queen.queue_events e
+                  WHERE e.queue_id = q.id AND e.kind = 'polled' AND e.consumer_group <> queen._queue_mode() OFFSET 0)
               OFFSET 0) u (reason, consumer_group, messages, since),
              queen._unserved_outcome(q, coalesce(u.consumer_group, queen._queue_mode()), u.since, p_now) o
         UNION ALL
         SELECT e.kind, CASE WHEN e.kind IN ('undecryptable', 'corrupt') THEN 'broken' END,
-               nullif(e.consumer_group, ''), NULL, e.at
+               nullif(e.consumer_group, ''), NULL, e.at, least(e.since, e.at)
         FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind
         WHERE e.queue_id = q.id AND e.at > p_now - k.lasts AND e.kind NOT IN ('polled', 'unknown_task')
           AND NOT starts_with(e.kind, 'source_')
           AND (e.kind <> 'expired' OR q.id NOT IN (SELECT l.queue_id FROM losses l))
           AND (e.kind <> 'throttled' OR s.backlog > s.processing + coalesce(w.backing_off, 0))) c
     UNION ALL
-    SELECT l.queue_id, 'locked', NULL, NULL, NULL, NULL, format(' Its process id is %s.', l.pid), NULL, NULL
-    FROM queen._locked_queues(p_qids) l
+    SELECT l.queue_id, 'locked', NULL, NULL, NULL, NULL, l.since, format(' Its process id is %s.', l.pid), NULL, NULL
+    FROM queen._lock_holders(p_qids) l
     UNION ALL
-    SELECT d.queue_id, d.reason, NULL, NULL, NULL, d.at, d.detail, NULL, NULL
-    FROM queen._declaration_conditions(p_qids, p_now) d
+    SELECT d.queue_id, d.reason, NULL, NULL, NULL, d.at, d.since, d.detail, NULL, NULL
+    FROM queen._version_conditions(p_qids, p_now) d
     UNION ALL
-    SELECT q.id, 'failing', NULL, NULL, f.failed, NULL,
+    SELECT q.id, 'failing', NULL, NULL, f.failed, NULL, NULL,
            concat(' The task ' || f.task || ' fails most' || coalesce(', usually with ' || f.error_type, '') || '.',
                   format(' In 15 minutes, %s attempts have failed and %s jobs have completed.', f.failed, f.completed),
                   queen._failing_worker(q.id, p_now)),
            f.task, f.error_type
-    FROM unnest(p_qids) AS q (id), queen._most_failing_task(q.id, p_now) f
+    FROM with_failures q, queen._most_failing_task(q.id, p_now) f
     UNION ALL
-    SELECT s.queue_id, 'jobs_lost', t.outcome, t.consumer_group, t.dead, NULL, t.detail, t.task, t.error_type
+    SELECT s.queue_id, 'jobs_lost', t.outcome, t.consumer_group, t.dead, NULL, NULL, t.detail, t.task, t.error_type
     FROM (SELECT s.queue_id FROM queen.queue_stats s WHERE s.queue_id = ANY (p_qids) AND s.dead > 0
           UNION
           SELECT e.queue_id FROM queen.queue_events e
           WHERE e.queue_id = ANY (p_qids) AND e.kind = 'dropped' AND e.at > p_now - interval '15 minutes') s,
          queen._lost_jobs(s.queue_id, p_now) t
     UNION ALL
-    SELECT l.queue_id, 'expired', l.outcome, l.consumer_group, l.messages, l.at,
+    SELECT l.queue_id, 'expired', l.outcome, l.consumer_group, l.messages, l.at, l.since,
            format(' Retention has removed %s that %s had not finished.', l.messages,
                   coalesce('the group ' || l.consumer_group, 'the consumers')), NULL, NULL
     FROM losses l
     UNION ALL
-    SELECT h.queue_id, 'hook_dead', queen._loss_outcome(h.notice_queue_id, false), NULL, h.messages, h.at,
+    SELECT h.queue_id, 'hook_dead', queen._loss_outcome(h.notice_queue_id, false), NULL, h.messages, h.at, NULL,
            concat(' The task is ' || h.task || '.', ' The error is ' || h.error_type || '.'), NULL, h.error_type
     FROM queen._dead_hooks(p_qids) h
     UNION ALL
-    SELECT q.id, e.kind, NULL, NULL, NULL, e.at, ' The task is ' || e.consumer_group || '.', e.consumer_group, NULL
+    SELECT q.id, e.kind, NULL, NULL, NULL, e.at, least(e.since, e.at), ' The task is ' || e.consumer_group || '.',
+           e.consumer_group, NULL
     FROM queen.queues q JOIN queen.queue_stats s ON s.queue_id = q.id
     JOIN queen.queue_events e ON e.queue_id = q.id AND e.kind = 'unknown_task' JOIN queen._condition_kinds() k
         ON k.reason = e.kind
     WHERE q.id = ANY (p_qids) AND s.backlog > 0 AND e.at > p_now - k.lasts
       AND NOT queen._has_worker_for(q, e.consumer_group, p_now)
     UNION ALL
-    SELECT e.queue_id, e.kind, NULL, NULL, NULL, e.at,
+    SELECT e.queue_id, e.kind, NULL, NULL, NULL, e.at, least(e.since, e.at),
            concat(' The source is ', e.consumer_group, '.', ' Its error: ' || e.error), NULL, NULL
     FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind
     WHERE e.queue_id = ANY (p_qids) AND starts_with(e.kind, 'source_') AND e.at > p_now - k.lasts
     UNION ALL
-    SELECT q.id, 'crashing', NULL, NULL, m.failed, NULL, ' The task is ' || m.task || '.', m.task, 'LeaseExpired'
-    FROM unnest(p_qids) AS q (id),
+    SELECT q.id, 'crashing', NULL, NULL, m.failed, NULL, NULL, ' The task is ' || m.task || '.', m.task, 'LeaseExpired'
+    FROM with_failures q,
          LATERAL (SELECT m.task, sum(m.failed)::bigint AS failed FROM queen.task_minutes m
                   WHERE m.queue_id = q.id AND m.minute > p_now - interval '15 minutes' GROUP BY m.task
                   -- One dead worker loses many leases, of tasks that otherwise complete.
                   HAVING sum(m.failed) FILTER (WHERE m.error_type = 'LeaseExpired') >= greatest(3,
                                                                                                 sum(m.completed) / 9)) m
     UNION ALL
-    SELECT q.id, 'staged', 'broken', NULL, count(*), NULL, NULL, NULL, NULL
+    SELECT q.id, 'staged', 'broken', NULL, count(*), NULL, min(s.created_at), NULL, NULL, NULL
     FROM (SELECT s.tenant_id, s.queue, s.created_at FROM queen.log_staged s ORDER BY s.id LIMIT 10000) s
     JOIN queen.queues q ON q.tenant_id = s.tenant_id AND q.name = s.queue COLLATE "default"
     WHERE q.id = ANY (p_qids) AND s.created_at < p_now - interval '10 s' GROUP BY q.id

@@ -84,10 +84,11 @@ END $$;
 
 -- The groups that have lately lost messages to retention. An expected loss counts only as long as other events do.
 CREATE OR REPLACE FUNCTION queen._recent_losses(p_qids uuid[], p_now timestamptz)
-RETURNS TABLE (queue_id uuid, consumer_group text, messages bigint, at timestamptz, outcome text)
+RETURNS TABLE (queue_id uuid, consumer_group text, messages bigint, at timestamptz, since timestamptz, outcome text)
 LANGUAGE sql STABLE AS $$
     SELECT l.*, o.outcome
-    FROM (SELECT l.queue_id, nullif(l.consumer_group, queen._queue_mode()), sum(l.recent)::bigint, max(l.at) AS at
+    FROM (SELECT l.queue_id, nullif(l.consumer_group, queen._queue_mode()), sum(l.recent)::bigint, max(l.at) AS at,
+                 min(least(l.since, l.at))
           FROM queen.group_losses l WHERE l.queue_id = ANY (p_qids) AND l.at > p_now - queen._loss_period()
           GROUP BY l.queue_id, l.consumer_group) l, queen._loss_outcome(l.queue_id, true) AS o (outcome)
     WHERE o.outcome IS NOT NULL OR l.at > p_now - interval '5 minutes'

@@ -40,16 +40,21 @@ LANGUAGE sql STABLE AS $$
                'messages', c.messages, 'at', queen._iso_ms(c.at), 'message', concat(k.message, c.detail),
                'nextStep', coalesce(queen._advice(c.queue_id, c.reason, c.consumer_group, c.messages, c.error_type),
                                     k.next_step))
-           || jsonb_strip_nulls(jsonb_build_object('taskName', c.task, 'errorType', c.error_type)) || c.stored
+           || jsonb_strip_nulls(jsonb_build_object(
+               'taskName', c.task, 'errorType', c.error_type,
+               'since', CASE WHEN k.needs_action THEN queen._iso_ms(
+                   coalesce(c.since, queen._onset(c.queue_id, c.reason, c.consumer_group, c.task, p_now))) END))
+           || c.stored
     FROM (SELECT q.tenant_id, q.name AS queue, c.*
           FROM (SELECT c.*, '{}'::jsonb AS stored FROM queen._current_conditions(p_qids, p_now) c
                 UNION ALL
                 SELECT g.queue_id, c ->> 'reason', c ->> 'outcome', nullif(g.consumer_group, queen._queue_mode()), NULL,
-                       NULL, ' ' || (c ->> 'detail'), c ->> 'taskName', NULL, c - '{detail,outcome}'::text[]
+                       NULL, (c ->> 'since')::timestamptz, ' ' || (c ->> 'detail'), c ->> 'taskName', NULL,
+                       c - '{detail,outcome}'::text[]
                 FROM queen.group_progress g, unnest(g.conditions) c WHERE g.queue_id = ANY (p_qids)) c
           JOIN queen.queues q ON q.id = c.queue_id
           UNION ALL
-          SELECT t.tenant_id, t.queue, NULL, 'timers_overdue', t.outcome, NULL, t.timers, t.at, t.detail,
+          SELECT t.tenant_id, t.queue, NULL, 'timers_overdue', t.outcome, NULL, t.timers, t.at, t.at, t.detail,
                  NULL, NULL, '{}'
           FROM queen._late_timers(p_tenant, p_now) t) c
     JOIN queen._condition_kinds() k USING (reason), LATERAL (SELECT queen._level(c.outcome, k.needs_action) AS level) l
