@@ -7,6 +7,16 @@ LANGUAGE sql STABLE AS $$
                 ELSE queen._last_progress(g.queue_id, p_task) END
 $$;
 
+-- Whether the queue's rate allows no start, or has only just begun to. A declared wait may be shorter than its pauses.
+CREATE OR REPLACE FUNCTION queen._awaits_rate(q queen.queues, g queen.group_progress) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM queen.group_limits l
+                   WHERE l.queue_id = q.id AND l.consumer_group = g.consumer_group
+                     AND queen._rate_room(ROW(l.rate_at, l.charges), queen._queue_limits(q),
+                                          g.checked_at - interval '1 minute') <= 0);
+END $$;
+
 -- The work that waits or runs. The planner inlines this.
 --
 -- The tasks of undelivered jobs are unknown. They wait for the running tasks if nothing in the group finishes, or if
@@ -30,7 +40,8 @@ LANGUAGE sql STABLE AS $$
              UNION ALL
              SELECT CASE WHEN d.hold IS NULL THEN 'idle' ELSE 'hold' END, queen._only_task(q.id), idle.since, true, 0,
                     NULL
-             WHERE d.hold IS NOT NULL OR p_running IS NULL OR p_running = '{}'
+             WHERE d.hold IS NOT NULL OR (p_running IS NULL OR p_running = '{}')
+                   AND (q.rate_gap IS NULL OR q.tolerated_wait_seconds = 0 OR NOT queen._awaits_rate(q, g))
              UNION ALL
              SELECT CASE WHEN d.hold IS NULL THEN 'postponed' ELSE 'hold' END, nullif(p.key, ''), p.value::timestamptz,
                     d.hold IS NOT NULL OR (idle.since < g.checked_at - queen._least_tolerance(q)) IS TRUE, 0,
