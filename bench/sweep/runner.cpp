@@ -113,10 +113,13 @@ std::vector<Growth> measure_dimension(Deployment& deployment, const Plan& plan,
         }
     }
     for (int rebuilds = 0; rebuilds <= kMostRebuilds; ++rebuilds) {
-        // A case that destroys the data needs new data for each further run.
+        // A case that destroys the data needs new data for each further run. All such cases run
+        // again, because each works on what the earlier ones have left.
+        const bool again = std::ranges::any_of(
+            all, [](const Measurement& each) { return each.one->once && each.row.too_fast(); });
         std::vector<Measurement*> due;
         for (Measurement& each : all) {
-            if (rebuilds == 0 || (each.one->once && each.row.too_fast())) {
+            if (rebuilds == 0 || (again && each.one->once)) {
                 due.push_back(&each);
             }
         }
