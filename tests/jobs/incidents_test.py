@@ -2,6 +2,7 @@
 import os
 import shutil
 import subprocess
+from itertools import product
 from pathlib import Path
 
 import progress_test
@@ -52,6 +53,22 @@ class Outages(Progress):
         for _ in minutes(10, 2):
             queue.work(task="other", key="other")
         self.assertNotIn("stalled", queue.reasons())
+
+    def test_a_failing_job_that_uses_up_the_rate_is_named(self) -> None:
+        queue = self.queue(rate="1/m", retryLimit=100)
+        queue.add(20)
+        for _ in minutes(10):
+            queue.keep_worker_alive()
+            end(queue.run(1), "failed", delayMs=1000, errorType="AuthError")
+        self.assert_has(self.assert_found(queue, "stalled", "t", cause="retrying"),
+                        level="critical", errorType="AuthError")
+
+    def test_the_start_of_an_at_most_once_job_is_no_failure(self) -> None:
+        queue = self.queue()
+        job = queue.start(taskName="t")
+        broker.step(job, "save", name="$start", kind="attempt", attempts=1, value=job["transactionId"])
+        end([job])
+        self.assert_has(broker.get("/tasks", queue=queue.name)["tasks"][0], completed=1, failed=0)
 
     def test_holds_on_both_keys_of_a_queue_are_critical(self) -> None:
         queue = self.queue(keyed=True)
@@ -171,6 +188,19 @@ class Losses(Progress):
             for queue, lost in (untouched, 5), (failed, 5), (leased, 4):
                 self.assertEqual(self.expire(queue), [("billing", lost, "critical")])
             self.assertEqual(self.expire(purged, "purge"), [])
+
+    def test_retries_that_a_pop_passes_as_expired_count_once(self) -> None:
+        for ordering, has_newer in product(("none", "partition"), (False, True)):
+            with self.subTest(ordering=ordering, has_newer=has_newer):
+                queue = self.queue(ordering=ordering, retentionEnabled=True, retentionSeconds=120)
+                queue.add(3)
+                end(queue.run(3), "failed", delayMs=0)
+                wait(3, 3)
+                if has_newer:
+                    queue.add(1)
+                end(queue.run(5), "failed", delayMs=0)
+                end(queue.run(5))
+                self.assertEqual(self.expire(queue), [(None, 3, "critical")])
 
     def test_an_expected_loss_is_a_warning(self) -> None:
         sqs = self.unread()

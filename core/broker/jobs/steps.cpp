@@ -20,6 +20,9 @@ namespace {
 
 using namespace store;
 
+/// The libraries store the start of an at-most-once job as an attempt, although nothing has failed.
+constexpr std::string_view kStartRecord = "$start";
+
 struct StepRow {
     std::size_t n; ///< of the request, from 1
     StepResult result;
@@ -104,7 +107,8 @@ public:
             read(row);
         }
         for (std::size_t i = 0; i < requests_.size(); ++i) {
-            if (requests_[i].kind == "attempt" && results_[i].status == "saved") {
+            if (requests_[i].kind == "attempt" && requests_[i].name != kStartRecord &&
+                results_[i].status == "saved") {
                 QUEEN_RUN(count_failure(requests_[i]));
             }
         }

@@ -119,3 +119,25 @@ BEGIN
         WHERE j.ctid = ANY (ARRAY(SELECT a.tid FROM queen._jobs_in(p_run.partition_id, p_offsets) a));
     END IF;
 END $$;
+
+-- For a claim that passes the expired messages up to p_offset of a locked, cumulative cursor. The cursor moves only
+-- with the next ack, so expired_to keeps them from counting twice.
+CREATE OR REPLACE FUNCTION queen._pass_expired(c queen.log_consumers, p_offset bigint) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_lost bigint := p_offset - queen._passed_to(c);
+BEGIN
+    IF v_lost > 0 THEN
+        UPDATE queen.log_consumers k SET expired_to = p_offset
+        WHERE k.partition_id = c.partition_id AND k.consumer_group = c.consumer_group;
+        PERFORM queen._note_loss(c.partition_id, c.consumer_group, v_lost);
+    END IF;
+END $$;
+
+-- The offset that a cursor would have reached if it had finished and lost its messages in order.
+CREATE OR REPLACE FUNCTION queen._passed_to(c queen.log_consumers) RETURNS bigint
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN greatest(c.delivered_to - c.unfinished, c.committed, c.expired_to,
+                    (SELECT p.log_start - 1 FROM queen.log_partitions p WHERE p.id = c.partition_id LIMIT 1));
+END $$;

@@ -116,9 +116,11 @@ END $$;
 -- Finishes a locked cursor's messages up to p_last, except the leased ones, because they are too old. Returns the
 -- cursor.
 CREATE OR REPLACE FUNCTION queen._drop_expired(
-    p_cursor queen.log_consumers, p_last bigint, p_notified queen.queues, p_now timestamptz)
+    p_cursor queen.log_consumers, p_last bigint, p_notified queen.queues, p_is_loss boolean, p_now timestamptz)
 RETURNS queen.log_consumers
 LANGUAGE plpgsql AS $$
+DECLARE
+    v_after queen.log_consumers;
 BEGIN
     IF queen._has_notices(p_notified, p_now) AND p_cursor.consumer_group = queen._queue_mode()
         AND p_last > p_cursor.committed THEN
@@ -128,8 +130,13 @@ BEGIN
             + coalesce(range_agg(r.offsets), '{}') * queen._span(0, p_last), 'expired', NULL, NULL, NULL, NULL)
         FROM queen._runs_between(p_cursor, 0, p_last) r WHERE NOT queen._run_is_leased(r, p_now);
     END IF;
-    RETURN CASE WHEN p_cursor.unfinished IS NULL THEN queen._skip(p_cursor, 0, p_last)
-                ELSE queen._skip_runs(p_cursor, queen._span(0, p_last), true, p_now) END;
+    v_after := CASE WHEN p_cursor.unfinished IS NULL THEN queen._skip(p_cursor, 0, p_last)
+                    ELSE queen._skip_runs(p_cursor, queen._span(0, p_last), true, p_now) END;
+    IF p_is_loss AND p_last > p_cursor.committed THEN
+        PERFORM queen._note_loss(p_cursor.partition_id, p_cursor.consumer_group,
+                                 queen._passed_to(v_after) - queen._passed_to(p_cursor));
+    END IF;
+    RETURN v_after;
 END $$;
 
 -- Makes sure that a hook starts after this commit, which has changed the records of a message's dead or cancelled job.

@@ -39,6 +39,7 @@ DECLARE
     v_type  text := w.evidence ->> 'errorType';
     v_text  text;
     v_next  text;
+    v_last  record;
 BEGIN
     CASE w.cause
     WHEN 'running' THEN
@@ -78,8 +79,20 @@ BEGIN
         v_next := CASE (SELECT mode() WITHIN GROUP (ORDER BY i.waits_for)
                         FROM queen._waiting_workers(q, g.consumer_group, g.checked_at) i)
             WHEN 'endpoint' THEN 'The workers cannot reach their HTTP endpoint. Start the application.'
-            WHEN 'slots' THEN 'Other queues hold the workers'' slots. Add slots, or change --queue-order.'
-            ELSE 'Read the workers'' logs, and restart those that take no jobs.' END;
+            WHEN 'slots' THEN 'Other queues hold the workers'' slots. Add slots, or change --queue-order.' END;
+        -- Under a rate, the retries of a few jobs can use every start.
+        SELECT m.task, m.error_type INTO v_last FROM queen.task_minutes m
+        WHERE v_next IS NULL AND q.rate_gap IS NOT NULL AND m.queue_id = q.id AND m.failed > 0
+          AND m.minute > g.checked_at - queen._least_tolerance(q) / 2 ORDER BY m.minute DESC LIMIT 1;
+        IF FOUND THEN
+            w.cause := 'retrying';
+            w.task := v_last.task;
+            v_type := nullif(v_last.error_type, '');
+            v_text := format('Failing jobs of the task %s use up the rate, and no job has finished for %s.', w.task,
+                             v_time);
+            v_next := 'Read their errors, and fix the cause.';
+        END IF;
+        v_next := coalesce(v_next, 'Read the workers'' logs, and restart those that take no jobs.');
     END CASE;
     RETURN jsonb_strip_nulls(jsonb_build_object(
         'reason', 'stalled', 'taskName', w.task, 'messages', w.jobs, 'since', queen._iso_ms(w.since),

@@ -60,10 +60,7 @@ BEGIN
         v_cursor := queen._locked_cursor(p_pid, v_group);
         CONTINUE WHEN v_cursor.committed >= v_last
                       OR v_cursor.unfinished IS NULL AND NOT queen._is_delayed(v_cursor, v_now);
-        v_after := queen._drop_expired(v_cursor, v_last, p_notified, v_now);
-        PERFORM queen._note_loss(p_pid, v_group, coalesce(v_after.delivered_to - v_after.unfinished, v_after.committed)
-            - greatest(v_cursor.delivered_to - v_cursor.unfinished, v_cursor.committed, p_log_start - 1))
-        WHERE p_is_loss;
+        v_after := queen._drop_expired(v_cursor, v_last, p_notified, p_is_loss, v_now);
         -- Candidate sources hold a partition back until the delay ends, unless they learn of the change.
         IF queen._is_held(v_cursor, p_last_offset, v_now) AND NOT queen._is_held(v_after, p_last_offset, v_now) THEN
             PERFORM queen._note_repair(n.tenant_id, n.queue, v_group, n.partition, 'resumed')

@@ -80,7 +80,8 @@ BEGIN
                    p_failures => CASE WHEN k.retry_offset = h.start THEN k.batch_retry_count ELSE 0 END,
                    p_attempt => CASE WHEN (w.pop).auto_ack THEN 1
                                      ELSE queen._next_attempt(k.attempt_offset, k.attempt_count, h.start) END) END,
-               CASE WHEN b.messages > 0 THEN b.bytes END, t.conflates, t.restricted,
+               CASE WHEN b.messages > 0 THEN b.bytes END, t.conflates,
+               t.restricted OR (h.start > k.committed + 1 AND t.lifetime > 0 AND NOT t.conflates) IS TRUE,
                k.committed < t.last_offset AND h.base_offset IS NULL
         FROM visits w
         -- Read the queue, the partition and the cursor, without locks.
@@ -162,6 +163,8 @@ DECLARE
     v_pop     queen.pop;
 BEGIN
     IF v_visits.emptied IS NOT NULL THEN
+        PERFORM queen._pass_expired(queen._locked_cursor(s.partition_id, s.consumer_group), s.committed)
+        FROM unnest(v_visits.emptied) s;
         PERFORM queen._settle(v_visits.emptied);
     END IF;
     o_bytes := v_visits.bytes;

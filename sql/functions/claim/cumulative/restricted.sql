@@ -1,5 +1,5 @@
--- Adjusts the cumulative claims of queues that have maxDeliveries, or segments for a single group.
--- Other queues never get here.
+-- Adjusts the cumulative claims of queues that have maxDeliveries, or segments for a single group, and counts the
+-- expired messages that a redelivery passes. Other claims never get here.
 
 -- Moves a batch past the segments of other groups at its start, and ends it before the next one. A
 -- conflating group gets the newest of its own messages instead. The cursor is not written.
@@ -90,8 +90,11 @@ BEGIN
         v_taken := array_append(v_taken, v_claim.partition_id::text || v_pop.consumer_group);
         v_queue := queen._queue(v_pop.tenant, v_verdict.queue);
         v_cursor := queen._locked_cursor(v_claim.partition_id, v_pop.consumer_group);
+        v_conflates := (v_claim.candidate = ANY (p_visits.conflating)) IS TRUE;
+        IF v_claim.batch_start > v_cursor.committed + 1 AND NOT v_conflates THEN
+            PERFORM queen._pass_expired(v_cursor, v_claim.batch_start - 1);
+        END IF;
         IF v_queue.has_group_segments THEN
-            v_conflates := (v_claim.candidate = ANY (p_visits.conflating)) IS TRUE;
             v_claim := queen._own_batch(v_claim, v_cursor, v_verdict.last_offset, v_conflates, p_visits.sizes[v_n],
                                         queen._older(p_now, v_queue.delayed_processing));
             IF (v_claim.messages IS NULL OR NOT v_conflates) AND v_claim.batch_start - 1 > v_cursor.committed THEN

@@ -192,7 +192,8 @@ BEGIN
         p_cursor := queen._drop_expired(
             p_cursor, queen._expired_until(p_cursor.partition_id, queen._lifetime(p_queue), p_cursor.committed,
                                            p_cursor.delivered_to, p_now),
-            CASE WHEN queen._max_wait(p_queue) = queen._lifetime(p_queue) THEN p_queue END, p_now);
+            CASE WHEN queen._max_wait(p_queue) = queen._lifetime(p_queue) THEN p_queue END,
+            p_is_loss => true, p_now => p_now);
     END IF;
     IF p_cursor.unfinished IS NULL THEN
         p_cursor := queen._opened(p_cursor, p_queue.ordering = 'none');
