@@ -1863,6 +1863,7 @@ CREATE TABLE suspended_stats (
     jobs bigint NOT NULL,
     oldest_at timestamp with time zone NOT NULL,
     overdue bigint,
+    failing_since timestamp with time zone,
     FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
     PRIMARY KEY (queue_id, task, kind, waits_for)
 ) WITH (fillfactor=50,

@@ -70,6 +70,23 @@ class Outages(Progress):
         end([job])
         self.assert_has(broker.get("/tasks", queue=queue.name)["tasks"][0], completed=1, failed=0)
 
+    def test_the_age_of_a_workflow_continues_when_its_step_starts_again(self) -> None:
+        queue = self.queue(retryLimit=100)
+        for number in range(5):
+            queue.push(f"j{number}", taskName="t")
+        for minute in minutes(16, 2):
+            if minute >= 10:
+                self.assert_has(self.assert_found(queue, "stalled", "t", cause="retrying"), level="critical")
+            for number in range(5):
+                broker.post(queue.job_path(f"j{number}") + "/retry")
+                job = queue.take()
+                if minute % 4:  # the step has used up its retries
+                    broker.step(job, "fail", name="charge")
+                    end([job], "failed", delayMs=HOUR, errorType="OSError")
+                else:
+                    broker.step(job, "save", name="charge", kind="attempt", attempts=1, timeoutMs=HOUR, value={})
+                    broker.step(job, "await", suspend=True, waits=[], timeoutMs=HOUR)
+
     def test_holds_on_both_keys_of_a_queue_are_critical(self) -> None:
         queue = self.queue(keyed=True)
         for _ in minutes(9):

@@ -16,6 +16,13 @@ LANGUAGE sql IMMUTABLE AS $$
                                   CASE WHEN starts_with(p_error, 'Traceback ') THEN -1 ELSE 1 END), 120), '')
 $$;
 
+-- The time of the first of a job's last p_failures errors, or of the oldest that it has kept. A workflow gets a new
+-- message whenever it wakes, so only its errors show for how long it has been failing.
+CREATE OR REPLACE FUNCTION queen._first_failure(p_errors jsonb, p_failures integer) RETURNS timestamptz
+LANGUAGE sql STABLE AS $$
+    SELECT CASE WHEN p_failures > 0 THEN (coalesce(p_errors -> -p_failures, p_errors -> 0) ->> 'at')::timestamptz END
+$$;
+
 -- The oldest runs of some partitions, or with ordering the first message of each, if they have failed. A job whose task
 -- no worker knows counts too. `behind` jobs have been waiting for it since blocked_since. The planner inlines this.
 CREATE OR REPLACE FUNCTION queen._failed_runs(q queen.queues, p_group text, p_pids uuid[], p_now timestamptz)
@@ -26,7 +33,9 @@ LANGUAGE sql STABLE AS $$
            r.is_due
     FROM unnest(p_pids) AS u (pid) CROSS JOIN queen._cursor(u.pid, p_group) c
     CROSS JOIN LATERAL (
-        SELECT r.task, r.error_type, r.error, r.expiries, r.failures, r.attempts, r.first_at,
+        SELECT r.task, r.error_type, r.error, r.expiries, r.failures, r.attempts,
+               least(r.first_at, (SELECT queen._first_failure(j.errors, j.earlier_failures + r.failures)
+                                  FROM queen._job_at(u.pid, lower(r.offsets)) j WHERE (c.whole).tracks)) AS first_at,
                r.state = 'leased' AS has_lease, r.state = 'released' AND r.visible_at <= p_now AS is_due,
                CASE WHEN (c.whole).shared THEN queen._size(r.offsets) ELSE 1 END AS jobs,
                CASE WHEN r.state = 'leased' AND r.visible_at > p_now THEN r.charged_at END AS running_since
@@ -113,7 +122,7 @@ BEGIN
               FROM queen._failed_runs(q, g.consumer_group, d.started, g.checked_at) f
               WHERE NOT v_is_hook OR f.error_type IS DISTINCT FROM 'UnknownTask'  -- a notice may wait for its worker
               UNION ALL
-              SELECT nullif(s.task, ''), NULL, NULL, false, NULL, s.jobs, s.oldest_at, NULL, NULL, NULL, false,
+              SELECT nullif(s.task, ''), NULL, NULL, false, NULL, s.jobs, s.failing_since, NULL, NULL, NULL, false,
                      nullif(s.overdue, 0)
               FROM queen.suspended_stats s
               WHERE s.queue_id = q.id AND s.kind = 'retry' AND g.consumer_group = queen._queue_mode()) r

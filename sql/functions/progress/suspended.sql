@@ -1,13 +1,15 @@
 -- Counts the suspended jobs by task and by what they wait for. A job with several waits counts under its first.
 
 -- Each suspended job. The planner inlines this.
-CREATE OR REPLACE FUNCTION queen._suspensions()
-RETURNS TABLE (queue_id uuid, task text, kind text, waits_for text, since timestamptz)
+CREATE OR REPLACE FUNCTION queen._each_suspension()
+RETURNS TABLE (queue_id uuid, task text, kind text, waits_for text, since timestamptz, failing_since timestamptz)
 LANGUAGE sql STABLE AS $$
     SELECT j.queue_id, coalesce(j.task, ''),
            CASE WHEN s.kind = 'join' THEN 'children' WHEN s.kind = 'attempt' THEN 'retry'
                 WHEN NOT s.sleeps THEN 'signal' ELSE 'sleep' END,
-           j.waits_for, coalesce(s.started_at, t.created_at)
+           j.waits_for, coalesce(s.started_at, t.created_at),
+           CASE WHEN s.kind = 'attempt' THEN least(coalesce(s.started_at, t.created_at),
+                                                   queen._first_failure(j.errors, j.earlier_failures)) END
     FROM queen.log_timers t
     CROSS JOIN LATERAL (SELECT * FROM queen._find_job(t.tenant_id, t.queue COLLATE "default", t.job_id) OFFSET 0) j
     LEFT JOIN LATERAL (SELECT * FROM queen._step(j.run_id, j.waits_for) OFFSET 0) s ON true
@@ -28,31 +30,35 @@ BEGIN
     END IF;
     WITH waits AS (
         SELECT s.queue_id, s.task, s.kind, s.waits_for, count(*) AS jobs, min(s.since) AS oldest_at,
-               count(*) FILTER (WHERE s.kind = 'retry' AND p_now - s.since > (
+               count(*) FILTER (WHERE s.kind = 'retry' AND p_now - s.failing_since > (
                    SELECT queen._least_tolerance(q) FROM queen.queues q WHERE q.id = s.queue_id)) AS overdue,
+               min(s.failing_since) AS failing_since,
                dense_rank() OVER (PARTITION BY s.queue_id ORDER BY s.task) <= 100 AS names_task,
                row_number() OVER (PARTITION BY s.queue_id, s.task ORDER BY count(*) DESC, min(s.since), s.waits_for)
                    <= 10 AS names_wait
-        FROM queen._suspensions() s GROUP BY 1, 2, 3, 4),
+        FROM queen._each_suspension() s GROUP BY 1, 2, 3, 4),
     counted AS (
         SELECT w.queue_id, CASE WHEN w.names_task THEN w.task ELSE '' END AS task, w.kind,
                CASE WHEN w.names_task AND w.names_wait THEN w.waits_for ELSE '' END AS waits_for,
-               sum(w.jobs) AS jobs, min(w.oldest_at) AS oldest_at, sum(w.overdue) AS overdue
+               sum(w.jobs) AS jobs, min(w.oldest_at) AS oldest_at, sum(w.overdue) AS overdue,
+               min(w.failing_since) AS failing_since
         FROM waits w GROUP BY 1, 2, 3, 4),
     changed AS MATERIALIZED (
         SELECT c.*
-        FROM (SELECT queue_id, task, kind, waits_for, n.jobs, n.oldest_at, n.overdue, o.ctid AS tid
+        FROM (SELECT queue_id, task, kind, waits_for, n.jobs, n.oldest_at, n.overdue, n.failing_since, o.ctid AS tid
               FROM counted n FULL JOIN queen.suspended_stats o USING (queue_id, task, kind, waits_for)
-              WHERE (n.jobs, n.oldest_at, n.overdue) IS DISTINCT FROM (o.jobs, o.oldest_at, o.overdue)) c,
+              WHERE (n.jobs, n.oldest_at, n.overdue, n.failing_since)
+                    IS DISTINCT FROM (o.jobs, o.oldest_at, o.overdue, o.failing_since)) c,
              LATERAL (SELECT FROM queen.queues q WHERE q.id = c.queue_id FOR KEY SHARE SKIP LOCKED) q),
     gone AS (
         DELETE FROM queen.suspended_stats s
         WHERE s.ctid = ANY (ARRAY(SELECT c.tid FROM changed c WHERE c.jobs IS NULL)))
     INSERT INTO queen.suspended_stats
-    SELECT c.queue_id, c.task, c.kind, c.waits_for, c.jobs, c.oldest_at, c.overdue
+    SELECT c.queue_id, c.task, c.kind, c.waits_for, c.jobs, c.oldest_at, c.overdue, c.failing_since
     FROM changed c WHERE c.jobs IS NOT NULL
     ON CONFLICT (queue_id, task, kind, waits_for) DO UPDATE SET
-        jobs = excluded.jobs, oldest_at = excluded.oldest_at, overdue = excluded.overdue;
+        jobs = excluded.jobs, oldest_at = excluded.oldest_at, overdue = excluded.overdue,
+        failing_since = excluded.failing_since;
     UPDATE queen.stats_state SET suspended_counted_at = p_now WHERE EXISTS (SELECT FROM queen.suspended_stats);
 END $$;
 
