@@ -25,6 +25,7 @@ foreach(language IN ITEMS python typescript)
     queen_clients_test(${step} sdk 600)
     queen_clients_test(${step}_slow slow 600 ${step} --slow)
   endforeach()
+  set_property(TEST clients.${language}_features_slow APPEND PROPERTY FIXTURES_REQUIRED previous_broker)
 endforeach()
 
 queen_clients_test(python_tracing sdk 100)

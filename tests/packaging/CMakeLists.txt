@@ -10,9 +10,14 @@ queen_unit(cluster_test deployments packaging background_traffic.cpp)
 queen_python_test(packaging.proxy_settings proxy_settings_test BROKER LABELS cluster TIMEOUT 600)
 queen_python_test(packaging.shards shards_test BROKER LABELS slow TIMEOUT 600)
 
-# It limits the time of an enqueue, so it runs alone. Its first run also builds the previous release.
+# The build has a time limit of its own, because it can take longer than the tests that need it.
+add_test(NAME packaging.previous_broker COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/previous.py")
+set_tests_properties(packaging.previous_broker PROPERTIES
+  LABELS slow FIXTURES_SETUP previous_broker TIMEOUT 3600 ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>")
+
+# It limits the time of an enqueue, so it runs alone.
 queen_python_test(packaging.procedures procedures_test BROKER LIBRARIES LABELS slow TIMEOUT 2400)
-set_tests_properties(packaging.procedures PROPERTIES RUN_SERIAL ON FIXTURES_REQUIRED clients_build)
+set_tests_properties(packaging.procedures PROPERTIES RUN_SERIAL ON FIXTURES_REQUIRED "clients_build;previous_broker")
 
 if(NOT QUEEN_SANITIZE)
   queen_python_test(packaging.release release_test BROKER LABELS slow TIMEOUT 900)

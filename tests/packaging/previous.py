@@ -3,6 +3,7 @@ import fcntl
 import os
 import subprocess
 import unittest
+from contextlib import suppress
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -38,3 +39,8 @@ def broker():
                          "--target", "queend", "shipped_plugins"]):
             subprocess.run(["cmake", *command], cwd=source, check=True)
     return str(source / "build/release/bin/queend")
+
+
+if __name__ == "__main__":
+    with suppress(unittest.SkipTest):  # the tests that need it report that
+        print(broker())
