@@ -53,6 +53,7 @@ describe('tasks in the console', () => {
       'Warning · send · 250 failures',
       'Warning · resize · 5 failures',
     ]);
+    assert.match(await failing.locator('time').first().textContent(), /^Since \d{4}-/);
     assert.deepEqual(await failing.locator('.subject a').allTextContents(), ['mail', 'images']);
     await failing.getByRole('link', { name: 'send' }).click();
     await tab.sees('TimeoutError: no luck', tab.row('TimeoutError'));

@@ -4,6 +4,7 @@ from datetime import datetime
 import progress_test
 from harness import HOUR, Queue
 from progress_test import Progress, end, minutes, wait
+from support.waiting import eventually
 
 
 def setUpModule() -> None:
@@ -60,3 +61,14 @@ class Onsets(Progress):
         queue.push()
         wait(10, 5)
         self.assertEqual(age(queue, "no_consumer"), 7)
+
+    def test_retention_does_not_shorten_the_time_without_a_consumer(self) -> None:
+        queue = Queue(broker, retentionEnabled=True, retentionSeconds=290)
+        broker.ack(queue.start(None))
+        for _ in minutes(15, 5):
+            broker.sql("select queen.log_retention_step_v1(id, queen._clock() - interval '290 s', null, 1000, "
+                       f"'retention') from {queue.partitions} p")
+            queue.push(None)
+        eventually(lambda: broker.sql(f"delete from queen.queue_events where queue_id = {queue.id} and kind = 'polled' "
+                                      "returning 1").startswith("1"))  # the broker records the pop in real time
+        self.assertEqual(age(queue, "no_consumer"), 15)

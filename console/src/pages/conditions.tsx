@@ -96,8 +96,6 @@ function Row({ queue, condition, namesQueue }: { queue: string; condition: Condi
     taskName && <TaskLink queue={queue} taskName={taskName} />,
     group !== null && group !== QUEUE_MODE && <GroupLink group={group} queue={queue} />,
     messages !== null && plural(messages, ['failing', 'crashing'].includes(reason) ? 'failure' : 'message'),
-    since && `Since ${time(since)}`,
-    at !== null && at !== since && `Last at ${time(at)}`,
   ].filter(Boolean);
   return (
     <li class={level ? 'needs-action' : undefined} data-level={level}>
@@ -112,7 +110,11 @@ function Row({ queue, condition, namesQueue }: { queue: string; condition: Condi
           {nextStep} {page && <a href={href(page, target)}>{text}</a>}
         </span>
       </div>
-      <small>{details.map((detail, index) => [index > 0 && ' · ', detail])}</small>
+      <div class="particulars">
+        <small>{details.map((detail, index) => [index > 0 && ' · ', detail])}</small>
+        {since && <time dateTime={since}>Since {time(since)}</time>}
+        {at !== null && at !== since && <time dateTime={at}>Last at {time(at)}</time>}
+      </div>
     </li>
   );
 }

@@ -41,12 +41,15 @@ BEGIN
     END LOOP;
 END $$;
 
--- Since when a group has had due messages and no consumer.
+-- Since when a group has had due messages and no consumer. Retention may have removed the oldest of them.
 CREATE OR REPLACE FUNCTION queen._unserved_onset(q queen.queues, p_group text, p_now timestamptz) RETURNS timestamptz
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN greatest(
-        (SELECT queen._due_since(q, s, p_group, p_now) FROM queen.queue_stats s WHERE s.queue_id = q.id),
+        least((SELECT queen._due_since(q, s, p_group, p_now) FROM queen.queue_stats s WHERE s.queue_id = q.id),
+              (SELECT l.since - make_interval(secs => queen._lifetime(q))
+               FROM queen._recent_losses(ARRAY[q.id], p_now) l
+               WHERE coalesce(l.consumer_group, queen._queue_mode()) = p_group)),
         (SELECT g.excused_at FROM queen.group_progress g WHERE g.queue_id = q.id AND g.consumer_group = p_group),
         (SELECT max(e.at) FROM queen.queue_events e
          WHERE e.queue_id = q.id AND e.kind = 'polled' AND e.consumer_group IN ('', p_group)));
