@@ -44,6 +44,9 @@ from .turns import Turns
 
 log = logging.getLogger(__name__)
 
+# For so many seconds after its timeout, a running coroutine may just be handling its cancellation.
+_CANCELLATION_TIME = 1.0  # a guess
+
 # Seconds; a guess.
 _MAX_ISOLATION_WAIT = 10  # for the other jobs of the queue, before a last delivery starts anyway
 
@@ -538,19 +541,23 @@ class Pool:
             grace = self._state.options.grace_seconds
             log.warning("%s keeps its slot until its handler returns, and its lease for at most "
                         "%g s", slot.job, grace)
-            self._state.loop.call_later(grace, self._abandon, slot)
+            self._state.loop.call_later(grace, self._abandon, slot, _CANCELLATION_TIME - grace)
 
     def _count_stuck(self, change: int) -> None:
         self._stuck += change
         self.turns.stuck += change
         self.turns.taken += change
 
-    def _abandon(self, slot: _Slot) -> None:
+    def _abandon(self, slot: _Slot, time_to_cancel: float = 0) -> None:
         """Acknowledges the job of a handler that does not return. A thread cannot be killed."""
         if slot not in self.running:
             return
         if self._state.steps.overdue and not self._state.stopped:  # it may be waiting for its save
             self._state.loop.call_later(MAX_WAIT, self._abandon, slot)
+            return
+        blocks_loop = slot.task and asyncio.current_task(slot.task.get_loop()) is slot.task
+        if blocks_loop and time_to_cancel > 0:
+            self._state.loop.call_later(time_to_cancel, self._abandon, slot)
             return
         log.warning("the handler of %s ignores its interruption, and is left behind", slot.job)
         self._count_stuck(1)
@@ -560,7 +567,6 @@ class Pool:
         self._finish(slot, slot.overdue or RELEASED)
         self.fill()
         self._state.notify()
-        blocks_loop = slot.task and asyncio.current_task(slot.task.get_loop()) is slot.task
         is_full = self._stuck >= self.concurrency or self.turns.stuck == self._state.options.slots
         if (blocks_loop or is_full) and not self._state.stopped:
             held = "the event loop" if blocks_loop else f"every slot of queue {slot.job.queue}"
