@@ -86,6 +86,8 @@ void ReplicatedPostgres::clone_standby() {
 }
 
 void ReplicatedPostgres::crash() {
+    // A backend that started after the listing would survive, and could wait for ever for a lock.
+    kill(primary_.server->pid(), SIGSTOP);
     for (const pid_t pid : tree_of(primary_.server->pid())) {
         kill(pid, SIGKILL);
     }
