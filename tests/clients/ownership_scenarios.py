@@ -230,7 +230,7 @@ class OtherEndings(Parent):
         flow.call("retry", children=True)
         flow.result()
 
-    @unittest.skipUnless(LANGUAGE == "python", "JavaScript cannot cancel a promise")
+    @unittest.skipUnless(LANGUAGE == "python", "only Python has waits that can be cancelled")
     def test_a_cancelled_invoke_has_stopped_before_the_next_step(self) -> None:
         flow = self.submit(race([self.pay("card", wait("never"))], [wait("go")], cancel=True),
                            WALLET, nap(), bug("once"))

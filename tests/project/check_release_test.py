@@ -140,6 +140,11 @@ class CheckRelease(unittest.TestCase):
         self.check(ran=["b"])
         self.assertIn("the cause", log.read_text())
 
+    def test_output_without_a_required_pattern_is_a_failure(self):
+        required = "set_tests_properties(a PROPERTIES PASS_REGULAR_EXPRESSION caught)"
+        self.commit({"CTestTestfile.cmake": TESTS + required})
+        self.assertIn("failed: tests/a", self.check(status=1))
+
     def test_after_a_fix_the_report_names_the_older_results(self):
         self.scripts(whole="false")
         self.check(status=1)

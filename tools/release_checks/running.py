@@ -14,7 +14,9 @@ from pathlib import Path
 
 LISTED = re.compile(r" *Test +#(\d+): (.+?)(?: \(Disabled\))?$")
 OUTPUT = re.compile(r"(\d+): (.*\n)")
-ENDED = re.compile(r" *\d+/\d+ Test +#(\d+): (.+?) \.*(?:   |\*\*\*)(\w.*?) +([\d.]+) sec$")
+# If the output lacks a required pattern, ctest prints that, and the time on a later line.
+ENDED = re.compile(r" *\d+/\d+ Test +#(\d+): (.+?) \.*(?:   |\*\*\*)(\w.*?) +"
+                   r"(?:([\d.]+) sec|Regex=\[.*)$")
 # The log of a test includes this status, so a skip is later found like any other.
 NOT_FAILED = ("Passed", "Skipped", "Not Run (Disabled)")
 
@@ -76,7 +78,7 @@ class Check:
                 elif ended := ENDED.match(line):
                     number, test, status, seconds = ended.groups()
                     if tests.get(number) == f"{self.name}/{test}":  # not a fixture or nested run
-                        yield Outcome(tests[number], status in NOT_FAILED, float(seconds),
+                        yield Outcome(tests[number], status in NOT_FAILED, float(seconds or 0),
                                       "".join([*logs.pop(number, []), line]))
 
     def _lines(self, *arguments: str) -> Generator[str, None, None]:

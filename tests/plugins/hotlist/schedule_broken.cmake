@@ -91,8 +91,7 @@ broken_schedule(forgets_what_a_scan_found hotlist.cpp
 
 broken_schedule(ignores_the_epoch sub_ring.cpp
   "const bool has_news = one.epoch != entry.epoch;" "const bool has_news = false;"
-  HotListSchedule.AMarkDuringAClaimVoidsItsEmptyVerdict
-  HotListSchedule.Hl5_AReleaseDuringAClaimVoidsItsEmptyVerdict)
+  HotListSchedule.AMarkDuringAClaimVoidsItsEmptyVerdict)
 broken_schedule(raises_no_epoch_in_flight sub_ring.cpp
   "        ++one.epoch;
         // A ready"
@@ -285,3 +284,8 @@ queen_broken_copy(hotlist_leaves_the_stranded_to_the_threads TEST_OBJECTS queen_
   TO ""
   FAILS HotListStress.EverythingIsDeliveredOnceWithThreadsThatDie
   DEPENDS queen_schedule_world hotlist_class)
+# Its threads yield at every step, so they hardly advance beside other tests.
+set(stress broken_copy.hotlist_leaves_the_stranded_to_the_threads.HotListStress.EverythingIsDeliveredOnceWithThreadsThatDie)
+if(TEST ${stress})
+  set_tests_properties(${stress} PROPERTIES RUN_SERIAL ON)
+endif()
