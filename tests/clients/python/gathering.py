@@ -18,14 +18,14 @@ async def is_over(wait: asyncio.Task[None]) -> bool:
     return wait.done()
 
 
-@mock.patch.object(gathering, "SHORT_WAIT", SHORT)
+@mock.patch.object(gathering, "_MAX_WAIT", SHORT)
 class Gathering(IsolatedAsyncioTestCase):
     def setUp(self) -> None:
         self.gathering = gathering.Gathering()
 
     def end_one_of(self, jobs: int, wait: float = SHORT) -> asyncio.Task[None]:
         self.gathering.received(jobs)
-        self.gathering.ended(wait)
+        self.gathering.ended(urgent=not wait, long_wait=wait)
         return asyncio.create_task(self.gathering.wait())
 
     async def test_neither_a_lone_job_nor_a_failure_waits(self) -> None:
@@ -35,57 +35,57 @@ class Gathering(IsolatedAsyncioTestCase):
     async def test_an_ack_waits_until_the_last_neighbour_has_ended(self) -> None:
         wait = self.end_one_of(3)
         for expected in (False, True):
-            self.gathering.ended(SHORT)
+            self.gathering.ended(urgent=False)
             self.assertEqual(await is_over(wait), expected)
 
     async def test_acks_wait_for_a_long_job_only_once(self) -> None:
-        with mock.patch.object(gathering, "SHORT_WAIT", 0.001):
+        with mock.patch.object(gathering, "_MAX_WAIT", 0.001):
             await self.end_one_of(2, 0.001)
         self.assertTrue(await is_over(self.end_one_of(1)))
-        self.gathering.ended(SHORT)
+        self.gathering.ended(urgent=False)
         self.assertFalse(await is_over(self.end_one_of(2)))
 
     async def test_a_long_wait_includes_the_jobs_that_have_outlasted_a_short_one(self) -> None:
-        with mock.patch.object(gathering, "SHORT_WAIT", 0.001):
+        with mock.patch.object(gathering, "_MAX_WAIT", 0.001):
             await self.end_one_of(2, 0.001)
         wait = self.end_one_of(1, LONG)
         self.assertFalse(await is_over(wait))
-        self.gathering.ended(LONG)
+        self.gathering.ended(urgent=False, long_wait=LONG)
         self.assertTrue(await is_over(wait))
 
     async def test_a_flush_or_a_shorter_wait_ends_a_long_one(self) -> None:
         ended = self.gathering.ended
-        for end in (self.gathering.flush, lambda: ended(0), lambda: ended(0.001)):
-            with mock.patch.object(gathering, "SHORT_WAIT", 0.001):
+        for end in (self.gathering.flush, lambda: ended(urgent=True), lambda: ended(urgent=False)):
+            with mock.patch.object(gathering, "_MAX_WAIT", 0.001):
                 wait = self.end_one_of(3, LONG)
                 self.assertFalse(await is_over(wait))
                 end()
                 await asyncio.wait_for(wait, TIMEOUT)
 
     async def test_a_long_wait_begins_when_its_job_ends(self) -> None:
-        with mock.patch.object(gathering, "SHORT_WAIT", 0.001):
+        with mock.patch.object(gathering, "_MAX_WAIT", 0.001):
             self.gathering.received(2)
-            self.gathering.ended(0.01)
+            self.gathering.ended(urgent=False, long_wait=0.01)
             await asyncio.sleep(0.01)  # timers fire in order
             self.assertTrue(await is_over(asyncio.create_task(self.gathering.wait())))
 
 
-def longest_wait(may_gather: bool = True, **changes: dict[str, Any]) -> float:
+def long_wait(may_gather: bool = True, **changes: dict[str, Any]) -> float:
     message = {"deliveryAttempt": 1, "partition": "p", "partitionId": "p", "offset": 0, "data": {},
                "createdAt": "", "transactionId": "t", **changes.get("message", {})}
     lease = mock.Mock(**{"is_busy": True, "is_limited": False, **changes.get("lease", {})})
     settings = QueueSettings(**{"ordered": False, **changes.get("settings", {})})
     acks = Acks(mock.Mock(options=WorkerOptions(gather="1s")), None)
     acks.may_gather = lambda: may_gather
-    return acks._longest_wait(Delivery("q", message, lease, settings),
-                              {"status": "completed", **changes.get("outcome", {})})
+    return acks._long_wait(Delivery("q", message, lease, settings),
+                           {"status": "completed", **changes.get("outcome", {})})
 
 
 class LongWaits(TestCase):
     def test_an_ack_waits_long_only_if_nothing_depends_on_it(self) -> None:
-        self.assertEqual(longest_wait(), 1)
-        self.assertEqual(longest_wait(outcome={"status": "failed"}), 0)
-        self.assertEqual(longest_wait(may_gather=False), gathering.SHORT_WAIT)
+        self.assertEqual(long_wait(), 1)
+        self.assertEqual(long_wait(outcome={"status": "failed"}), 0)
+        self.assertEqual(long_wait(may_gather=False), 0)
         for part, changes in {
             "message": {"jobId": "a", "deliveryAttempt": 2, "lastDelivery": True},
             "lease": {"is_busy": False, "is_limited": True},
@@ -93,7 +93,7 @@ class LongWaits(TestCase):
             "outcome": {"emits": "{}"},
         }.items():
             for name, value in changes.items():
-                self.assertEqual(longest_wait(**{part: {name: value}}), gathering.SHORT_WAIT, name)
+                self.assertEqual(long_wait(**{part: {name: value}}), 0, name)
 
     def test_gather_is_at_most_a_second(self) -> None:
         for value, error in [(-1, "a number of seconds, not -1"), (25, "at most 1s, such as"),

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
-import { Gathering, SHORT_WAIT_MS } from '../../dist/worker/keeper/gathering.js';
+import { Gathering } from '../../dist/worker/keeper/gathering.js';
 import { summarize } from '../../dist/worker/keeper/summary.js';
 
 const LONG_MS = 3_600_000;
@@ -16,23 +16,23 @@ async function isOver(wait) {
 }
 
 /** Receives `jobs` more jobs, and ends one. */
-function endOneOf(jobs, gathering = new Gathering(), waitMs = SHORT_WAIT_MS) {
+function endOneOf(jobs, gathering = new Gathering(), urgent = false, longWaitMs = 0) {
   gathering.received(jobs);
-  gathering.ended(waitMs);
+  gathering.ended(urgent, longWaitMs);
   return gathering.wait();
 }
 
 export default function () {
   it('delays neither a lone job nor a failure', async () => {
     assert.ok(await isOver(endOneOf(1)));
-    assert.ok(await isOver(endOneOf(3, new Gathering(), 0)));
+    assert.ok(await isOver(endOneOf(3, new Gathering(), true)));
   });
 
   it('waits until the last neighbour has ended', async () => {
     const gathering = new Gathering();
     const wait = endOneOf(3, gathering);
     for (const expected of [false, true]) {
-      gathering.ended(SHORT_WAIT_MS);
+      gathering.ended(false);
       assert.equal(await isOver(wait), expected);
     }
   });
@@ -41,23 +41,23 @@ export default function () {
     const gathering = new Gathering();
     await endOneOf(2, gathering);
     assert.ok(await isOver(endOneOf(1, gathering)));
-    gathering.ended(SHORT_WAIT_MS);
+    gathering.ended(false);
     assert.ok(!(await isOver(endOneOf(2, gathering))));
   });
 
   it('waits long for the jobs that have outlasted a short wait', async () => {
     const gathering = new Gathering();
     await endOneOf(2, gathering);
-    const wait = endOneOf(1, gathering, LONG_MS);
+    const wait = endOneOf(1, gathering, false, LONG_MS);
     assert.ok(!(await isOver(wait)));
-    gathering.ended(LONG_MS);
+    gathering.ended(false, LONG_MS);
     assert.ok(await isOver(wait));
   });
 
   it('ends a long wait for a flush or a shorter wait', async () => {
     const gathering = new Gathering();
-    for (const end of [() => gathering.flush(), () => gathering.ended(0), () => gathering.ended(SHORT_WAIT_MS)]) {
-      const wait = endOneOf(3, gathering, LONG_MS);
+    for (const end of [() => gathering.flush(), () => gathering.ended(true), () => gathering.ended(false)]) {
+      const wait = endOneOf(3, gathering, false, LONG_MS);
       assert.ok(!(await isOver(wait)) && gathering.isWaitingLong);
       end();
       assert.ok(!gathering.isWaitingLong);
@@ -68,7 +68,7 @@ export default function () {
   it('begins a long wait when its job ends', async () => {
     const gathering = new Gathering();
     gathering.received(2);
-    gathering.ended(10);
+    gathering.ended(false, 10);
     await setTimeout(10); // timers of one length fire in order
     assert.ok(await isOver(gathering.wait()));
   });

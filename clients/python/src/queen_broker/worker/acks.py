@@ -19,7 +19,7 @@ from ..jobs.steps.journal import lacks_key
 from ..protocol.compat import ack_members, keeps_interruptions
 from ..protocol.transport import parse
 from .delivery import Delivery
-from .gathering import SHORT_WAIT, Gathering
+from .gathering import Gathering
 from .outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, failed, without_result
 from .state import LEASE_PAUSE, WorkerState
 
@@ -52,7 +52,7 @@ class Acks:
         self._group = group
         self._unsent: deque[Ack] = deque()
         self._gathering = Gathering()
-        self._long_wait = max(state.options.gather_seconds, SHORT_WAIT)
+        self._gather_seconds = state.options.gather_seconds
         self._next_warning = monotonic()
 
     def expect(self, jobs: int) -> None:
@@ -60,13 +60,13 @@ class Acks:
         self._gathering.received(jobs)
 
     def add(self, job: Delivery, outcome: Outcome) -> None:
-        self._gathering.ended(self._longest_wait(job, outcome))
+        self._gathering.ended(outcome["status"] != "completed", 1, self._long_wait(job, outcome))
         self._submit(job, outcome)
 
     def complete(self, jobs: list[Delivery]) -> None:
         """Like `add`, for many jobs that have completed without a result."""
-        waits_long = all(self._longest_wait(job, COMPLETED) > SHORT_WAIT for job in jobs)
-        self._gathering.ended(self._long_wait if waits_long else SHORT_WAIT, len(jobs))
+        waits_long = all(self._long_wait(job, COMPLETED) for job in jobs)
+        self._gathering.ended(False, len(jobs), self._gather_seconds if waits_long else 0)
         self._unsent += [(job, COMPLETED) for job in jobs]
         self.pending += len(jobs)
         self._start_sending()
@@ -79,11 +79,11 @@ class Acks:
         """Sends the acks so far without waiting for others."""
         self._gathering.flush()
 
-    def _longest_wait(self, job: Delivery, outcome: Outcome) -> float:
+    def _long_wait(self, job: Delivery, outcome: Outcome) -> float:
         if outcome["status"] != "completed":
             return 0
         is_prompt = not job.lease.is_busy or "emits" in outcome or job.needs_prompt_ack
-        return SHORT_WAIT if is_prompt or not self.may_gather() else self._long_wait
+        return 0 if is_prompt or not self.may_gather() else self._gather_seconds
 
     def _submit(self, job: Delivery, outcome: Outcome) -> None:
         self.pending += 1

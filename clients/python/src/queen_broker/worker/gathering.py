@@ -3,7 +3,8 @@ import asyncio
 import math
 
 # Seconds; about the duration of a request. A longer wait would leave more of a limit unused.
-SHORT_WAIT = 0.003
+_MAX_WAIT = 0.003  # of a short wait
+_NO_WAIT = -math.inf
 _ENOUGH = 100  # acks, with which the fixed cost of a request no longer matters; a guess
 
 
@@ -25,8 +26,9 @@ class Gathering:
     def received(self, jobs: int) -> None:
         self._open += jobs
 
-    def ended(self, wait: float, jobs: int = 1) -> None:
-        """`wait` is 0, `SHORT_WAIT` or the worker's `gather`."""
+    def ended(self, urgent: bool, jobs: int = 1, long_wait: float = 0) -> None:
+        """`long_wait` is the worker's `gather`, if nothing depends on these acks."""
+        wait = _NO_WAIT if urgent else max(long_wait, _MAX_WAIT)
         self._open -= jobs
         if self._slow > self._open:
             self._slow = self._open
@@ -34,7 +36,7 @@ class Gathering:
         if wait < self._wait:
             self._wait = wait
             self._changed.set()
-            if wait > SHORT_WAIT:
+            if wait > _MAX_WAIT:
                 self._timers.append(asyncio.get_running_loop().call_later(wait, self.flush))
         elif not self._changed.is_set() and self._is_complete:
             self._changed.set()
@@ -42,15 +44,15 @@ class Gathering:
     def flush(self) -> None:
         """Ends the wait of the acks so far."""
         if self._gathered:
-            self._wait = 0
+            self._wait = _NO_WAIT
             self._changed.set()
 
     async def wait(self) -> None:
         """Returns when the next request should be sent."""
         while self._gathered and not self._is_complete:
-            if self._wait <= SHORT_WAIT:
+            if self._wait <= _MAX_WAIT:
                 self._timers.append(asyncio.get_running_loop().call_later(
-                    SHORT_WAIT, self._end_short_wait, self._gathered))
+                    _MAX_WAIT, self._end_short_wait, self._gathered))
             self._changed.clear()
             await self._changed.wait()
         while self._timers:
@@ -64,5 +66,5 @@ class Gathering:
 
     @property
     def _is_complete(self) -> bool:
-        awaited = self._open if self._wait > SHORT_WAIT else self._open - self._slow
-        return self._wait == 0 or awaited == 0 or self._gathered >= _ENOUGH
+        awaited = self._open if self._wait > _MAX_WAIT else self._open - self._slow
+        return self._wait == _NO_WAIT or awaited == 0 or self._gathered >= _ENOUGH

@@ -8,7 +8,7 @@ import { afterSuspension, RELEASED, UNDECRYPTABLE, withoutResult, type Outcome }
 import { listOf, objectWith } from '../../protocol/http/shapes.js';
 import { sendHalves, takeBatch } from '../../protocol/request-size.js';
 import { members } from '../../protocol/steps.js';
-import { Gathering, SHORT_WAIT_MS } from './gathering.js';
+import { Gathering } from './gathering.js';
 import type { Context, Lease } from './lease.js';
 import type { PopBody, PopRequest } from './protocol.js';
 
@@ -63,7 +63,7 @@ export class Acks {
   }
 
   add(ack: Ack): void {
-    this.#gathering.ended(longestWaitOf(ack));
+    this.#gathering.ended(ack.outcome.status !== 'completed', longWaitOf(ack));
     this.#unsent.push(ack);
     if (++this.#pending === 1) void this.#run();
   }
@@ -230,9 +230,9 @@ export class Acks {
   }
 }
 
-function longestWaitOf({ lease, index, outcome, next }: Ack): number {
+function longWaitOf({ lease, index, outcome, next }: Ack): number {
   if (outcome.status !== 'completed') return 0;
-  return outcome.emits || next ? SHORT_WAIT_MS : Math.max(lease.gatherMsOf(index), SHORT_WAIT_MS);
+  return outcome.emits || next ? 0 : lease.gatherMsOf(index);
 }
 
 function isRelease({ status, delayMs }: Outcome): boolean {

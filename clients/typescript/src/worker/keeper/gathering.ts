@@ -1,7 +1,7 @@
 import { clearTimeout, setTimeout } from 'node:timers';
 
 /** About the duration of a request. A longer wait would leave more of a queue's limit unused. */
-export const SHORT_WAIT_MS = 3;
+const SHORT_WAIT_MS = 3;
 /** With this many acks, the fixed cost of a request no longer matters. A guess. */
 const ENOUGH = 100;
 
@@ -32,8 +32,9 @@ export class Gathering {
     this.#open += jobs;
   }
 
-  /** `waitMs` is 0, `SHORT_WAIT_MS` or the worker's `gatherMs`. */
-  ended(waitMs: number): void {
+  /** `longWaitMs` is the worker's `gatherMs`, if nothing depends on this ack. */
+  ended(urgent: boolean, longWaitMs = 0): void {
+    const waitMs = urgent ? 0 : Math.max(longWaitMs, SHORT_WAIT_MS);
     this.#slow = Math.min(this.#slow, --this.#open);
     this.#gathered++;
     this.#waitMs = Math.min(this.#waitMs, waitMs);
