@@ -33,7 +33,8 @@ unittest.main()
 INPUTS = """
 [[unread]]
 paths = ["docs"]
-results = ["tests", "tests/[bc]", "whole"]
+results = ["tests", "tests/*", "whole"]
+except = ["tests/a"]
 """
 RECORD = "tools/release_checks/record.tsv"
 ALL = ["a", "b", "c", "fixture", "whole"]

@@ -22,7 +22,8 @@ class Inputs:
 
     def key(self, result: str) -> str:
         """A hash of the path, mode and object id of each file that this result depends on."""
-        paths = [path for row in self._rows if matches(result, row["results"])
+        paths = [path for row in self._rows
+                 if matches(result, row["results"]) and not matches(result, row.get("except", []))
                  for path in row["paths"]]
         unread = tuple(f"{Path(path)}/" for path in (self._record, *paths))
         if unread not in self._keys:
