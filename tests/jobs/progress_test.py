@@ -116,6 +116,15 @@ class Crashing(Progress):
             wait(1)
             self.assertNotIn("crashing", crashing.reasons())
 
+    def test_a_crashing_job_appears_once_under_its_task(self) -> None:
+        queue = self.queue()
+        queue.configure(leaseTime=90)
+        queue.add(1)
+        for _ in minutes(10, 2):
+            queue.run(1)
+        rows = broker.get(queue.path + "/conditions")["conditions"]
+        self.assertEqual([row.get("taskName") for row in rows if row["reason"] == "crashing"], ["t"])
+
 
 class Stalled(Progress):
     def test_a_worker_that_says_why_it_waits_is_a_consumer(self) -> None:

@@ -138,7 +138,8 @@ LANGUAGE sql STABLE AS $$
     -- A full join is never a nested loop.
     FROM (SELECT * FROM unnest(p_qids) AS u (queue_id)
           FULL JOIN queen._queue_workers(p_qids, p_now) w USING (queue_id) OFFSET 0) r
-    JOIN queen.queues q ON q.id = r.queue_id
+    -- Without statistics, PostgreSQL 18 would run a plain join as a scan of all queues for each one.
+    CROSS JOIN LATERAL (SELECT * FROM queen.queues q WHERE q.id = r.queue_id OFFSET 0) q
     LEFT JOIN queen.queue_stats s ON s.queue_id = q.id
     LEFT JOIN queen.queue_waits w ON w.queue_id = q.id
     -- A worker's last pop is recorded up to 14 s after its last report. A later one is another consumer's.
@@ -238,12 +239,7 @@ LANGUAGE sql STABLE AS $$
     WHERE e.queue_id = ANY (p_qids) AND starts_with(e.kind, 'source_') AND e.at > p_now - k.lasts
     UNION ALL
     SELECT q.id, 'crashing', NULL, NULL, m.failed, NULL, NULL, ' The task is ' || m.task || '.', m.task, 'LeaseExpired'
-    FROM with_failures q,
-         LATERAL (SELECT m.task, sum(m.failed)::bigint AS failed FROM queen.task_minutes m
-                  WHERE m.queue_id = q.id AND m.minute > p_now - interval '15 minutes' GROUP BY m.task
-                  -- One dead worker loses many leases, of tasks that otherwise complete.
-                  HAVING sum(m.failed) FILTER (WHERE m.error_type = 'LeaseExpired') >= greatest(3,
-                                                                                                sum(m.completed) / 9)) m
+    FROM with_failures q, queen._crashing_tasks(q.id, p_now) m
     UNION ALL
     SELECT q.id, 'staged', 'broken', NULL, count(*), NULL, min(s.created_at), NULL, NULL, NULL
     FROM (SELECT s.tenant_id, s.queue, s.created_at FROM queen.log_staged s ORDER BY s.id LIMIT 10000) s

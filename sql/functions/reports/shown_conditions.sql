@@ -51,7 +51,11 @@ LANGUAGE sql STABLE AS $$
                 SELECT g.queue_id, c ->> 'reason', c ->> 'outcome', nullif(g.consumer_group, queen._queue_mode()), NULL,
                        NULL, (c ->> 'since')::timestamptz, ' ' || (c ->> 'detail'), c ->> 'taskName', NULL,
                        c - '{detail,outcome}'::text[]
-                FROM queen.group_progress g, unnest(g.conditions) c WHERE g.queue_id = ANY (p_qids)) c
+                FROM queen.group_progress g, unnest(g.conditions) c
+                WHERE g.queue_id = ANY (p_qids)
+                  -- A crashing job appears once, under its task.
+                  AND NOT (c ->> 'reason' = 'crashing' AND g.consumer_group = queen._queue_mode()
+                           AND EXISTS (SELECT FROM queen._crashing_tasks(g.queue_id, p_now)))) c
           JOIN queen.queues q ON q.id = c.queue_id
           UNION ALL
           SELECT t.tenant_id, t.queue, NULL, 'timers_overdue', t.outcome, NULL, t.timers, t.at, t.at, t.detail,

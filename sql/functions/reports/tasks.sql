@@ -42,6 +42,15 @@ LANGUAGE sql STABLE AS $$
     WHERE m.queue_id = p_qid AND m.minute > p_now - interval '15 minutes' AND NOT EXISTS (TABLE named)
 $$;
 
+-- The tasks of a queue whose leases keep expiring. One dead worker also loses many leases, but of tasks that otherwise
+-- complete. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._crashing_tasks(p_qid uuid, p_now timestamptz) RETURNS TABLE (task text, failed bigint)
+LANGUAGE sql STABLE AS $$
+    SELECT m.task, sum(m.failed)::bigint FROM queen.task_minutes m
+    WHERE m.queue_id = p_qid AND m.minute > p_now - interval '15 minutes' GROUP BY m.task
+    HAVING sum(m.failed) FILTER (WHERE m.error_type = 'LeaseExpired') >= greatest(3, sum(m.completed) / 9)
+$$;
+
 -- The task of a queue that keeps failing most, with its most common error type; no row if none does. A task keeps
 -- failing if a tenth of its recent attempts and at least five have failed. The planner inlines this.
 CREATE OR REPLACE FUNCTION queen._most_failing_task(p_qid uuid, p_now timestamptz)
