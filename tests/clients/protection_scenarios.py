@@ -82,7 +82,7 @@ class Warnings(Scenario):
                                  ("switched encryption off", "encryptionEnabled=true"),
                                  ("leaseTime was 300 and is now 30", "retentionEnabled=false")]:
             [line] = self.lines(change)
-            self.assertRegex(line, f"`queenctl queues configure .* {argument} .*--merge`")
+            self.assertRegex(line, f"`queenctl configure .* {argument} .*--merge`")
 
     def test_a_producer_ends_the_encryption_of_a_deleted_queue(self) -> None:
         self.broker.call("configure", {"queue": self.queue, "mode": "declare",

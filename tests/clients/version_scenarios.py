@@ -135,7 +135,7 @@ class Versions(Scenario):
     def test_a_worker_logs_a_value_that_stays_with_its_command(self) -> None:
         for queues in {self.queue: {"limit": {"rate": "1/m"}}}, {}:
             self.assertEqual(self.worker(queues=queues, work={"drain": True}).exit_status(), 0)
-        self.events.wait_for_log(f"`queenctl queues configure '{self.queue}' rate= --merge`")
+        self.events.wait_for_log(f"`queenctl configure '{self.queue}' rate= --merge`")
 
     @slow
     def test_the_time_in_which_the_broker_is_down_is_not_silence(self) -> None:

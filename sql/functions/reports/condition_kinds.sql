@@ -50,7 +50,7 @@ LANGUAGE sql IMMUTABLE AS $$
     ('source_crashed', true, '2 minutes', 'Arm b of the queue''s split crashed the broker, so arm a serves alone.',
      'Fix the plugin, or remove it and its split. A reload tries it again.'),
     ('declaration_failed', true, NULL, 'The queue does not have the options that a worker declares.',
-     'Correct the code or the worker''s role, or set the values with queenctl queues configure.'),
+     'Correct the code or the worker''s role, or set the values with queenctl configure.'),
     ('declaration_conflict', true, NULL, 'Two applications declare different values, so the stored one stays.',
      'Declare the option in only one of them.'),
     ('declaration_waiting', false, NULL, 'A worker declares options or a schedule that newer code has replaced.',
