@@ -23,6 +23,8 @@ export BUILDAH_ISOLATION=chroot
 "$work/bin/docker-compose" --file "$root/compose.yaml" config --format json >"$scratch/compose.json"
 jq -e '[.services[].ports[]?.host_ip] == ["127.0.0.1"]' "$scratch/compose.json"
 
+# mmdebstrap passes a new descriptor to dash, which accepts only 0 to 9. ctest leaves several open.
+exec 3>&- 4>&- 5>&- 6>&- 7>&- 8>&- 9>&-
 # shellcheck disable=SC2016 # the hook's shell expands $1
 mmdebstrap --variant=apt --mode=unshare \
     --customize-hook='printf "#!/bin/sh\nexit 101\n" | install /dev/stdin "$1/usr/sbin/policy-rc.d"' \
