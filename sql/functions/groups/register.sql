@@ -41,6 +41,26 @@ LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
     SELECT p_group <> queen._queue_mode() AND coalesce(p_asked, false)
 $$;
 
+-- Takes a group's lock exclusively, or returns false. Queue mode waits briefly for those that only share the lock,
+-- because a stream of signals to jobs that have not started would never leave it free. The timeout ends any deadlock.
+CREATE OR REPLACE FUNCTION queen._lock_to_register(p_qid uuid, p_group text) RETURNS boolean
+LANGUAGE plpgsql SET lock_timeout = '500ms' AS $$
+DECLARE
+    v_key bigint := queen._group_lock(p_qid, p_group);
+BEGIN
+    IF pg_try_advisory_xact_lock(v_key) THEN
+        RETURN true;
+    ELSIF p_group <> queen._queue_mode()
+          OR EXISTS (SELECT FROM pg_locks l WHERE l.locktype = 'advisory' AND l.mode = 'ExclusiveLock'
+                                              AND (l.classid::bigint << 32 | l.objid::bigint) = v_key) THEN
+        RETURN false;
+    END IF;
+    PERFORM pg_advisory_xact_lock(v_key);
+    RETURN true;
+EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+    RETURN false;
+END $$;
+
 -- Registers a group with a queue and creates its cursor in every partition. This happens once, on
 -- the group's first wildcard or discovery pop. Returns whether the group conflates, as that pop
 -- requested. Returns null if another transaction is registering the group or deleting the queue;
@@ -61,8 +81,7 @@ BEGIN
         IF FOUND THEN
             RETURN v_is;
         END IF;
-        IF v_try = 1 AND NOT pg_try_advisory_xact_lock(
-               queen._group_lock(p_qid, p_group)) THEN
+        IF v_try = 1 AND NOT queen._lock_to_register(p_qid, p_group) THEN
             RETURN NULL;
         END IF;
     END LOOP;

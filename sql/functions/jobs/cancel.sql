@@ -31,6 +31,7 @@ BEGIN
                  LATERAL (SELECT FROM queen.log_timers t
                           WHERE t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C" AND t.timer_key = s.timer_key
                           FOR UPDATE) t;
+            PERFORM queen._reserve_cursors(q.id, ARRAY(SELECT s.partition_id FROM unnest(v_seen) s));
             PERFORM FROM (SELECT DISTINCT s.partition_id FROM unnest(v_seen) s ORDER BY 1) s,
                          queen._locked_cursor(s.partition_id, queen._queue_mode());
             -- The row of a job that has moved may belong to a transaction that waits for this one.

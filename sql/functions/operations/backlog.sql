@@ -1,5 +1,13 @@
 -- Removes the waiting jobs of a queue, tracked or not, and ends their retry delays.
 
+-- Takes the locks that precede the cursors of some partitions.
+CREATE OR REPLACE FUNCTION queen._lock_for_removal(p_qid uuid, p_pids uuid[]) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM queen._reserve_cursors(p_qid, p_pids);
+    PERFORM FROM queen.log_partitions p WHERE p.id = ANY (p_pids) ORDER BY p.id FOR KEY SHARE;
+END $$;
+
 -- Removes the jobs of a partition that are due and have never started, among p_reach offsets from p_first on. o_next is
 -- where to go on, or null. p_only restricts the offsets, and with p_dry it only counts. With p_started_too, it
 -- removes every job that is not running.
@@ -23,7 +31,7 @@ BEGIN
     END IF;
     v_cursor := (SELECT c FROM queen._locked_cursor(p_pid, queen._queue_mode()) c);
     v_now := queen._clock();
-    IF v_cursor.partition_id IS NULL THEN  -- another transaction is creating it
+    IF v_cursor.partition_id IS NULL THEN  -- creating it would need a wait
         o_next := p_first;
         RETURN;
     ELSIF v_cursor.unfinished IS NULL AND NOT queen._is_idle(v_cursor, v_now) THEN  -- left over from cumulative acks
@@ -74,7 +82,7 @@ DECLARE
 BEGIN
     removed := 0;
     started := 0;
-    PERFORM FROM queen.log_partitions p WHERE p.id = ANY (p_pids::uuid[]) ORDER BY p.id FOR KEY SHARE;
+    PERFORM queen._lock_for_removal(p_qid, p_pids::uuid[]);
     FOR v_at IN SELECT u.pid::uuid AS pid, queen._set_of(array_agg(u.pos)) AS offsets
                 FROM unnest(p_pids, p_offsets) AS u (pid, pos) GROUP BY 1 ORDER BY 1
     LOOP
@@ -158,7 +166,7 @@ BEGIN
                     WHERE (p.queue_id, p.id) >= (v_queue.id, coalesce(p_from, '00000000-0000-0000-0000-000000000000'))
                       AND p.queue_id <= v_queue.id AND p.segment_count > 0
                     ORDER BY p.queue_id, p.id LIMIT c_partitions + 1);
-    PERFORM FROM queen.log_partitions p WHERE p.id = ANY (v_page[:c_partitions]) ORDER BY p.id FOR KEY SHARE;
+    PERFORM queen._lock_for_removal(v_queue.id, v_page[:c_partitions]);
     v_whole := queen._remove_whole_backlogs(v_queue, v_page[:c_partitions], until, c_messages);
     removed := removed + v_whole.o_count;
     FOR i IN 1..least(cardinality(v_page), c_partitions) LOOP

@@ -127,7 +127,7 @@ BEGIN
     ELSIF p_source IN (0, 3) THEN
         RETURN queen._remove_timers(q, p_keys, p_positions, p_dry, r);
     END IF;
-    PERFORM FROM queen.log_partitions p WHERE p.id = ANY (p_keys::uuid[]) ORDER BY p.id FOR KEY SHARE;
+    PERFORM queen._lock_for_removal(p_qid, p_keys::uuid[]);
     PERFORM FROM (SELECT DISTINCT unnest(p_keys::uuid[]) AS pid ORDER BY 1) u,
                  queen._locked_cursor(u.pid, queen._queue_mode());
     FOR v_at IN SELECT u.pid::uuid AS pid, queen._set_of(array_agg(u.pos)) AS offsets

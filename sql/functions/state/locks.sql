@@ -10,6 +10,26 @@ BEGIN
                  ORDER BY c.consumer_group DESC LIMIT 1 FOR UPDATE;
 END $$;
 
+-- Keeps other transactions from creating the missing cursors of queue mode in some partitions, and waits for those that
+-- are doing so. Call it before locking any of the cursors. Otherwise a worker could get a new one meanwhile, and change
+-- the jobs that it guards. Many missing cursors take the group's lock exclusively instead of one lock each.
+CREATE OR REPLACE FUNCTION queen._reserve_cursors(p_qid uuid, p_pids uuid[]) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_missing uuid[] := ARRAY(
+        SELECT u.pid FROM (SELECT DISTINCT unnest(p_pids)) AS u (pid)
+        WHERE CASE WHEN (SELECT true FROM queen._cursor(u.pid, queen._queue_mode())) THEN false
+                   ELSE (SELECT true FROM queen.log_partition_keys k WHERE k.id = u.pid) END
+        ORDER BY u.pid);
+BEGIN
+    IF cardinality(v_missing) > queen._max_advisory_locks() THEN
+        PERFORM pg_advisory_xact_lock(queen._group_lock(p_qid, queen._queue_mode()));
+    ELSIF v_missing <> '{}' THEN
+        PERFORM pg_advisory_xact_lock_shared(queen._group_lock(p_qid, queen._queue_mode()));
+        PERFORM pg_advisory_xact_lock(queen._new_cursor_lock(pid, queen._queue_mode())) FROM unnest(v_missing) pid;
+    END IF;
+END $$;
+
 -- Locks a cursor unless that needs a wait. Also returns true if there is no such cursor.
 CREATE OR REPLACE FUNCTION queen._lock_cursor_now(p_pid uuid, p_group text) RETURNS boolean
 LANGUAGE plpgsql AS $$
