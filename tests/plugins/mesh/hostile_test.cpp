@@ -301,7 +301,10 @@ TEST_F(Hostile, ME7_APeerThatFallsSilentIsDroppedAndSaidToBeDead) {
 TEST_F(Hostile, ASlowPeerIsDroppedFromAndDroppedAndNobodyWaits) {
     const RawListener listener;
     names_.set("b", listener.port());
-    Node& a = node([](Options& o) { o.send_queue = 50; });
+    Node& a = node([](Options& o) {
+        o.send_queue = 50;
+        o.dead_threshold = 10min; // the kernel applies it in real time, as TCP_USER_TIMEOUT
+    });
     std::unique_ptr<RawPeer> slow;
     ASSERT_TRUE(until([&] { return (slow = listener.accept()) != nullptr; }));
     ASSERT_TRUE(until([&] { return a.listened(); }));
@@ -313,7 +316,7 @@ TEST_F(Hostile, ASlowPeerIsDroppedFromAndDroppedAndNobodyWaits) {
     }));
     EXPECT_LE(a.network.outbox().queued(), 50u);
     ASSERT_TRUE(a.listened());
-    advance(4'999ms);
+    advance(10min - 1ms);
     settle();
     EXPECT_TRUE(a.listened());
     advance(1ms);
