@@ -13,6 +13,7 @@ TENANT = "'00000000-0000-0000-0000-000000000001'"
 def setUpModule() -> None:
     global broker
     broker = Broker()
+    broker.disable_autovacuum()
 
 
 def push_all(items: list[dict]) -> None:

@@ -49,6 +49,11 @@ class Broker(CheckedBroker):
         return subprocess.run([*self.psql, "-vVERBOSITY=verbose", "-c", statement], capture_output=True, text=True,
                               check=False).stderr
 
+    def disable_autovacuum(self):
+        """For tests that count buffers: a vacuum discards cached plans, and planning again uses hundreds."""
+        for table in self.sql("select tablename from pg_tables where schemaname = 'queen'").split():
+            self.sql(f"alter table queen.{table} set (autovacuum_enabled = off)")
+
     @contextmanager
     def session(self, statement):
         """Keeps a database session open after a statement that returns one row."""

@@ -10,6 +10,7 @@ from support.waiting import eventually
 def setUpModule() -> None:
     global broker, clock
     broker = Broker("statistics: {interval: 1h}\nanalytics: {interval: 1s}")
+    broker.disable_autovacuum()
     clock = Clock(broker)
 
 

@@ -143,8 +143,7 @@ class Cost(Case):
     def setUp(self) -> None:
         # Lookups read the last row version first. If a vacuum frees earlier pages under an old snapshot, new versions
         # go there, and lookups cost more until those pages are full. Autovacuum would do that at a random turn.
-        for table in "group_limits", "log_consumers", "log_partitions":
-            broker.sql(f"alter table queen.{table} set (autovacuum_enabled = off)")
+        broker.disable_autovacuum()
 
     def costs(self, running: int, keys: int, turns: int, old_snapshot: bool = False) -> list[dict[str, int]]:
         """The costs of acks with pops at the limit."""

@@ -330,7 +330,6 @@ TEST_F(ReseedPlan, F53_F54_APageReadsTheIndexRangeOfItsQueueAndNoMore) {
 
 // A server that takes all partitions for those of one queue thinks that any index will do.
 TEST_F(ReseedPlan, F54_StatisticsOfOneQueueDoNotSpoilTheWalksOfOthers) {
-    sql.script("alter table queen.log_partitions set (autovacuum_enabled = off)");
     sql.script("delete from queen.log_partitions where queue_id <> (select id from queen.queues "
                "where name = 'large0')");
     sql.script("analyze queen.log_partitions, queen.log_consumers, queen.queues");

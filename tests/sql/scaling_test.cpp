@@ -13,9 +13,6 @@ protected:
         std::stringstream text;
         text << std::ifstream(QUEEN_SCALING_SQL).rdbuf();
         sql.script(text.str());
-        // The tests decide which statistics the planner has.
-        sql.script(sql.one("select string_agg(format('alter table queen.%I set (autovacuum_enabled "
-                           "= off)', tablename), ';') from pg_tables where schemaname = 'queen'"));
         sql.script("call grow(2)");
     }
 

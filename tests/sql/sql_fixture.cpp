@@ -17,8 +17,14 @@ namespace queen::test {
 namespace {
 
 TestPostgres& server() {
-    // Room for a hundred consumers at once beside the watchers.
-    static TestPostgres postgres({{"max_connections", "160"}, {"deadlock_timeout", "100ms"}});
+    static TestPostgres postgres({
+        // Room for a hundred consumers at once beside the watchers.
+        {"max_connections", "160"},
+        {"deadlock_timeout", "100ms"},
+        // The tests decide which statistics the planner has. Autovacuum would also discard cached
+        // plans, and planning again adds hundreds of buffers to a statement that a test measures.
+        {"autovacuum", "off"},
+    });
     return postgres;
 }
 
