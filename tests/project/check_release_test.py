@@ -43,7 +43,9 @@ ALL = ["a", "b", "c", "fixture", "whole"]
 class CheckRelease(unittest.TestCase):
     def setUp(self):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="release checks ")))
-        shutil.copytree(TOOLS / "release_checks", self.root / "tools/release_checks")
+        # If tools/check-release runs this test, its temporary file can vanish during the copy.
+        shutil.copytree(TOOLS / "release_checks", self.root / "tools/release_checks",
+                        ignore=shutil.ignore_patterns("record.new"))
         self.command = shutil.copy(TOOLS / "check-release", self.root / "tools")
         (self.root / "build").mkdir()
         self.git("init", "--quiet")
