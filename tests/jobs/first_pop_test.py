@@ -1,7 +1,7 @@
 """Commands on jobs whose partition has no cursor yet, beside the pop that creates it."""
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import Broker, Case, Queue, column
+from harness import Broker, Case, Queue, column, commit
 from support.waiting import eventually
 
 
@@ -10,17 +10,9 @@ def setUpModule():
     broker = Broker()
 
 
-def is_any_statement_blocked():
-    return broker.sql("select count(*) from pg_locks where not granted") != "0"
-
-
 def uncommitted_signal(queue):
     return broker.session("begin; select queen.signal_job_v1(tenant_id, name, 'j', 'go', '1', false) "
                           f"from queen.queues where id = {queue.id};")
-
-
-def commit(session):
-    print("commit and chain;", file=session.stdin, flush=True)
 
 
 def remove(queue, **filters):
@@ -72,7 +64,7 @@ class FirstPop(Case):
             create = f"select queen._create_cursor({queue.id}, {queue.partitions}, queen._queue_mode(), 'all', null)"
             with self.subTest(name), ThreadPoolExecutor() as pool, broker.session(f"begin; {create};") as session:
                 result = pool.submit(command, queue)
-                eventually(lambda result=result: result.done() or is_any_statement_blocked())
+                eventually(lambda result=result: result.done() or broker.is_any_statement_blocked())
                 self.assertFalse(result.done())
                 unlocked = f"select job_id from queen.jobs where queue_id = {queue.id} for update skip locked"
                 self.assertEqual(broker.sql(unlocked), "j")

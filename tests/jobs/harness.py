@@ -26,6 +26,10 @@ def column(rows, name):
     return [row.get(name) for row in rows]
 
 
+def commit(session):
+    print("commit and chain;", file=session.stdin, flush=True)
+
+
 class Broker(CheckedBroker):
     """Its requests carry an admin's token."""
 
@@ -63,6 +67,9 @@ class Broker(CheckedBroker):
             yield session
             # If psql only disconnected, the server could hold its locks after it has exited.
             print("rollback; select pg_advisory_unlock_all();", file=session.stdin, flush=True)
+
+    def is_any_statement_blocked(self):
+        return self.sql("select count(*) from pg_locks where not granted") != "0"
 
     def get(self, path, **query):
         return self.native("GET", f"{path}?{urlencode(query)}")

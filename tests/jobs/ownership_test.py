@@ -1,8 +1,9 @@
 """Children that their parent has given up, through seeks, repairs and retention."""
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 from uuid import uuid4
 
-from harness import Broker, Case, Queue, column, fence, unique
+from harness import Broker, Case, Queue, column, commit, fence, unique
 from support.waiting import eventually
 
 JOIN = {"name": "card", "join": True}
@@ -160,6 +161,27 @@ class Compensated(Case):
         self.assertIn('its parent "j"', family.payments.replay()["skipped"][0]["reason"])
         self.assertEqual(family.payments.job("c")["compensation"], "compensated")
         return family
+
+    def test_a_hook_that_starts_during_an_earlier_stop_reaches_a_completed_child(self) -> None:
+        for finished_passes in (0, 1):
+            family = Family()
+            child = family.payments.take()
+            parent = f"from queen.jobs j where queue_id = {family.orders.id};"
+            advance = f"select queen._advance_stops(j) {parent}"
+            with broker.session("begin; select pg_advisory_xact_lock(queen._lock_number('job_checks'));"):
+                family.orders.cancel()  # this stop leaves a completed child alone
+                broker.ack(child)
+                for _ in range(finished_passes):
+                    broker.sql(advance)
+                with (ThreadPoolExecutor() as pool,
+                      broker.session(f"begin; select queen._mark_undone(j, null) {parent}") as hook):
+                    check = pool.submit(broker.sql, advance)
+                    eventually(broker.is_any_statement_blocked)
+                    commit(hook)
+                    check.result()
+            family.compensate()
+            with self.subTest(finished_passes=finished_passes):
+                self.assertFalse(family.is_revived())
 
     def test_a_forgotten_child_stays_dead(self) -> None:
         for owned in (True, False):

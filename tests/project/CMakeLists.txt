@@ -44,7 +44,7 @@ add_test(NAME project.python_types
           tests/clients/harness/forking.py tests/clients/harness/fork_server.py
   WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
 set_tests_properties(project.python_types PROPERTIES LABELS unit TIMEOUT 300)
-foreach(name IN ITEMS check_release first_start library_layers lint released_repeats sql_layers stale version)
+foreach(name IN ITEMS check_release first_start library_layers lint released_repeats sql_layers sql_locks stale version)
   queen_python_test(project.${name} ${name}_test LABELS unit)
 endforeach()
 queen_python_test(project.labels labels_test LABELS unit ENVIRONMENT "QUEEN_BUILD_DIR=${PROJECT_BINARY_DIR}")

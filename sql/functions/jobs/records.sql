@@ -10,16 +10,16 @@ CREATE OR REPLACE FUNCTION queen._stop_key(p_step text) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT chr(5) || p_step $$;
 
 -- The planner inlines this.
-CREATE OR REPLACE FUNCTION queen._stops(p_uid uuid) RETURNS SETOF queen.job_steps
-LANGUAGE sql STABLE AS $$
-    SELECT * FROM queen.job_steps s WHERE s.run_id = p_uid AND s.name > chr(5) AND s.name < chr(6)
-$$;
+CREATE OR REPLACE FUNCTION queen._is_stop_key(p_name text) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT p_name > chr(5) AND p_name < chr(6) $$;
 
 -- Whether descendants of a step, or with null of any step, have yet to stop.
 CREATE OR REPLACE FUNCTION queen._is_stopping(p_uid uuid, p_step text) RETURNS boolean
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
-    RETURN EXISTS (SELECT FROM queen._stops(p_uid) s WHERE p_step IS NULL OR s.name = queen._stop_key(p_step));
+    RETURN EXISTS (SELECT FROM queen.job_steps s
+                   WHERE s.run_id = p_uid AND queen._is_stop_key(s.name)
+                     AND (p_step IS NULL OR s.name = queen._stop_key(p_step)));
 END $$;
 
 -- Whether the job has gone on from an entry: it has saved a step or created children since.

@@ -115,7 +115,10 @@ DECLARE
     v_children queen.job_children[];
     v_next     integer;
 BEGIN
-    FOR v_stop IN SELECT * FROM queen._stops(j.run_id) s ORDER BY s.kind, s.name FOR UPDATE LOOP
+    -- Without the lock, this would overwrite a stop that a hook or a retry has just begun again.
+    FOR v_stop IN SELECT * FROM queen.job_steps s
+                  WHERE s.run_id = j.run_id AND queen._is_stop_key(s.name) ORDER BY s.kind, s.name FOR UPDATE
+    LOOP
         IF v_left <= 0 THEN
             RETURN queen._clock();
         END IF;
