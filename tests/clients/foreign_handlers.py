@@ -1,4 +1,5 @@
 """The worker that runs a command, or calls an endpoint, for each job."""
+import itertools
 import json
 import os
 import re
@@ -8,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+from collections.abc import Iterable
 from datetime import datetime, timedelta, timezone
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -26,6 +28,7 @@ args = json.load(sys.stdin)["args"]
 print(args["out"] * args.get("times", 1))
 print("it said no", file=sys.stderr)
 sys.exit(args["status"])"""
+UNAVAILABLE = (503, {}, {"error": "unavailable"})
 
 
 class Foreign(Scenario):
@@ -290,20 +293,30 @@ class Endpoints(Foreign):
         self.push("j", hangs=True)
         self.assertIn("timed out", self.ended("j", "dead", 2))
 
-    def test_a_failure_to_connect_uses_no_retry_and_pauses_the_pops(self) -> None:
-        server = self.serve()
-        worker = self.work("--http", self.url, "--retries", "0")
+    def lose_the_endpoint(self, ack_faults: Iterable[object]) -> subprocess.Popen:
+        """Returns a worker that could not send the job `j`, once it logs that it takes no jobs."""
+        server, proxy = self.serve(), self.proxy()
+        worker = self.work("--http", self.url, "--retries", "0", QUEEN_URL=proxy.url)
         self.push("first", status=204)
         self.ended("first", "completed")
         server.shutdown()
         server.server_close()
+        proxy.inject("ack", ack_faults)
         self.push("j", status=204)
-        eventually(lambda: "taking no jobs" in self.log.read_text())
-        eventually(lambda: self.broker.depth(self.queue) == (1, 0))
+        self.logged("taking no jobs")
+        return worker
+
+    def test_a_failure_to_connect_uses_no_retry_and_pauses_the_pops(self) -> None:
+        worker = self.lose_the_endpoint([UNAVAILABLE])  # the log has to wait for the second attempt
+        self.assertEqual(self.broker.depth(self.queue), (1, 0))
         self.serve()
         self.ended("j", "completed")
         worker.terminate()
         self.assertEqual(worker.wait(), 0)
+
+    def test_a_failure_to_connect_is_logged_even_if_the_broker_takes_no_acks(self) -> None:
+        self.lose_the_endpoint(itertools.repeat(UNAVAILABLE))
+        self.assertEqual(self.broker.depth(self.queue), (0, 1))
 
     def test_running_jobs_continue_while_the_endpoint_restarts(self) -> None:
         old = self.serve()

@@ -6,14 +6,16 @@ import type { Socket } from 'node:net';
 import { finished } from 'node:stream/promises';
 import { describe } from '../base/errors.js';
 import { defaultLogger } from '../base/logger.js';
-import { pause } from '../base/time.js';
+import { pause, within } from '../base/time.js';
 import { PermanentError, Postpone, Throttled, type RunningJob } from '../index.js';
+import type { Worker } from '../worker/worker.js';
 import { Output, toInput } from './exchange.js';
 
 const GIVE_UP = 422;
 const THROTTLED = 429;
-// Both are guesses.
+// These are guesses.
 const CONNECT_MS = 5000;
+const FLUSH_MS = 5000;
 const PROBE_INTERVAL_MS = 1000;
 
 class EndpointError extends Error {
@@ -30,13 +32,13 @@ export class Endpoint {
     this.#headers = { 'content-type': 'application/json', ...(secret && { authorization: `Bearer ${secret}` }) };
   }
 
-  /** Reports each time that the endpoint is found to be down or up, until `stop` is aborted. At first it counts as down. */
-  async watch(report: (isUp: boolean) => void, stop: AbortSignal): Promise<void> {
+  /** Pauses the worker while the endpoint is down, until `stop` is aborted. At first it counts as down. */
+  async watch(worker: Worker, stop: AbortSignal): Promise<void> {
     stop.addEventListener('abort', () => this.#onUnreachable?.());
     while (!stop.aborted) {
-      report(false);
-      if (!(await this.#becomesReachable(stop))) return;
-      report(true);
+      worker.setPaused('endpoint');
+      if (!(await this.#becomesReachable(worker, stop))) return;
+      worker.setPaused(undefined);
       await new Promise<void>((resolve) => (this.#onUnreachable = resolve));
     }
   }
@@ -55,7 +57,7 @@ export class Endpoint {
     throw new (statusCode === GIVE_UP ? PermanentError : EndpointError)(`status ${statusCode}: ${output.excerpt()}`);
   }
 
-  async #becomesReachable(stop: AbortSignal): Promise<boolean> {
+  async #becomesReachable(worker: Worker, stop: AbortSignal): Promise<boolean> {
     const { host } = this.#url;
     for (let isLogged = false; !stop.aborted; isLogged = true) {
       try {
@@ -64,7 +66,11 @@ export class Endpoint {
         return !stop.aborted;
       } catch (error) {
         if (stop.aborted) break;
-        if (!isLogged) defaultLogger.warn(`taking no jobs until ${host} is reachable: ${describe(error)}`);
+        if (!isLogged) {
+          // A worker that is killed after this line must not hold the leases of jobs that it has not sent.
+          await within(FLUSH_MS, worker.flush());
+          defaultLogger.warn(`taking no jobs until ${host} is reachable: ${describe(error)}`);
+        }
         await pause(PROBE_INTERVAL_MS, stop);
       }
     }

@@ -41,8 +41,7 @@ export async function workWith(given: ForeignHandler, options: Checked<WorkOptio
   const stop = new AbortController();
   onStopRequest(undefined, () => stop.abort());
   await Promise.all([
-    handler instanceof Endpoint &&
-      handler.watch((isUp) => worker.setPaused(isUp ? undefined : 'endpoint'), stop.signal),
+    handler instanceof Endpoint && handler.watch(worker, stop.signal),
     worker.run(stop.signal).finally(() => stop.abort()),
   ]);
   return app;

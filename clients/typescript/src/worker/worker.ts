@@ -149,6 +149,11 @@ export class Worker {
     for (const pool of this.#pools) pool.setPaused(reason);
   }
 
+  /** Resolves when the acks so far have been confirmed or given up, or when the worker has ended. */
+  async flush(): Promise<void> {
+    await this.#shared.keeper.channel.call('flush').catch(() => undefined); // `run` reports a failure
+  }
+
   /** Resolves only if the worker was asked to stop, or has drained. */
   async run(signal?: AbortSignal): Promise<void> {
     const { state, keeper, runner } = this.#shared;
