@@ -95,6 +95,29 @@ class CheckRelease(unittest.TestCase):
         self.commit({"docs-new/page.md": "a folder that no list names"})
         self.check(ran=ALL)
 
+    def test_a_changed_row_applies_to_earlier_results(self) -> None:
+        self.check(ran=ALL)
+        itself = '[[unread]]\npaths = ["tools/release_checks/inputs.toml"]\nresults = ["*"]\n'
+        notes = '[[unread]]\npaths = ["notes"]\nresults = ["tests", "tests/*"]\n'
+        self.commit({"notes": "text", "tools/release_checks/inputs.toml": itself + notes})
+        self.check(ran=["whole"])
+        self.commit({"tools/release_checks/inputs.toml": itself})
+        self.check(ran=["a", "b", "c", "fixture"])
+
+    def test_a_removed_file_or_a_new_mode_is_a_change(self) -> None:
+        self.check(ran=ALL)
+        (self.root / "a.sh").chmod(0o755)
+        (self.root / "docs").mkdir()
+        (self.root / "skipping.py").rename(self.root / "docs/skipping.py")
+        self.commit({})
+        self.assertIn("whole; changed since: a.sh, skipping.py\n",
+                      self.check("--status", status=1))
+
+    def test_a_result_is_older_if_git_lacks_its_inputs(self) -> None:
+        self.commit({RECORD: f"inputs\t{'1' * 40}\npassed\t1\t1\twhole\n"})
+        self.assertIn("whole; this repository lacks", self.check("whole", "--status", status=1))
+        self.check("whole", ran=["whole"])
+
     def test_the_committed_record_is_all_that_another_machine_needs(self) -> None:
         self.scripts(whole="test -e build/repaired")
         self.check(status=1, ran=ALL)
@@ -153,7 +176,7 @@ class CheckRelease(unittest.TestCase):
         self.check(status=1)
         self.scripts(whole="")
         self.check("tests/[c]", ran=["c", "fixture"])
-        self.assertIn("passed on older inputs: tests/a, tests/b\n",
+        self.assertIn("passed on older inputs: tests/a, tests/b; changed since: whole.sh\n",
                       self.check("--accept-older", ran=["whole"]))
 
     def test_an_interrupted_run_stops_its_servers_and_continues_later(self):
@@ -225,17 +248,30 @@ class CheckRelease(unittest.TestCase):
         self.assertIn("no test matches", self.check("tests/z", status=1, ran=[]))
 
 
-class Manual(unittest.TestCase):
-    # The tests that name a page of the manual, or another README.
-    READERS = ("clients/", "docs/", "project/", "examples/testing_example.py",
-               "jobs/states_test.py", "packaging/procedures_test.py",
-               "postgresql/logical_replication_test.cpp", "strategies/guide_test.py")
+class Readers(unittest.TestCase):
+    """inputs.toml relies on these lists of the tests that read a part of the project."""
 
-    def test_no_further_test_reads_it(self) -> None:
-        page = re.compile(rb"""["'/](docs/|(README|CHANGELOG|CONTRIBUTING|SECURITY)\.md)""")
+    def check(self, folder: str, pattern: bytes, *readers: str) -> None:
         tests = TOOLS.parent / "tests"
-        found = [str(file.relative_to(tests)) for file in tests.rglob("*")
+        found = [str(file.relative_to(tests)) for file in (tests / folder).rglob("*")
                  if file.is_file() and file.suffix not in (".md", ".pyc")
-                 and "node_modules" not in file.parts and page.search(file.read_bytes())]
-        self.assertEqual([name for name in found if not name.startswith(self.READERS)], [],
-                         "remove its results from inputs.toml, and then add it to READERS")
+                 and "node_modules" not in file.parts and re.search(pattern, file.read_bytes())]
+        self.assertTrue(found)
+        self.assertEqual([name for name in found if not name.startswith(readers)], [],
+                         "remove its results from inputs.toml, and then add it to this test")
+
+    def test_of_the_manual(self) -> None:
+        self.check(".", rb"""["'/](docs/|(README|CHANGELOG|CONTRIBUTING|SECURITY)\.md)""",
+                   "clients/", "docs/", "project/", "examples/testing_example.py",
+                   "jobs/states_test.py", "packaging/procedures_test.py",
+                   "postgresql/logical_replication_test.cpp", "strategies/guide_test.py")
+
+    def test_of_the_libraries(self) -> None:
+        self.check(".", rb"clients/(python|typescript)|QUEEN_CLIENTS_WORK|BROKER LIBRARIES"
+                        rb"|(from|import) '?queen[_-]broker",
+                   "clients/", "examples/", "packaging/", "project/", "released/", "strategies/",
+                   "console/CMakeLists.txt", "console/run", "console/search.test", "console/shop/")
+
+    def test_of_the_other_language(self) -> None:
+        self.check("clients", rb'language="typescript"',
+                   "clients/job_scenarios.py", "clients/producing_scenarios.py")

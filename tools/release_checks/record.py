@@ -7,7 +7,7 @@ from itertools import groupby
 from pathlib import Path
 
 HEADER = """\
-# Written by tools/check-release. A line `inputs` has the key of the results that follow it.
+# Written by tools/check-release. A line `inputs` has the git tree on which the next results ran.
 # Columns: status, seconds, seconds by which it prolonged its check, name, and any skips.
 """
 
@@ -16,7 +16,7 @@ HEADER = """\
 class Entry:
     """The default is a test that is listed, and has not run."""
 
-    key: str = "none"
+    tree: str = "none"
     status: str = "missing"
     seconds: int = 0
     # Tests run in parallel, so their own durations add up to more than their check takes.
@@ -25,14 +25,14 @@ class Entry:
 
 
 def read(file: Path) -> dict[str, Entry]:
-    entries, key = {}, Entry.key
+    entries, tree = {}, Entry.tree
     for number, line in enumerate(file.read_text().splitlines() if file.exists() else [], 1):
         try:
             if line.startswith("inputs\t"):
-                _, key = line.split("\t")
+                _, tree = line.split("\t")
             elif not line.startswith("#"):
                 status, seconds, elapsed, name, *skips = line.split("\t")
-                entries[name] = Entry(key, status, int(seconds), int(elapsed),
+                entries[name] = Entry(tree, status, int(seconds), int(elapsed),
                                       tuple(map(json.loads, skips)))
         except ValueError:
             raise SystemExit(f"{file}:{number}: this line is not a valid result") from None
@@ -40,11 +40,11 @@ def read(file: Path) -> dict[str, Entry]:
 
 
 def write(file: Path, entries: dict[str, Entry]) -> None:
-    """Replaces the file atomically. Adjacent results share a key, which keeps a diff short."""
+    """Replaces the file atomically. Adjacent results share a tree, which keeps a diff short."""
     with (draft := file.with_suffix(".new")).open("w") as output:
         output.write(HEADER)
-        for key, group in groupby(sorted(entries.items()), lambda item: item[1].key):
-            output.write(f"inputs\t{key}\n")
+        for tree, group in groupby(sorted(entries.items()), lambda item: item[1].tree):
+            output.write(f"inputs\t{tree}\n")
             for name, entry in group:
                 print(entry.status, entry.seconds, entry.elapsed, name,
                       *map(json.dumps, entry.skips), sep="\t", file=output)

@@ -6,10 +6,18 @@ from enum import Enum
 from pathlib import Path
 
 from . import record
-from .inputs import KEY_LENGTH, Inputs
+from .inputs import Inputs
 from .record import Entry
 from .running import Outcome
 from .skips import AcceptedSkips, find_skips
+
+DIGEST_LENGTH = 16
+CHANGES_SHOWN = 3
+
+
+def abridged(names: list[str], shown: int) -> str:
+    more = f" and {len(names) - shown} more" if len(names) > shown else ""
+    return ", ".join(names[:shown]) + more
 
 
 class State(Enum):
@@ -46,12 +54,12 @@ class Results:
             seconds = max(seconds, self.entry(check).seconds)
         former = {name: self._entries.pop(name) for name in self.tests(check)}
         self._entries |= {name: former.get(name, Entry()) for name in tests}
-        self._entries[check] = Entry(self._inputs.key(check), "passed", seconds, seconds)
+        self._entries[check] = Entry(self._inputs.tree, "passed", seconds, seconds)
         record.write(self._file, self._entries)
 
     def record(self, outcome: Outcome, elapsed: int) -> None:
         self._entries[outcome.name] = Entry(
-            self._inputs.key(outcome.name), "passed" if outcome.passed else "failed",
+            self._inputs.tree, "passed" if outcome.passed else "failed",
             round(outcome.seconds), elapsed, tuple(find_skips(outcome.log)))
         self._logs.mkdir(parents=True, exist_ok=True)
         self._log(outcome.name).write_text(outcome.log)
@@ -75,9 +83,13 @@ class Results:
             return Result(State.FAILED, f"see {log}" if log.exists() else "its log is not here")
         if unlisted := [each for each in entry.skips if not self._accepted.explains(name, each)]:
             return Result(State.FAILED, f"skips.toml has no reason for {unlisted}")
-        return Result(State.PASSED if entry.key == self._inputs.key(name) else State.OLDER)
+        if (changes := self._inputs.changes(name, entry.tree)) is None:
+            return Result(State.OLDER, "this repository lacks those inputs")
+        if changes:
+            return Result(State.OLDER, f"changed since: {abridged(changes, CHANGES_SHOWN)}")
+        return Result(State.PASSED)
 
     def _log(self, name: str) -> Path:
         """The name of a parameterized test can be too long for a file."""
-        digest = hashlib.sha256(name.encode()).hexdigest()[:KEY_LENGTH]
+        digest = hashlib.sha256(name.encode()).hexdigest()[:DIGEST_LENGTH]
         return self._logs / f"{digest}.{self.entry(name).status}.log"
