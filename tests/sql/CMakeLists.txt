@@ -172,7 +172,8 @@ broken_sql(timers RC_PARAMS "seed=1 max_success=2000 max_size=80"
 # The database of the first release under this version, and under several brokers of it at once.
 queen_test(upgrade_test WHOLE PATHS LABELS sql TIMEOUT 900
   SOURCES upgrade/schema_5_test.cpp upgrade/schema_6_test.cpp upgrade/schema_7_test.cpp
-    upgrade/schema_8_test.cpp upgrade/schema_9_test.cpp upgrade/schema_10_test.cpp upgrade/upgrade_test.cpp
+    upgrade/schema_8_test.cpp upgrade/schema_9_test.cpp upgrade/schema_10_test.cpp
+    upgrade/schema_11_test.cpp upgrade/upgrade_test.cpp
   DEPENDS queen_sql_test_support queen::store queen::model)
 target_compile_definitions(upgrade_test PRIVATE QUEEN_DUMP_DIR="${dumps}")
 add_dependencies(upgrade_test queend hotlist fairshare timers sqlscan)

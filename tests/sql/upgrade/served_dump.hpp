@@ -30,6 +30,15 @@ protected:
         return api.http.get("/api/v1/pop/queue/" + queue + "?batch=1&wait=true&timeout=30000").body;
     }
 
+    /// `job` is a queue and a job id, with a slash between them.
+    static std::string status_of(Api& api, const std::string& job) {
+        return api.http.get("/api/v1/jobs/" + job).body;
+    }
+
+    static std::string steps_of(Api& api, const std::string& job) {
+        return api.http.get("/api/v1/jobs/" + job + "/steps?version=2&sagas=true").body;
+    }
+
 private:
     TempDirectory folder_;
     std::optional<BrokerProcess> broker_;

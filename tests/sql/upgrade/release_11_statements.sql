@@ -1,4 +1,4 @@
--- Pushes, pops, extends and acknowledges in every delivery mode with the calls of a schema 10 broker, and describes
+-- Pushes, pops, extends and acknowledges in every delivery mode with the calls of a schema 11 broker, and describes
 -- the results. Its plans stay cached in the session, as that broker's prepared statements do.
 CREATE FUNCTION pg_temp.segment(p_queue text, p_partition text, p_hashes text, p_transaction_id text DEFAULT 'a')
 RETURNS queen.segment_v2 LANGUAGE sql AS $$
@@ -87,6 +87,70 @@ BEGIN
     RETURN v_said || (queen.count_all_jobs_v1(c_tenant, 'family') ->> 'count');
 END $$;
 
+-- Makes a dead letter of the only message of a claim.
+CREATE FUNCTION pg_temp.dead_letter(p_claim queen.granted, p_lease text) RETURNS bigint LANGUAGE sql AS $$
+    SELECT count(*) FROM queen.log_ack_v3(
+        ARRAY[ROW(1, '00000000-0000-0000-0000-000000000001', p_claim.partition_id, '__QUEUE_MODE__', p_lease,
+                  decode(md5('a'), 'hex'), NULL, 'dlq', 'declined', NULL, NULL, false, false, NULL, NULL,
+                  NULL)::queen.ack_v2], true,
+        ARRAY[ROW(p_claim.partition_id, 0, gen_random_uuid(), 'a', NULL, NULL, '1', false,
+                  now())::queen.failed_message], true, '{}')
+$$;
+
+-- Replays the dead letter of a job in the queue `owners`, for one group or else for the group that failed.
+CREATE FUNCTION pg_temp.replay(p_job text, p_group text) RETURNS text LANGUAGE sql AS $$
+    SELECT concat_ws(' ', m.result, m."offset", m.parent_queue, m.parent_id)
+    FROM queen.retry_job_v1('00000000-0000-0000-0000-000000000001', 'owners', p_job) r,
+         queen.log_dlq_move_v4(ARRAY[ROW(r.dead_letter, 1, 0)::queen.replayed_frame],
+                               ARRAY[pg_temp.segment('owners', p_job, md5('replay'))], true, p_group) m
+$$;
+
+-- A parent gives up the child that it owns, and both die. Only the parent can be replayed.
+CREATE FUNCTION pg_temp.ownership() RETURNS text[] LANGUAGE plpgsql AS $$
+DECLARE
+    c_tenant CONSTANT uuid := '00000000-0000-0000-0000-000000000001';
+    v_said   text[];
+    v_parent queen.granted;
+    v_child  queen.granted;
+BEGIN
+    PERFORM queen.configure_queue_v1('owners', '{"ordering": "none"}');
+    PERFORM queen.log_append_v3(ARRAY[pg_temp.segment('owners', 'owner', md5('a'))], true, '100ms');
+    v_parent := pg_temp.claim('owner', 'owners');
+    PERFORM queen.create_children_v2(
+        c_tenant, pg_temp.request(v_parent, 'owner', 'owned', 'charge', '{}'), gen_random_uuid(), 0, true,
+        ARRAY[pg_temp.segment('owners', 'owned', md5('a'))], '{}', '{owners}', '{owned}');
+    v_child := pg_temp.claim('owned', 'owners');
+    v_said := ARRAY(SELECT w.status FROM queen.write_steps_v2(c_tenant, ARRAY[
+        pg_temp.request(v_parent, 'owner', 'abandoned', 'charge', '{}'),
+        pg_temp.request(v_parent, 'owner', 'release', 'wallet', '{}')]) w);
+    PERFORM pg_temp.dead_letter(v_child, 'owned'), pg_temp.dead_letter(v_parent, 'owner');
+    RETURN v_said || pg_temp.replay('owned', NULL) || pg_temp.replay('owner', 'absent')
+                  || pg_temp.replay('owner', NULL);
+END $$;
+
+-- Seeks to an offset, removes unfinished jobs, and records and checks what the conditions need.
+CREATE FUNCTION pg_temp.operations() RETURNS text[] LANGUAGE plpgsql AS $$
+DECLARE
+    c_tenant CONSTANT uuid := '00000000-0000-0000-0000-000000000001';
+    v_said   text[];
+    v_pid    uuid;
+BEGIN
+    PERFORM queen.configure_queue_v1('campaign', '{"ordering": "none"}');
+    v_pid := (queen.log_append_v3(
+        ARRAY[pg_temp.segment('campaign', 'mail', md5('a') || md5('b') || md5('c'))], true, '100ms'))[1].partition_id;
+    v_said := ARRAY(SELECT r::text FROM queen.queues q,
+                                        queen.remove_unfinished_v1(q.id, 1, ARRAY[v_pid::text], '{1}', false) r
+                    WHERE q.name = 'campaign');
+    v_said := v_said || (queen.log_seek_partition_v1('audit', 'campaign', 'mail', false, NULL, c_tenant, 2)
+                         ->> 'targetOffset');
+    PERFORM queen.record_tasks_v1(
+        ARRAY[ROW(c_tenant, 'campaign', 't', '', 0, 1, 1, 0, 0, 0, 0, 0)::queen.task_counts], '{}', '{1}');
+    PERFORM queen.note_events_v2(ARRAY[ROW(c_tenant, 'campaign', 'source_error', '')::queen.queue_event], '{broken}');
+    PERFORM queen.check_progress_v2();
+    RETURN v_said || queen.is_encrypted_v1(c_tenant, 'subscriptions')::text
+                  || (queen.schedules_after_v1(c_tenant, 'digests', 9, NULL, 1, '', '') #>> '{schedules,0,timerKey}');
+END $$;
+
 -- Declares a queue's options and a schedule, as a worker whose code has this limit.
 CREATE FUNCTION pg_temp.deploy(p_limit integer, p_stopped boolean) RETURNS text LANGUAGE sql AS $$
     SELECT concat_ws(
@@ -153,6 +217,6 @@ BEGIN
         v_said := v_said || ARRAY(SELECT j.job ->> 'state' FROM unnest('{new,out,timed}'::text[]) id,
                                                                 queen.job_v2(c_tenant, v_queue, id) j);
     END LOOP;
-    RETURN array_to_string(v_said || pg_temp.limits_and_workflows() || pg_temp.children() || pg_temp.declarations(),
-                           e'\n');
+    RETURN array_to_string(v_said || pg_temp.limits_and_workflows() || pg_temp.children() || pg_temp.ownership()
+                           || pg_temp.operations() || pg_temp.declarations(), e'\n');
 END $$;
