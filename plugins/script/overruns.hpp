@@ -1,8 +1,9 @@
 #pragma once
-#include <queen/plugin/types.hpp>
+#include <queen/plugin/ranking.hpp>
 
 #include <map>
 #include <string>
+#include <tuple>
 
 namespace queen::script {
 
@@ -13,14 +14,18 @@ namespace queen::script {
 /// have taken a fiftieth of the period, it is not called for any key.
 class Overruns {
 public:
-    /// The error that takes the place of the call; null if the function should be called.
-    const std::string* error_for(std::string_view key, SteadyTime now);
-    void add(std::string_view key, std::string error, SteadyTime start, SteadyTime end);
+    bool skips(const plugin::PendingPartition& key, SteadyTime now);
+    /// The error of an overrun for that key, or else for another key of its queue; null if there is
+    /// none. Errors name their keys, which the users of other queues and tenants must not see.
+    const std::string* error_for(const plugin::PendingPartition& key) const;
+    void add(const plugin::PendingPartition& key, std::string error, SteadyTime start,
+             SteadyTime end);
 
 private:
     static constexpr Nanoseconds kPeriod = std::chrono::seconds(10);
 
-    std::map<std::string, std::string, std::less<>> errors_; ///< by key
+    /// By tenant, queue and key.
+    std::map<std::tuple<std::string, std::string, std::string>, std::string, std::less<>> errors_;
     Nanoseconds wasted_{};
     SteadyTime until_{};
 };

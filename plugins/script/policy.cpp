@@ -221,8 +221,14 @@ Outcome<Value> Policy::call(Decision decision, const plugin::PendingPartition& k
     Function& function = functions_.at(index);
     const std::lock_guard lock(mutex_);
     const SteadyTime start = clock_.now();
-    if (const std::string* error = function.overruns.error_for(key.name, start)) {
-        return {.error = *error};
+    const auto definition = [&] {
+        return name_ + ":" + std::to_string(function.line) + ": " + kFunctionNames.at(index) + " ";
+    };
+    if (function.overruns.skips(key, start)) {
+        const std::string* error = function.overruns.error_for(key);
+        return {.error = error != nullptr ? *error
+                                          : definition() + "is skipped for now, because it has "
+                                                           "exceeded its budget for other queues"};
     }
     std::optional<Value> value;
     auto failure = sandbox_.run(kCallBudget, [&](lua_State* lua) {
@@ -236,12 +242,11 @@ Outcome<Value> Policy::call(Decision decision, const plugin::PendingPartition& k
     }
     std::string& error = failure->message;
     if (!error.starts_with(name_ + ":")) {
-        error.insert(0, name_ + ":" + std::to_string(function.line) + ": " +
-                            kFunctionNames.at(index) + " ");
+        error.insert(0, definition());
     }
     error.append(", for the key ").append(key.name);
     if (failure->is_overrun) {
-        function.overruns.add(key.name, error, start, clock_.now());
+        function.overruns.add(key, error, start, clock_.now());
     }
     return {.error = std::move(error)};
 }

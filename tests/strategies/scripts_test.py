@@ -8,6 +8,7 @@ from pathlib import Path
 
 from harness.broker import Broker
 from harness.scenario import Events, Scenario, steps
+from support.waiting import eventually
 
 RECIPES = Path(__file__).resolve().parents[2] / "examples/scripts"
 CONFIG = """
@@ -161,6 +162,24 @@ class Mistakes(ScriptCase):
                            {"bad": 1, "good": 1})
                 self.assertEqual(self.pop_keys(2), ["good", "bad"])
                 self.assertIn(error, self.why())
+
+    def test_an_overrun_does_not_show_its_key_in_another_queue(self) -> None:
+        self.serve("function rank(key) while key.name:find('^secret') do local _ = ('x'):rep(1e5) end return 0 end")
+        overrun, other = self.queue, uuid.uuid4().hex
+        self.broker.configure(other, ordering="none", keyed=True)
+        rounds = itertools.count()
+
+        def is_other_queue_affected() -> bool:
+            for self.queue, prefix in (overrun, "secret"), (other, "own"):
+                self.broker.enqueue(self.queue, steps([0]), f"{prefix}-{next(rounds)}")
+                self.pop_keys(1)
+            return "policy.lua" in self.why()
+
+        eventually(is_other_queue_affected)
+        self.assertIn("policy.lua:1: rank is skipped for now", self.why())
+        self.assertNotIn("secret", self.why())
+        self.queue = overrun
+        self.assertIn("for the key secret-", self.why())
 
     def test_an_error_elsewhere_gives_the_default(self):
         for name, result, error in (
