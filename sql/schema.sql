@@ -946,6 +946,7 @@ CREATE TABLE group_losses (
     recent bigint NOT NULL,
     unlogged bigint NOT NULL,
     since timestamp with time zone,
+    cutoff timestamp with time zone,
     FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
     PRIMARY KEY (queue_id, consumer_group, id)
 ) WITH (fillfactor=50,
@@ -1095,6 +1096,7 @@ CREATE TABLE jobs (
     undone boolean,
     ended_run uuid,
     stopped_by jsonb,
+    stays_dead boolean,
     CHECK (((("offset" IS NULL) <> (timer_key IS NULL)) AND (outcome = ANY (ARRAY['completed'::text, 'dead'::text, 'cancelled'::text, 'removed'::text])))) NOT VALID,
     UNIQUE (queue_id, job_id)
 ) WITH (fillfactor=42);
@@ -1631,6 +1633,7 @@ CREATE TABLE queue_declarations (
     forget_at timestamp with time zone,
     live jsonb,
     overrides jsonb,
+    created_queue boolean,
     PRIMARY KEY (tenant_id, name)
 );
 CREATE INDEX queue_declarations_forget ON queen.queue_declarations USING btree (forget_at) WHERE (forget_at IS NOT NULL);

@@ -91,6 +91,24 @@ class Compensation(Saga):
         flow.wait("compensated")
 
 
+@also(captured=True)
+class CancelledWhileDead(FlowScenario):
+    def test_a_bulk_retry_skips_the_job_and_its_child_and_its_own_retry_runs_both(self) -> None:
+        self.own_app().start() if self.captured else self.own_app().work()
+        flow = self.submit(children("rows", 1, dead=[0], strict=True), step("ship"))
+        flow.error()
+        self.assertFalse(flow.status().get("staysDead"))
+        self.assertTrue(flow.call("cancel")["staysDead"])
+        flow.open("fixed")
+        retried = self.app.client.call(queueObject=flow.queue, method="retryFailed")
+        self.assertEqual(retried["value"], 0)
+        if not self.captured:
+            self.app.events.wait_for_log("was cancelled, alone or with its parent")
+        flow.call("retry", children=True)
+        flow.result()
+        self.assertEqual(flow.effects(), ["ship"])
+
+
 class Resuming(FlowScenario):
     def test_workflows_that_have_begun_can_go_first(self) -> None:
         self.own_app().tasks["workflow"]["resumePriority"] = 1

@@ -188,7 +188,7 @@ class Seeking(StreamScenario):
 
 
 class Declaring(StreamScenario):
-    def test_a_new_stream_has_the_lease_of_one_that_a_push_creates(self):
+    def test_a_new_stream_has_the_default_lease_of_the_broker(self):
         proxy = self.proxy()
         proxy.inject("configure", [(403, {}, {"error": "forbidden", "code": "forbidden"})])
         consumed, pushed, restricted = names = [f"{self.queue} {n}" for n in range(3)]
@@ -198,7 +198,24 @@ class Declaring(StreamScenario):
         for name, via in ((pushed, None), (restricted, proxy)):
             self.driver(queues={name: options}, via=via).send([{"queue": name, "payload": 1}])
         self.assertEqual([(each["leaseTime"], each["retentionSeconds"])
-                          for each in map(self.broker.options, names)], [(60, 3600)] * 3)
+                          for each in map(self.broker.options, names)], [(300, 3600)] * 3)
+
+    def test_a_worker_asks_for_a_shorter_lease_unless_someone_has_set_one(self) -> None:
+        self.broker.configure(f"{self.queue} configured", retryLimit=5)
+        for name, options, seconds in (("new", {"retryLimit": 5}, 60),
+                                       ("set", {"leaseTime": 300}, 300),
+                                       ("configured", {"retryLimit": 5}, 300)):
+            queue = f"{self.queue} {name}"
+            self.worker(consumers=[{"queue": queue, "group": "g"}], queues={queue: options})
+            queue_id = f"(select id from queen.queues where name = '{queue}')"
+            eventually(lambda: self.broker.sql(f"select {queue_id}"))
+            self.broker.push(queue, [{"n": 0, "gate": "never"}])
+            self.events.wait("start", queue=queue)
+            minutes = self.broker.sql(
+                "select round(extract(epoch from lease_expires_at - lease_acquired_at) / 60) "
+                "from queen.log_consumers where partition_id in "
+                f"(select id from queen.log_partitions where queue_id = {queue_id})")
+            self.assertEqual(60 * int(minutes), seconds, name)
 
 
 class Emitting(StreamScenario):

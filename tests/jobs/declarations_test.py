@@ -343,38 +343,59 @@ class Streams(Declared):
     def as_producer(self, **options: object) -> None:
         broker.post("/configure", queue=self.queue.name, mode="declare", defaults={"weights": {}}, options=options)
 
-    def test_the_default_lease_is_that_of_a_queue_that_a_push_creates(self) -> None:
-        for create in self.as_worker, self.as_producer, lambda: self.queue.push(1):
+    def assert_leases(self, stored: int, of_workers: int) -> None:
+        found = broker.get(self.queue.path + "/options")
+        self.assertEqual((found["options"]["leaseTime"], found["workerLeaseTime"]), (stored, of_workers))
+
+    def test_a_stream_returns_to_the_lease_with_which_it_was_created(self) -> None:
+        for create, lease in (self.as_worker, 300), (self.as_producer, 300), (lambda: self.queue.push(1), 60):
             self.setUp()
             create()
-            self.assert_options(leaseTime=60)
+            self.assert_leases(lease, 60)
             self.as_producer()
             self.as_worker(leaseTime=9)
-            self.assert_options(leaseTime=9)
+            self.assert_leases(9, 9)
             self.as_worker(retryLimit=2)
-            self.assert_options(leaseTime=60)
-            self.assert_has(self.replace(leaseTime=5)["optionSources"]["leaseTime"], resetsTo=60)
+            self.assert_leases(lease, 60)
+            self.assert_has(self.replace(leaseTime=5)["optionSources"]["leaseTime"], resetsTo=lease)
+            self.assert_leases(5, 5)
 
-    def test_a_deleted_stream_returns_with_that_lease(self) -> None:
+    def test_workers_keep_to_a_lease_that_someone_has_set_to_the_default(self) -> None:
+        for create in self.as_worker, self.as_producer:
+            for change in create, self.replace:
+                self.setUp()
+                create()
+                change(leaseTime=300)
+                self.assert_leases(300, 300)
+
+    def test_a_deleted_stream_that_a_push_brings_back_has_the_lease_of_a_push(self) -> None:
         self.as_worker(retryLimit=2)
         broker.native("DELETE", self.queue.path)
         self.queue.push(1)
-        self.assert_options(leaseTime=60, retryLimit=2)
+        self.assert_options(retryLimit=2)
+        self.assert_leases(60, 60)
 
     def test_an_existing_queue_keeps_its_lease_without_a_warning(self) -> None:
         self.replace(retryLimit=1)
         self.as_worker(maxDeliveries=5)
         self.as_producer(maxDeliveries=6)
-        self.assert_options(leaseTime=300)
+        self.assert_leases(300, 300)
+
+    def test_a_stream_that_an_earlier_schema_has_created_keeps_its_lease(self) -> None:
+        self.as_worker(retryLimit=2)
+        broker.sql(f"update queen.queue_declarations set created_queue = null where name = '{self.queue.name}'")
+        self.as_producer(retryLimit=4)
+        self.as_worker(retryLimit=5)
+        self.assert_leases(300, 300)
 
     def test_tasks_that_come_later_bring_their_own_default(self) -> None:
         for create in self.as_worker, self.as_producer:
             self.setUp()
             create()
             self.declare(None)
-            self.assertIn("leaseTime is 60 instead of 30", self.detail)
+            self.assertIn("leaseTime is 300 instead of 30", self.detail)
             self.replace()
-            self.assert_options(leaseTime=30)
+            self.assert_leases(30, 30)
 
 
 class Roles(Declared):

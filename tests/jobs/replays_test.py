@@ -2,6 +2,7 @@
 from typing import Any
 
 from harness import Broker, Case, Queue, column, fence, unique
+from support.waiting import eventually
 
 
 def setUpModule() -> None:
@@ -88,3 +89,52 @@ class NamedGroups(Case):
         self.assertEqual(broker.status("POST", path, queue=unread.name, toGroup="typo"), 409)
         self.assertEqual(broker.status("POST", path, queue=unread.name, toGroup=True), 200)
         self.assertEqual(len(unread.pop(consumerGroup="mail")), 1)
+
+    def test_queenctl_names_the_option_that_chooses_the_recipients(self) -> None:
+        for command in "replay", "replay-all":
+            queue = Queue(broker)
+            letter = die(queue, consumerGroup="old")
+            subscribe(queue, "new")
+            done = broker.ctl("dlq", command, letter["id"] if command == "replay" else queue.name, "--all-groups",
+                              "--deliver-to", "new")
+            self.assertIn("--all-groups has no effect beside --deliver-to", done.stderr)
+            self.assertEqual([len(queue.pop(consumerGroup=each)) for each in ("new", "old")], [1, 0])
+
+
+class GroupsWithoutConsumers(Case):
+    GROUP = "büro"
+
+    def setUp(self) -> None:
+        self.queue = Queue(broker)
+        self.letter = die(self.queue, consumerGroup=self.GROUP)
+        self.queue.conditions()  # stores the pops so far
+
+    def report(self, **fields: object) -> None:
+        queues = [{"name": self.queue.name, "groups": [{"name": self.GROUP}]}]
+        broker.post("/workers", id=self.queue.name, queues=queues, **fields)
+        state = "stopped" if fields else "live"
+        eventually(lambda: column(broker.get("/workers", queue=self.queue.name)["workers"], "state") == [state])
+
+    def age_pops(self) -> None:
+        broker.sql(f"update queen.queue_events set at = at - interval '3 minutes' where queue_id = {self.queue.id}")
+
+    def warns(self, *command: str) -> bool:
+        done = broker.ctl("dlq", *(command or ("replay-all", self.queue.name)))
+        self.assertEqual((done.returncode, self.queue.dead_letters()), (0, []), done.stderr)
+        return "the group b%C3%BCro has no consumer" in done.stderr
+
+    def test_a_recent_pop_counts_as_a_consumer(self) -> None:
+        self.assertFalse(self.warns())
+
+    def test_an_old_pop_does_not(self) -> None:
+        self.age_pops()
+        self.assertTrue(self.warns("replay", self.letter["id"]))
+
+    def test_a_live_worker_counts_without_a_pop(self) -> None:
+        self.age_pops()
+        self.report()
+        self.assertFalse(self.warns())
+
+    def test_the_pops_of_a_worker_that_has_just_stopped_do_not_count(self) -> None:
+        self.report(stopped=True)
+        self.assertTrue(self.warns())

@@ -20,7 +20,7 @@ protected:
     /// Dead-letters a message of group g, and replays it to g alone.
     void replay_to_group(std::int64_t offset) {
         ASSERT_EQ(settle({.offset = offset, .status = "dlq"}), "filed");
-        ASSERT_EQ(sql.one("select m.result from queen.log_dlq d, queen.log_dlq_move_v4("
+        ASSERT_EQ(sql.one("select m.result from queen.log_dlq d, queen.log_dlq_move_v5("
                           "array[(d.id, 1, 0)::queen.replayed_frame], "
                           "array[tests.segment('q', 'p', $1)], true, null) m",
                           {hash("dlq:" + std::to_string(offset))}),

@@ -64,7 +64,7 @@ protected:
     }
     static std::string move_sql() {
         return "select result || coalesce(' ' || $3 || '/' || $4 || ' ' || \"offset\", '') from "
-               "queen.log_dlq_move_v4(array[($2, 1, 0)::queen.replayed_frame], "
+               "queen.log_dlq_move_v5(array[($2, 1, 0)::queen.replayed_frame], "
                "array[queen._plain_segment($1, $3, $4, $5, 'frame', null, "
                "null)], false, null)";
     }
@@ -390,13 +390,13 @@ protected:
 
 // What the two races above would look like without the locks that decide them.
 TEST_F(DlqBroken, WithoutTheLettersLockTheSecondClickIsNotTurnedAwayByIt) {
-    mutate({"log_dlq_move_v4", "ORDER BY l.id FOR UPDATE", "ORDER BY l.id"});
+    mutate({"log_dlq_move_v5", "ORDER BY l.id FOR UPDATE", "ORDER BY l.id"});
     push("q", "p", {"x"});
     EXPECT_NE(double_click(), "moved gone");
 }
 
 TEST_F(DlqBroken, WithoutTheQueuesLockAMoveAndADeleteAreADeadlock) {
-    mutate({"log_dlq_move_v4", "FOR KEY SHARE;", ";"});
+    mutate({"log_dlq_move_v5", "FOR KEY SHARE;", ";"});
     EXPECT_NE(move_under_delete(), "gone deleted");
 }
 

@@ -119,7 +119,7 @@ protected:
                      const std::string& queue = "q") {
         return sql.one(
             "select result || case when result = 'refused' then ' wants ' || encrypted else '' end "
-            "from queen.log_dlq_move_v4(array[($2, 1, 0)::queen.replayed_frame], "
+            "from queen.log_dlq_move_v5(array[($2, 1, 0)::queen.replayed_frame], "
             "array[queen._plain_segment($1, $3, 'p', $4, 'x', " +
                 (encrypted.empty() ? "null" : encrypted) + ", null)], false, null)",
             {kTenant, id, queue, hash("dlq:" + id)});

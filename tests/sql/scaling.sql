@@ -138,7 +138,7 @@ CREATE VIEW operations (linear, call) AS VALUES
     (false, $$log_dlq_find_v2(tenant(), ARRAY[id(id('deep/p1') || '1')], 0)$$),
     (false, $$log_dlq_newest_v2(tenant(), id('deep/p1'), 'm1')$$),
     (false, $$delete_message_v1(tenant(), id('deep/p1'), 'm1')$$),
-    (false, $$log_dlq_move_v4(ARRAY[(id(id('deep/p1') || '1'), 1, 0)::queen.replayed_frame],
+    (false, $$log_dlq_move_v5(ARRAY[(id(id('deep/p1') || '1'), 1, 0)::queen.replayed_frame],
                               ARRAY[queen._plain_segment(tenant(), 'q1', 'p1', uuid_send(id('x')), 'x', NULL, NULL)],
                               true, NULL)$$),
     (true,  $$log_dlq_oldest_v3(tenant(), 'deep', NULL, '{}', 1000, NULL, NULL, NULL, NULL)$$),

@@ -244,7 +244,8 @@ std::span<const Command> commands() {
             "job-cancel",
             "QUEUE ID",
             "Cancel a tracked job.",
-            "A worker that holds the job learns of it within a second, and may still complete it.",
+            "A worker that holds the job learns of it within a second, and may still complete it.\n"
+            "A dead job stays dead, and bulk retries, replays and seeks skip it.",
             {},
             cancel_job},
         Command{"job-retry", "QUEUE ID", "Run a scheduled, retrying or dead job now.", "",

@@ -50,6 +50,19 @@ constexpr std::array kDlqDeleteOptions{
 constexpr std::array kPurge{kGroupFilter,      kPartitionFilter, kTaskFilter, kErrorTypeFilter,
                             kErrorPlaceFilter, kErrorFilter,     kFailedFrom, kFailedTo};
 
+/// Of the options that choose the recipients, the first in this list wins.
+void warn_of_ignored_recipients(Session& session) {
+    const char* winner = nullptr;
+    for (const char* flag : {"deliver-to", "to-group", "all-groups"}) {
+        if (session.arguments.has(flag) && winner != nullptr) {
+            session.terminal.err << "warning: --" << flag << " has no effect beside --" << winner
+                                 << "\n";
+        } else if (session.arguments.has(flag)) {
+            winner = flag;
+        }
+    }
+}
+
 /// Returns JSON. Another queue may have other groups, so the broker's default applies there.
 std::optional<std::string> to_group_of(const Arguments& arguments) {
     if (arguments.has("deliver-to")) {
@@ -173,6 +186,7 @@ Result<Exit> dlq_replay(Session& session) {
     if (!client) {
         return fail(client.error());
     }
+    warn_of_ignored_recipients(session);
     const std::string body = replay_body(arguments);
     bool all = true;
     for (const std::string& id : arguments.words()) {
@@ -221,6 +235,7 @@ Result<Exit> dlq_purge(Session& session) {
 }
 
 Result<Exit> dlq_replay_all(Session& session) {
+    warn_of_ignored_recipients(session);
     return session.arguments.expect(1, 1, "QUEUE")
         .and_then([&] { return confirm_despite_hooks(session, session.arguments.words()[0]); })
         .and_then([&] {

@@ -116,6 +116,19 @@ std::string partitions(const std::string& count) {
     return printable(count) + (count == "1" ? " partition" : " partitions");
 }
 
+/// The messages that a deleted group had not finished, as a further line; empty if there were none.
+std::string describe_dropped(json::Value deletion) {
+    const auto messages = deletion["unfinishedMessages"].integer().value_or(0);
+    const auto replays = deletion["unfinishedReplays"].integer().value_or(0);
+    if (messages == 0) {
+        return "";
+    }
+    return "\nunfinished messages dropped for this group: " + std::to_string(messages) +
+           (replays == 0 ? ""
+                         : "\nreplayed dead letters among them, which no other group receives: " +
+                               std::to_string(replays));
+}
+
 } // namespace
 
 constinit const std::span<const Flag> kLaggingFlags = kLagging;
@@ -269,7 +282,7 @@ Result<Exit> delete_group(Session& session) {
     return change_group(session, "DELETE", path, query, "", [](json::Value said) {
         const bool subscription = said["metadataDeleted"].boolean().value_or(false);
         return "deleted in " + partitions(to_plain(said["deletedPartitions"])) +
-               (subscription ? ", with its subscription" : "");
+               (subscription ? ", with its subscription" : "") + describe_dropped(said);
     });
 }
 

@@ -90,6 +90,9 @@ void print_job(Session& session, const Reply& reply) {
     if (job["state"].string() == "cancelled" && job["held"].boolean() == true) {
         table.add({"held", "a worker has it, and may still complete it"});
     }
+    if (job["staysDead"].boolean() == true) {
+        table.add({"cancelled", "only a retry of this one job runs it again"});
+    }
     if (job["waitsForPredecessor"].boolean() == true) {
         table.add({"waits for", "an earlier job with this id, its hook, or a child to stop"});
     }

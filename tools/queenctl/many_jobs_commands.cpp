@@ -29,7 +29,7 @@ constexpr std::array kJobsOptions{
     kPageSize,
     kAfterPage,
     kCountOnly,
-    Flag{"cancel", "", "Cancel those that are unfinished."},
+    Flag{"cancel", "", "Cancel the unfinished ones, or with --state dead the dead."},
     Flag{"retry", "", "Run the scheduled, retrying and dead ones now."},
     Flag{"delete", "", "Forget the finished ones, and delete their dead letters."},
     kYes,

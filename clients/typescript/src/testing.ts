@@ -86,9 +86,11 @@ class Capture {
   readonly #cancelled = new WeakSet<CapturedJob>();
   readonly #stops = new CapturedStops({
     stepsOf: (job) => this.#steps.get(job)!,
+    parentOf: (job) => this.#parents.get(job),
     cancel: (job) => this.#cancel(job),
     hasOwnCompensation: (job) => this.#endings.get(job)?.compensates ?? false,
   });
+  readonly #parents = new WeakMap<CapturedJob, CapturedJob>();
   /** The job that had the id of each job before. */
   readonly #predecessors = new WeakMap<CapturedJob, CapturedJob>();
   /** The queues and keys that `Throttled` holds, or that wait for a postponed job. */
@@ -174,7 +176,7 @@ class Capture {
       groups: this.#groups,
       paused: this.#paused,
       hasRun: (job) => this.#attempts.has(job),
-      needsForce: (job) => this.#stops.needsForce(job),
+      isSkippedInBulk: (job) => this.#stops.needsForce(job) || this.#stops.staysDead(job),
       stepsOf: (job) => this.#steps.get(job)!,
       schedules: () => [...this.#app.registry.schedules.map(toOperation), ...this.#timers.all],
       cancel: (job) => this.#cancel(job),
@@ -306,7 +308,7 @@ class Capture {
     };
     this.#groups.add(job);
     const isOrdered = () => this.#settingsOf(queue).ordering !== 'none';
-    const create = (items: Item[]) => this.#addChildren(items);
+    const create = (items: Item[]) => this.#addChildren(job, items);
     const startHooks = (compensates: boolean) => this.#startHooks(job, compensates);
     const savedErrorOf = (child: CapturedJob) => this.#steps.get(child)!.savedError;
     this.#steps.set(
@@ -323,14 +325,16 @@ class Capture {
     return job;
   }
 
-  #addChildren(items: Item[]): CapturedJob[] | string {
+  #addChildren(parent: CapturedJob, items: Item[]): CapturedJob[] | string {
     const keyOf = ({ queue, jobId }: Item | CapturedJob) => `${queue}\n${jobId}`;
     const used = new Set(this.enqueued.filter((job) => job.jobId !== undefined && !isFinished(job)).map(keyOf));
     for (const item of items) {
       if (used.has(keyOf(item))) return `the job id ${item.jobId} is in use`;
       used.add(keyOf(item));
     }
-    return items.map((item) => this.#add(item, item.taskName));
+    const children = items.map((item) => this.#add(item, item.taskName));
+    for (const child of children) this.#parents.set(child, parent);
+    return children;
   }
 
   #settingsOf(queue: string) {
@@ -373,7 +377,8 @@ class Capture {
     this.#endings.delete(job);
     this.#stops.release(job);
     for (const child of repair?.children ? this.#childrenOf(job) : []) {
-      if (child.state === 'dead' && !this.#stops.needsForce(child)) this.#retry(child);
+      if (child.state === 'dead' && !this.#stops.needsForce(child) && !this.#stops.isKeptDead(child))
+        this.#retry(child);
     }
   }
 
@@ -381,6 +386,7 @@ class Capture {
   async #report(queue: string, jobId: string, action: JobAction, { waitMs, repair }: JobRequest) {
     const job = this.#find(queue, jobId);
     if (!job) return undefined;
+    if (action === 'cancel' && job.state === 'dead') this.#stops.keepDead(job);
     if (action === 'cancel') this.#cancel(job);
     if (action === 'retry') this.#retry(job, repair);
     if (waitMs) {
@@ -395,6 +401,7 @@ class Capture {
     const parent = this.#stops.givenUpBy(job);
     const steps = {
       givenUpBy: parent && { queue: parent.queue, jobId: parent.jobId! },
+      staysDead: state === 'dead' && this.#stops.staysDead(job),
       waitsFor,
       failedStep: this.#steps.get(job)!.failedStep,
       hookRan: this.#endings.get(job)?.started,

@@ -1,5 +1,5 @@
 import { send } from '../lib/api';
-import { count, groupName, QUEUE_MODE, seconds } from '../lib/format';
+import { count, groupName, plural, QUEUE_MODE, seconds } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { navigate, useParams } from '../lib/router';
 import { v1 } from '../lib/url';
@@ -49,17 +49,22 @@ export function Groups() {
 
 function DeleteGroup({ group, queue }: { group: string; queue: string }) {
   async function run() {
-    await send('DELETE', v1`consumer-groups/${group}/queues/${queue}`);
+    type Deleted = Record<'unfinishedMessages' | 'unfinishedReplays', number>;
+    const left = await send<Deleted>('DELETE', v1`consumer-groups/${group}/queues/${queue}`);
     // The list of groups is cached. If this refresh fails, the next periodic one removes the group.
     await send('POST', v1`stats/refresh`).catch(() => undefined);
     navigate('groups');
-    return `Deleted ${groupName(group)} from ${queue}.`;
+    const messages = ` It had not finished ${plural(left.unfinishedMessages, 'message')}.`;
+    const replays = ` No other group receives the ${plural(left.unfinishedReplays, 'replayed dead letter')} among them.`;
+    const dropped = (left.unfinishedMessages ? messages : '') + (left.unfinishedReplays ? replays : '');
+    return `Deleted ${groupName(group)} from ${queue}.${dropped}`;
   }
   return (
     <Action label="Delete group" needs="admin" danger confirm={group === QUEUE_MODE ? queue : undefined} run={run}>
       <p>
-        This deletes the position of <b>{groupName(group)}</b> in <b>{queue}</b>. A consumer that is still running
-        recreates the group, and may receive every stored message again.
+        This deletes the position of <b>{groupName(group)}</b> in <b>{queue}</b>, and with it any dead letters that were
+        replayed for this group and not yet read. A consumer that is still running recreates the group, and may receive
+        every stored message again.
       </p>
       {group === QUEUE_MODE && (
         <p class="warning">

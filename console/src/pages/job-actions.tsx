@@ -86,6 +86,7 @@ function Retry({ job }: { job: JobDetail }) {
         free worker, under the same id.
       </p>
       {givenUpBy && <p class="warning">Its parent has given this job up, and would not use or undo its effects.</p>}
+      {job.staysDead && <p class="warning">This job was cancelled. A retry runs it anyway.</p>}
       {compensation && !givenUpBy && (
         <p class="warning">A failure hook has undone steps of this job. Choose how it goes on.</p>
       )}
@@ -108,22 +109,22 @@ function Retry({ job }: { job: JobDetail }) {
 
 export function JobActions({ job }: { job: JobDetail }) {
   const { queue, jobId, state } = job;
+  const mayRun = UNFINISHED.includes(state) || (state === 'dead' && !job.staysDead);
   async function cancel() {
-    const { state: outcome } = await send<JobDetail>('DELETE', v1`jobs/${queue}/${jobId}`);
+    const { state: outcome, staysDead } = await send<JobDetail>('DELETE', v1`jobs/${queue}/${jobId}`);
+    if (staysDead) return 'Cancelled the job. It stays dead.';
     return outcome === 'cancelled' ? 'Cancelled the job.' : `The job had already finished: it is ${outcome}.`;
   }
   return (
     <>
       <SendSignal job={job} />
       <Retry job={job} />
-      <Action
-        label="Cancel job"
-        danger
-        unavailable={UNFINISHED.includes(state) ? undefined : 'The job has finished'}
-        run={cancel}
-      >
+      <Action label="Cancel job" danger unavailable={mayRun ? undefined : 'The job has finished'} run={cancel}>
         <p>
-          The job <b>{jobId}</b> will not start again. A worker that is running it may still complete it.
+          The job <b>{jobId}</b> will not start again.{' '}
+          {state === 'dead'
+            ? 'It stays among the dead letters, and bulk retries skip it and its dead children.'
+            : 'A worker that is running it may still complete it.'}
           {job.hasSteps && ' Its unfinished children are cancelled too.'}
         </p>
       </Action>

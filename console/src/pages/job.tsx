@@ -78,6 +78,7 @@ export interface JobDetail extends JobStatus {
   hookRan?: boolean;
   compensation?: 'compensating' | 'compensated' | null;
   waitsForPredecessor?: boolean;
+  staysDead?: boolean;
   hookState?: State | null;
   timerKey?: string | null;
   progress?: unknown;
@@ -165,6 +166,7 @@ function Properties({ job }: { job: JobDetail }) {
           ...(worker && { Worker: <WorkerLink worker={worker} queue={queue} /> }),
           ...(parent && { Parent: parent.jobId && <JobLink queue={parent.queue} jobId={parent.jobId} /> }),
           ...(job.givenUpBy && { 'Given up by': job.givenUpBy.jobId ?? 'Its parent' }),
+          ...(job.staysDead && { Cancelled: 'Only a retry of this one job runs it again' }),
           ...(children && { Children: describeChildren(children) }),
           ...(job.hookRan && { 'Failure hook': 'Has started' }),
           ...(job.hookState && { 'Failure hook': <HookState queue={queue} state={job.hookState} /> }),

@@ -43,6 +43,7 @@ struct MoveResult {
     bool encrypted; ///< with "refused": the encryption mode that the destination requires
     std::int32_t priority;
     std::optional<std::string> parent_queue, parent_id; ///< with "given_up", if they are known
+    std::optional<std::string> unserved_group;
 };
 
 const Query<std::vector<MoveResult>(std::vector<ReplayedFrame>, std::vector<SegmentArgument>,
@@ -50,8 +51,8 @@ const Query<std::vector<MoveResult>(std::vector<ReplayedFrame>, std::vector<Segm
     kMove{
         "dlq_move",
         R"sql(select id, result, partition_id, coalesce("offset", -1), encrypted is true, priority,
-       parent_queue, parent_id
-from queen.log_dlq_move_v4($1, $2, $3, $4))sql" QUEEN_REPLICATED,
+       parent_queue, parent_id, unserved_group
+from queen.log_dlq_move_v5($1, $2, $3, $4))sql" QUEEN_REPLICATED,
         {.growth = Growth::data}};
 
 /// Whether the broker itself made the dead letter, as it does for a timer. Its message was never in
@@ -145,6 +146,10 @@ Result<void> check_may_run_again(std::string_view state, std::string_view job_id
                     job + " was given up by " + std::string(parent) +
                         ", which would not use or undo its effects; repair the parent instead, or "
                         "retry this one job with force to run it anyway");
+    }
+    if (state == "cancelled") {
+        return fail(Errc::conflict, job + " was cancelled, alone or with its parent; "
+                                          "retry this one job by its id to run it anyway");
     }
     if (state == "compensating") {
         return fail(Errc::conflict, "a failure hook is undoing the steps of " + job +
@@ -313,6 +318,7 @@ private:
     void apply(Item& item, const MoveResult& row) {
         item.replay.offset = row.offset;
         if (row.result == "moved") {
+            item.replay.unserved_group = row.unserved_group;
             item.finish(Replay::Status::moved);
         } else if (row.result == "refused") {
             change_encryption(item, row.encrypted);
@@ -399,6 +405,9 @@ Task<BulkResult> Replayer::replay_all(std::string_view tenant, std::span<const U
         for (const Replay& one : replays) {
             if (one.status == Replay::Status::moved) {
                 ++result.changed;
+                if (one.unserved_group) {
+                    result.unserved_groups.insert(*one.unserved_group);
+                }
             } else if (one.status == Replay::Status::duplicate) {
                 result.skipped.emplace_back(one.letter_id, "the queue already has this message");
             } else if (one.status == Replay::Status::rejected) {

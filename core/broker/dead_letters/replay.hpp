@@ -2,6 +2,7 @@
 #include "broker/messages/dead_letters.hpp"
 #include "model/uuid7.hpp"
 
+#include <set>
 #include <span>
 #include <vector>
 
@@ -42,6 +43,7 @@ struct Replay {
     std::string transaction_id{};
     Uuid message_id{}; ///< unknown for a duplicate
     Offset offset{-1};
+    std::optional<std::string> unserved_group{}; ///< the only recipient, if it has no consumer
 };
 
 /// One page of a command on many jobs or dead letters.
@@ -50,9 +52,10 @@ struct BulkResult {
     std::vector<std::pair<Uuid, std::string>> skipped{}; ///< dead letters that stay, and why
     std::optional<std::string> next{};                   ///< where to continue; absent at the end
     std::optional<Error> error{};                        ///< the failure that ended the page early
+    std::set<std::string> unserved_groups{};             ///< those of its replays
 };
 
-/// Rejects the retry of a job that a hook has compensated, or that its parent has given up.
+/// Rejects the retry of a job that is cancelled, compensated, or given up by its parent.
 /// @param state of a job or a replay; see sql/functions/jobs/ownership.sql
 /// @param parent names that parent in a sentence
 /// @errors conflict

@@ -49,7 +49,8 @@ from queen.log_seek_partition_v1($1, $2, $3, $4, $5, $6, $7) r)sql" QUEEN_REPLIC
 const Query<DeletedGroup(Text group, bool subscriptions, Tenant, Name queue)> kDeleteGroup{
     "delete_group", R"sql(
 select (r ->> 'deletedPartitions')::int8, (r ->> 'metadataDeleted')::boolean,
-       array(select jsonb_array_elements_text(r -> 'queues'))
+       array(select jsonb_array_elements_text(r -> 'queues')),
+       (r ->> 'unfinishedMessages')::int8, (r ->> 'unfinishedReplays')::int8
 from queen.log_delete_consumer_group_v1($1, $2, $3, $4) r)sql" QUEEN_REPLICATED,
     kWholeQueue};
 

@@ -32,8 +32,10 @@ struct MovedCursors {
 
 struct DeletedGroup {
     std::int64_t cursors = 0;
-    bool subscription = false;       ///< whether one was deleted
-    std::vector<std::string> queues; ///< those that had a cursor or a subscription
+    bool subscription = false;           ///< whether one was deleted
+    std::vector<std::string> queues;     ///< those that had a cursor or a subscription
+    std::int64_t unfinished = 0;         ///< messages
+    std::int64_t unfinished_replays = 0; ///< those of them that no other group receives
 };
 
 Task<Report> list_groups(Engine& engine, std::string_view tenant, const GroupPage& page);

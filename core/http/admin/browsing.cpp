@@ -42,8 +42,17 @@ Result<broker::Recipients> read_recipients(BodyValue to_group) {
     return broker::Recipients{.failed_group = to_group.boolean() == true};
 }
 
-Reply replay_reply(const broker::Replay& replay,
+void warn_of_unserved_group(RequestCheck& check, std::string_view group) {
+    check.warn("the group " + RequestCheck::escaped(group) +
+               " has no consumer, and no other group receives what was replayed for it; start its "
+               "consumer before you delete the group");
+}
+
+Reply replay_reply(RequestCheck& check, const broker::Replay& replay,
                    std::initializer_list<std::pair<std::string_view, std::string_view>> address) {
+    if (replay.unserved_group) {
+        warn_of_unserved_group(check, *replay.unserved_group);
+    }
     if (replay.status == Status::moved || replay.status == Status::duplicate) {
         return stored_reply(replay);
     }

@@ -3,6 +3,7 @@
 #include "broker/dead_letters/replay.hpp"
 #include "http/parsing/body_value.hpp"
 #include "http/parsing/page_reader.hpp"
+#include "http/parsing/request_check.hpp"
 #include "http/server/message.hpp"
 
 #include <initializer_list>
@@ -24,8 +25,11 @@ read_page_request(const PageQuery& page, std::optional<Key> (*read_cursor)(std::
 /// The member `toGroup` of a replay: a boolean, or the name of a group.
 Result<broker::Recipients> read_recipients(BodyValue to_group);
 
+/// Warns that replayed messages wait for a group without a consumer.
+void warn_of_unserved_group(RequestCheck& check, std::string_view group);
+
 /// @param address the members that repeat, in an error, which dead letter the path named
-Reply replay_reply(const broker::Replay& replay,
+Reply replay_reply(RequestCheck& check, const broker::Replay& replay,
                    std::initializer_list<std::pair<std::string_view, std::string_view>> address);
 
 } // namespace queen::http

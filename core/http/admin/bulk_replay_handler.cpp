@@ -86,6 +86,9 @@ Response post_bulk_replay(Call& call) {
     QUEEN_CHECK(check_page(call, page));
     QUEEN_AWAIT(const auto result,
                 broker::replay_dead_letters(call.engine(), call.tenant(), page, recipients));
+    for (const std::string& group : result.unserved_groups) {
+        warn_of_unserved_group(call.check(), group);
+    }
     co_return bulk_reply(result, "replayed");
 }
 

@@ -103,7 +103,7 @@ Response post_replay(Call& call) {
     QUEEN_CHECK(check_dead_letters(call, std::span(&*id, 1)));
     QUEEN_AWAIT(const auto replay, call.engine().replayer.replay(call.tenant(), *id, *target));
     const std::string letter = to_string(*id);
-    co_return replay_reply(replay, {{"dlqId", letter}});
+    co_return replay_reply(call.check(), replay, {{"dlqId", letter}});
 }
 
 constexpr Route kDlqRoutes[] = {

@@ -89,6 +89,8 @@ Response delete_group(Call& call) {
         out.key("queueName").string(*queue);
     }
     out.key("deletedPartitions").integer(deleted.cursors);
+    out.key("unfinishedMessages").integer(deleted.unfinished);
+    out.key("unfinishedReplays").integer(deleted.unfinished_replays);
     out.key("metadataDeleted").boolean(deleted.subscription).key("queues").begin_array();
     for (const std::string& name : deleted.queues) {
         out.string(name);
@@ -120,6 +122,10 @@ Response post_seek(Call& call) {
     const auto target = read_seek(call.request().body, seek.partition.has_value());
     if (!target) {
         co_return reject(target.error());
+    }
+    if (target->ignores_offset) {
+        call.check().warn(std::string("field offset has no effect beside ") +
+                          (target->to ? "timestamp" : "toEnd"));
     }
     seek.to = target->to;
     seek.offset = target->offset;

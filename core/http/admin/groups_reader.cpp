@@ -56,7 +56,7 @@ tl::expected<SeekTarget, GroupBodyError> read_seek(std::string_view body, bool o
     if (!root.ok()) {
         return tl::unexpected(GroupBodyError{root.finish().error(), !value});
     }
-    return SeekTarget{to, offset};
+    return SeekTarget{to, offset, !offset && root["offset"].given()};
 }
 
 tl::expected<WallTime, GroupBodyError> read_subscription(std::string_view body) {

@@ -13,6 +13,7 @@ inline constexpr std::size_t kMaxGroupBodyBytes = std::size_t{64} << 10;
 struct SeekTarget {
     std::optional<WallTime> to;
     std::optional<std::int64_t> offset{};
+    bool ignores_offset = false; ///< the body has one beside another target
 };
 
 /// A refusal, and whether it is about the body as such (not JSON, not an object, too large).

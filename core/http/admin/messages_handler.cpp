@@ -134,7 +134,7 @@ Response post_retry(Call& call) {
     QUEEN_AWAIT(const auto replay,
                 call.engine().replayer.replay_newest(call.tenant(), address, recipients));
     const std::string partition = to_string(address.partition_id);
-    co_return replay_reply(replay,
+    co_return replay_reply(call.check(), replay,
                            {{"partitionId", partition}, {"transactionId", address.transaction_id}});
 }
 

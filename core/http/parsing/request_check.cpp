@@ -14,10 +14,6 @@ constexpr std::size_t kMaxWarnings = 8;
 constexpr std::size_t kMaxNameBytes = 48;
 
 /// A client's text in a form that is safe in a header and in the log.
-std::string escaped(std::string_view name) {
-    return percent_encode(name.substr(0, kMaxNameBytes));
-}
-
 /// Enters the containers that the schema describes, and skips the others.
 class BodyScan final : public BodyEvents {
 public:
@@ -176,6 +172,10 @@ void RequestCheck::ignore(const std::string& problem, std::string_view suggestio
     } else if (!rejection_) {
         rejection_ = "nothing was changed: " + problem + hint;
     }
+}
+
+std::string RequestCheck::escaped(std::string_view name) {
+    return percent_encode(name.substr(0, kMaxNameBytes));
 }
 
 void RequestCheck::warn(std::string text) {

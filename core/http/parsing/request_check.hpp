@@ -37,6 +37,8 @@ public:
 
     /// @param text printable ASCII
     void warn(std::string text);
+    /// A client's name for something, in a form that a warning may contain.
+    static std::string escaped(std::string_view name);
 
     const RequestSchema& schema() const noexcept { return schema_; }
     const std::vector<std::string>& warnings() const noexcept { return warnings_; }

@@ -3,7 +3,7 @@
 -- Lists are sorted by (failed_at, id), newest first. The id breaks ties, so paging neither repeats
 -- nor skips a row. Each statement joins the queue, so no tenant sees another tenant's dead letters.
 --
--- Lock order: log_dlq_move_v4 locks the dead letter before the partition that it appends to. Deleting
+-- Lock order: log_dlq_move_v5 locks the dead letter before the partition that it appends to. Deleting
 -- the dead letter's queue locks them in the opposite order. To avoid a deadlock, the move first locks
 -- the queue row FOR KEY SHARE, which makes such a deletion wait. It then locks the dead letter, and
 -- then the rows that a push locks. Several dead letters are locked in ascending id order.

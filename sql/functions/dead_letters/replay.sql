@@ -60,7 +60,7 @@ BEGIN
                        AND j.created_at <= l.failed_at));
 END $$;
 
--- The locked dead letters that must stay, as {id: {result, parent}}. The arguments are those of log_dlq_move_v4.
+-- The locked dead letters that must stay, as {id: {result, parent}}. The arguments are those of log_dlq_move_v5.
 CREATE OR REPLACE FUNCTION queen._kept_letters(
     p_frames queen.replayed_frame[], p_segments queen.segment_v2[], p_to_group boolean, p_group text)
 RETURNS jsonb
@@ -68,7 +68,9 @@ LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN (
         WITH letters AS MATERIALIZED (
-            SELECT f.id, (p_segments[f.segment]).queue, l.*
+            SELECT f.id, (p_segments[f.segment]).queue, l.*,
+                   -- A named group runs its own copy of the message, and not the job.
+                   queen._queue_mode() IN (l.consumer_group, coalesce(l.recipient, queen._queue_mode())) AS runs_job
             FROM unnest(p_frames) f, LATERAL (
                 SELECT l.queue_id, l.consumer_group, l.compensated, queen._job_behind(l) AS job,
                        queen._recipient(l, p_to_group, p_group) AS recipient
@@ -81,11 +83,13 @@ BEGIN
         SELECT coalesce(jsonb_object_agg(l.id, jsonb_build_object('result', o.result, 'parent', CASE
                             WHEN o.result = 'given_up' THEN queen._given_up_by(l.job) END)), '{}')
         FROM letters l, LATERAL (SELECT coalesce(
-            -- A named group runs its own copy of the message, and not the job.
-            CASE WHEN ((l.job).undone OR (l.job).parent_run IS NOT NULL)
-                      AND queen._queue_mode() IN (l.consumer_group, coalesce(l.recipient, queen._queue_mode()))
+            CASE WHEN l.runs_job AND ((l.job).undone OR (l.job).parent_run IS NOT NULL)
                  THEN queen._replay_obstacle(l.job) END,
             CASE WHEN l.compensated THEN queen._compensation(l.id) END,
+            -- A job that a seek has revived keeps its dead letter, and can then be cancelled like any other.
+            CASE WHEN l.runs_job AND (l.job).job_id IS NOT NULL
+                      AND ((l.job).outcome = 'cancelled' AND l.consumer_group = queen._queue_mode()
+                           OR queen._stays_dead(l.job)) THEN 'cancelled' END,
             (SELECT 'no_group' FROM absent a
              WHERE (a.queue, a.queue_id, a.recipient) = (l.queue, l.queue_id, l.recipient))) AS result OFFSET 0) o
         WHERE o.result IS NOT NULL);
@@ -105,12 +109,14 @@ END $$;
 --   refused    the destination needs the encryption mode `encrypted`
 --   again      another frame has kept the segment from being stored
 --   no_group   the group that would receive it does not read the destination
+--   cancelled  its job has been cancelled
 --
--- A dead letter whose job must not run again stays, with the result of _replay_obstacle and the job's parent.
-CREATE OR REPLACE FUNCTION queen.log_dlq_move_v4(
+-- A dead letter whose job must not run again stays, with the result of _replay_obstacle and the job's parent. One that
+-- has moved to a single named group without a consumer has that group in unserved_group.
+CREATE OR REPLACE FUNCTION queen.log_dlq_move_v5(
     p_frames queen.replayed_frame[], p_segments queen.segment_v2[], p_to_group boolean, p_group text)
 RETURNS TABLE (id uuid, result text, partition_id uuid, "offset" bigint, encrypted boolean, priority integer,
-               parent_queue text, parent_id text)
+               parent_queue text, parent_id text, unserved_group text)
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 #variable_conflict use_column
 DECLARE
@@ -119,9 +125,11 @@ DECLARE
     v_segments queen.segment_v2[] := '{}';  -- those whose dead letters all exist
     v_places   integer[] := '{}';           -- their positions in p_segments
     v_groups   text[] := '{}';              -- their only groups
+    v_unserved text[] := '{}';              -- by their positions in p_segments
     v_kept     jsonb;
     v_results  queen.append_result[];
     v_at       record;
+    v_place    integer;
 BEGIN
     PERFORM set_config('lock_timeout', queen._push_lock_timeout(), true);
     PERFORM FROM queen.queues q
@@ -140,11 +148,17 @@ BEGIN
                                                                        v_groups[cardinality(v_groups)]));
         v_places := array_append(v_places, v_at.segment);
     END LOOP;
-    FOR v_at IN SELECT DISTINCT s.queue FROM unnest(v_segments) WITH ORDINALITY s
-                WHERE v_groups[s.ordinality] IS NOT NULL ORDER BY 1
+    FOR v_at IN SELECT s.queue, v_groups[s.ordinality] AS only_group, array_agg(v_places[s.ordinality]) AS places
+                FROM unnest(v_segments) WITH ORDINALITY s WHERE v_groups[s.ordinality] IS NOT NULL
+                GROUP BY 1, 2 ORDER BY 1, 2
     LOOP
         PERFORM queen._provision_queues(ARRAY[v_tenant], ARRAY[v_at.queue]);
         PERFORM queen._allow_group_segments(v_tenant, v_at.queue);
+        CONTINUE WHEN v_at.only_group = queen._queue_mode()
+                      OR queen._has_consumer(queen._queue(v_tenant, v_at.queue), v_at.only_group, queen._clock());
+        FOREACH v_place IN ARRAY v_at.places LOOP
+            v_unserved[v_place] := v_at.only_group;
+        END LOOP;
     END LOOP;
     v_results := queen.log_append_v3(v_segments, true, NULL);
     PERFORM queen._restrict_to_group(r, v_groups[r.n]) FROM unnest(v_results) r
@@ -153,7 +167,7 @@ BEGIN
                                       WHERE (v_results[array_position(v_places, f.segment)]).status = 'queued'));
     RETURN QUERY
     WITH outcomes AS (
-        SELECT f.id, r.status, r.partition_id, r.encrypted,
+        SELECT f.id, f.segment, r.status, r.partition_id, r.encrypted,
                CASE WHEN r.status = 'queued' THEN r.base_offset + f.frame
                     ELSE r.offsets[array_position(r.frames, f.frame)] END AS pos
         FROM unnest(p_frames) f, LATERAL (SELECT (v_results[array_position(v_places, f.segment)]).*) r),
@@ -165,6 +179,7 @@ BEGIN
                       WHEN o.id IN (SELECT unnest(v_ids)) THEN 'again' ELSE 'gone' END,
            CASE WHEN o.pos >= 0 THEN o.partition_id END, o.pos, o.encrypted,
            coalesce((SELECT l.priority FROM queen.log_dlq l WHERE l.id = o.id), 0),
-           v_kept -> o.id::text -> 'parent' ->> 'queue', v_kept -> o.id::text -> 'parent' ->> 'jobId'
+           v_kept -> o.id::text -> 'parent' ->> 'queue', v_kept -> o.id::text -> 'parent' ->> 'jobId',
+           CASE WHEN o.status = 'queued' THEN v_unserved[o.segment] END
     FROM outcomes o;
 END $$;

@@ -25,14 +25,14 @@ BEGIN
            AND EXISTS (SELECT FROM queen._consuming_groups(q.id) AS g (name) WHERE g.name <> queen._queue_mode());
 END $$;
 
--- The defaults below those that a declaration brings. A new stream gets the lease of a queue that a push creates, and
--- keeps that default. A queue that was never declared or configured takes it only if it has that lease anyway.
+-- The defaults below those that a declaration brings. A queue that has the lease of one that a push creates keeps
+-- that as its default, unless it was configured before its first declaration.
 CREATE OR REPLACE FUNCTION queen._stream_defaults(q queen.queues, d queen.queue_declarations) RETURNS jsonb
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     c_defaults CONSTANT jsonb := '{"leaseTime": 60}';
 BEGIN
-    IF q.id IS NULL OR d.defaults @> c_defaults
+    IF q.id IS NOT NULL AND d.defaults @> c_defaults
        OR d.name IS NULL AND queen._stored_values(q) @> c_defaults
           AND NOT EXISTS (SELECT FROM queen.queue_configurations c WHERE c.queue_id = q.id) THEN
         RETURN c_defaults;

@@ -37,7 +37,6 @@ BEGIN
         p_defaults := v_declared.defaults || CASE WHEN v_declared.forget_at IS NULL THEN '{}'
                                                   ELSE queen._only_options(p_defaults, '{encryptionEnabled}') END;
     END IF;
-    v_stream := v_stream - queen._option_names(p_defaults);
     p_defaults := v_stream || p_defaults;
     IF v_queue.id IS NULL THEN
         v_changes := p_defaults || p_options;
@@ -50,13 +49,11 @@ BEGIN
     IF v_result ? 'error' THEN
         RETURN v_result;
     END IF;
-    -- If tasks bring other defaults later, the stream's values must not look like an operator's.
-    INSERT INTO queen.queue_configurations
-    SELECT (v_result ->> 'queueId')::uuid, '{}', false WHERE v_queue.id IS NULL AND v_stream <> '{}';
-    INSERT INTO queen.queue_declarations AS d VALUES (p_tenant, p_name, p_defaults, p_options)
+    INSERT INTO queen.queue_declarations AS d (tenant_id, name, defaults, options, created_queue)
+    VALUES (p_tenant, p_name, p_defaults, p_options, v_queue.id IS NULL)
     ON CONFLICT (tenant_id, name) DO UPDATE SET defaults = excluded.defaults, options = excluded.options,
         overrides = CASE WHEN d.live IS NULL THEN d.overrides - queen._option_names(v_changes) ELSE d.overrides END,
-        forget_at = NULL
+        forget_at = NULL, created_queue = d.created_queue OR excluded.created_queue
     WHERE (d.defaults, d.options) <> (excluded.defaults, excluded.options) OR d.forget_at IS NOT NULL;
     RETURN queen._with_warnings(
         v_result || jsonb_build_object('applied', queen._option_names(v_changes)),

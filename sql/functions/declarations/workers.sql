@@ -105,10 +105,11 @@ BEGIN
     IF v_result ? 'error' THEN
         RAISE SQLSTATE 'QDECL' USING MESSAGE = v_result ->> 'error', DETAIL = v_result ->> 'invalid';
     END IF;
-    INSERT INTO queen.queue_declarations AS o (tenant_id, name, defaults, options, live, overrides)
-    VALUES (d.tenant_id, d.name, d.defaults, p_layer, CASE WHEN d.live IS NOT NULL THEN p_layer END, d.overrides)
+    INSERT INTO queen.queue_declarations AS o (tenant_id, name, defaults, options, live, overrides, created_queue)
+    VALUES (d.tenant_id, d.name, d.defaults, p_layer, CASE WHEN d.live IS NOT NULL THEN p_layer END, d.overrides,
+            d.created_queue OR q.id IS NULL)
     ON CONFLICT (tenant_id, name) DO UPDATE SET defaults = excluded.defaults, options = excluded.options,
-        live = excluded.live, overrides = excluded.overrides, forget_at = NULL
+        live = excluded.live, overrides = excluded.overrides, forget_at = NULL, created_queue = excluded.created_queue
     WHERE o IS DISTINCT FROM excluded;
     RETURN v_result || jsonb_build_object('applied', v_changed);
 END $$;
@@ -167,7 +168,7 @@ DECLARE
     v_result     jsonb;
 BEGIN
     IF v_declared.name IS NULL THEN
-        v_declared := ROW(p_tenant, p_name, '{}', '{}', NULL, NULL, NULL);
+        v_declared := ROW(p_tenant, p_name, '{}', '{}', NULL, NULL, NULL, false);
     END IF;
     v_unmet := queen._differing_options(
         queen._only_options(p_options, queen._differing_options(p_options, v_declared.options)),

@@ -266,10 +266,29 @@ LANGUAGE sql AS $$
                                FOR UPDATE) c)
 $$;
 
+-- The messages that a group has not finished in some queues, and how many of them were replayed for it alone.
+CREATE OR REPLACE FUNCTION queen._unfinished_of_group(
+    p_qids uuid[], p_group text, OUT o_messages bigint, OUT o_replayed bigint)
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_now timestamptz := queen._clock();
+BEGIN
+    SELECT coalesce(sum(f.lag), 0), coalesce(sum(r.messages), 0) INTO o_messages, o_replayed
+    FROM (SELECT * FROM queen._cursor_figures(p_qids, p_group, p_group, v_now) f WHERE f.lag > 0 OFFSET 0) f
+    LEFT JOIN LATERAL queen._cursor(f.pid, p_group) c ON true
+    CROSS JOIN LATERAL (
+        SELECT count(*) AS messages FROM queen.log_segments s, generate_series(s.base_offset, s.end_offset) o (pos)
+        WHERE (SELECT q.has_group_segments FROM queen.queues q WHERE q.id = f.queue_id)
+          AND s.partition_id = f.pid AND s.only_group = p_group
+          AND s.base_offset >= (SELECT n.base_offset FROM queen._next_segment(f.pid, coalesce(c.committed + 1, 0)) n)
+          AND (o.pos > coalesce(c.delivered_to, c.committed, -1)
+               OR EXISTS (SELECT FROM queen._run_at(c.whole, o.pos)))) r;
+END $$;
+
 -- Removes the cursors of a group, in one queue or (p_queue null) in every queue of the tenant, and
 -- with p_metadata its subscriptions, those to labels only with the whole group. Result:
--- {deletedPartitions, metadataDeleted, queues: [those where there was something]}. What pops make
--- of the group next is first contact, or with its subscription kept begins where that says.
+-- {deletedPartitions, metadataDeleted, queues: [those where there was something], unfinishedMessages,
+-- unfinishedReplays}. The next pop registers the group again, or starts where a kept subscription says.
 CREATE OR REPLACE FUNCTION queen.log_delete_consumer_group_v1(
     p_group text, p_metadata boolean DEFAULT true,
     p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001', p_queue text DEFAULT NULL)
@@ -284,6 +303,7 @@ DECLARE
     v_records bigint := 0;
     v_names   text[];
     v_name    text;
+    v_left    record;
 BEGIN
     -- Queues where the group has a subscription or a cursor. One that appears while this waits is
     -- first contact after the delete.
@@ -297,6 +317,7 @@ BEGIN
     PERFORM 1 FROM queen.queues q WHERE q.id = ANY (v_qids) ORDER BY q.name FOR KEY SHARE;
     v_rows := queen._lock_group_cursors(
         ARRAY(SELECT p.id FROM queen.log_partitions p WHERE p.queue_id = ANY (v_qids)), p_group);
+    v_left := queen._unfinished_of_group(v_qids, p_group);
     WITH gone AS (
         DELETE FROM queen.log_consumers c WHERE c.ctid = ANY (v_rows) RETURNING c.partition_id)
     SELECT array_agg(DISTINCT (SELECT p.queue_id FROM queen.log_partitions p
@@ -334,7 +355,8 @@ BEGIN
     END LOOP;
     PERFORM queen._prune_repairs(queen._clock());
     RETURN jsonb_build_object('deletedPartitions', cardinality(v_rows),
-                              'metadataDeleted', v_records > 0, 'queues', to_jsonb(v_names));
+                              'metadataDeleted', v_records > 0, 'queues', to_jsonb(v_names),
+                              'unfinishedMessages', v_left.o_messages, 'unfinishedReplays', v_left.o_replayed);
 END $$;
 
 -- From now on the group begins at p_at wherever it has no cursor yet: in partitions and, for a

@@ -88,6 +88,9 @@ BEGIN
     WHERE p_partition IS NULL AND NOT EXISTS (SELECT FROM queen.consumer_groups_metadata m
                                               WHERE m.queue_id = v_queue.id AND m.consumer_group = p_group)
     ON CONFLICT (queue_id, consumer_group) DO UPDATE SET at = excluded.at;
+    UPDATE queen.group_losses l SET cutoff = NULL WHERE p_partition IS NULL AND l.ctid = ANY (ARRAY(
+        SELECT o.ctid FROM queen.group_losses o WHERE o.queue_id = v_queue.id AND o.consumer_group = p_group
+        FOR UPDATE SKIP LOCKED));
     DELETE FROM queen.consumer_watermarks w
     WHERE w.queue_id = v_queue.id AND w.consumer_group = p_group;
     PERFORM queen._note_repair(p_tenant, p_queue, p_group, p_partition, 'seek');

@@ -49,6 +49,28 @@ BEGIN
     RETURN v_jobs;
 END $$;
 
+-- _lock_jobs, after the dead letters of those jobs. No replay can then revive one until the caller commits.
+CREATE OR REPLACE FUNCTION queen._lock_with_dead_letters(q queen.queues, p_ids text[]) RETURNS queen.jobs[]
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_letters uuid[];
+    v_jobs    queen.jobs[];
+BEGIN
+    LOOP
+        v_letters := queen._dead_letters_of(ARRAY(SELECT r.job FROM queen._job_rows(q, p_ids) r));
+        BEGIN
+            PERFORM FROM unnest(v_letters) AS u (id),
+                         LATERAL (SELECT FROM queen.log_dlq l WHERE l.id = u.id FOR UPDATE) l;
+            v_jobs := queen._lock_jobs(q, p_ids);
+            EXIT WHEN queen._dead_letters_of(v_jobs) <@ v_letters;
+            RAISE SQLSTATE 'QMOVE';  -- one has just died
+        EXCEPTION WHEN SQLSTATE 'QMOVE' THEN
+            NULL;
+        END;
+    END LOOP;
+    RETURN v_jobs;
+END $$;
+
 -- The locked jobs p_jobs with their states. The planner inlines this.
 CREATE OR REPLACE FUNCTION queen._with_states(p_jobs queen.jobs[])
 RETURNS TABLE (job queen.jobs, state text)

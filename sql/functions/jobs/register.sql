@@ -100,7 +100,7 @@ BEGIN
         transaction_id = excluded.transaction_id, priority = excluded.priority, task = coalesce(excluded.task, j.task),
         outcome = CASE WHEN j.retried AND j.started_at IS NULL THEN 'cancelled' END,  -- see _drop_notices
         finished_at = CASE WHEN j.retried AND j.started_at IS NULL THEN v_now END,
-        attempts = 0, waits_for = NULL, awaits = NULL, cancels_children = NULL, undone = NULL,
+        attempts = 0, waits_for = NULL, awaits = NULL, cancels_children = NULL, undone = NULL, stays_dead = NULL,
         result = NULL, started_at = CASE WHEN j.outcome IS NULL THEN j.started_at END,
         earlier_attempts = CASE WHEN j.outcome IS NULL THEN j.earlier_attempts END,
         earlier_failures = CASE WHEN j.outcome IS NULL THEN j.earlier_failures END
@@ -121,7 +121,8 @@ END $$;
 -- so does a stop of its children.
 CREATE OR REPLACE FUNCTION queen._outlasts_its_id(j queen.jobs) RETURNS boolean
 LANGUAGE sql STABLE AS $$
-    SELECT queen._cancels_children(j) OR j.undone IS TRUE OR j.run_id IS NOT NULL AND queen._is_stopping(j.run_id, NULL)
+    SELECT queen._cancels_children(j) OR (j.undone OR j.stays_dead) IS TRUE
+           OR j.run_id IS NOT NULL AND queen._is_stopping(j.run_id, NULL)
            OR coalesce(j.run_id, j.parent_run) IS NOT NULL AND queen._dead_letter_of(j) IS NOT NULL
            OR j.job_id IS NOT NULL AND j.outcome IS DISTINCT FROM 'completed'
               AND queen._is_hook_owed(j.queue_id, queen._ending_of(j))

@@ -25,7 +25,7 @@ BEGIN
     v_cursor := (SELECT c.whole FROM queen._cursor(p_job.partition_id, queen._queue_mode()) c);
     run := (SELECT r FROM queen._run_at(v_cursor, p_job."offset") r);
     state := CASE
-        WHEN p_job.outcome = 'cancelled' OR p_job.undone THEN coalesce(p_job.outcome, 'removed')
+        WHEN p_job.outcome = 'cancelled' OR p_job.undone OR p_job.stays_dead THEN coalesce(p_job.outcome, 'removed')
         WHEN queen._run_is_leased(run, v_now) THEN 'running'
         WHEN run.attempts > 0 THEN 'retrying'
         WHEN run.state IS NOT NULL OR queen._is_undelivered(p_job, v_cursor) THEN 'waiting'
@@ -62,6 +62,15 @@ CREATE OR REPLACE FUNCTION queen._dead_letter_of(j queen.jobs) RETURNS uuid
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN (SELECT l.id FROM queen._dead_letters_at(j.partition_id, j."offset") l WHERE j.outcome = 'dead' LIMIT 1);
+END $$;
+
+-- All dead letters of some jobs, in the order in which they are locked. A job that dies again after a seek has several.
+CREATE OR REPLACE FUNCTION queen._dead_letters_of(p_jobs queen.jobs[]) RETURNS uuid[]
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN ARRAY(SELECT l.id FROM unnest(p_jobs) j,
+                      LATERAL (SELECT * FROM queen._dead_letters_at(j.partition_id, j."offset") OFFSET 0) l
+                 WHERE j.outcome = 'dead' ORDER BY 1);
 END $$;
 
 -- Whether the API no longer shows a finished job, although its row may stay for longer.

@@ -1,13 +1,16 @@
 -- The commands that cancel, retry and delete tracked jobs. Each function for one job calls the one for many.
 
--- Cancels an unfinished job. Returns its partition if that may have held other messages back.
+-- Cancels an unfinished or dead job. Returns its partition if that may have held other messages back.
 CREATE OR REPLACE FUNCTION queen.cancel_job_v1(p_tenant uuid, p_queue text, p_id text)
 RETURNS TABLE (partition text, partition_id uuid)
 LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
 DECLARE
     v_queue queen.queues := queen._queue(p_tenant, p_queue);
-    v_done  record := queen._cancel_jobs(v_queue, queen._lock_jobs(v_queue, ARRAY[p_id]));
+    v_jobs  queen.jobs[] := queen._lock_with_dead_letters(v_queue, ARRAY[p_id]);
+    v_done  record;
 BEGIN
+    PERFORM queen._keep_dead(v_queue, v_jobs);
+    v_done := queen._cancel_jobs(v_queue, v_jobs);
     RETURN QUERY SELECT k.name COLLATE "default", k.id FROM queen.log_partition_keys k
     WHERE k.id = v_done.o_partitions[1];
 END $$;
@@ -24,9 +27,12 @@ BEGIN
     IF v_job.job_id IS NULL THEN
         RETURN;
     END IF;
+    dead_letter := queen._dead_letter_of(v_job);
+    IF dead_letter IS NOT NULL AND queen._replay_obstacle(v_job) IS NULL THEN
+        v_job := queen._lift_cancellation(v_job);
+    END IF;
     state := CASE WHEN queen._step_failures(v_job) > 0 THEN 'scheduled'
                   ELSE queen._listed_state(v_job, (queen._job_status(v_job)).state) END;
-    dead_letter := queen._dead_letter_of(v_job);
     IF (queen._hasten_jobs(v_queue, ARRAY[v_job])).o_count > 0 THEN
         SELECT k.name, k.id INTO partition, partition_id FROM queen.log_partition_keys k
         WHERE k.id = v_job.partition_id;
@@ -35,8 +41,8 @@ BEGIN
 END $$;
 
 -- Applies an action to one page of the selected jobs: cancel, retry, or delete, which forgets finished jobs with
--- their dead letters. There is no row for an unknown queue. The broker replays `dead_letters`, and offers the
--- partitions again.
+-- their dead letters. It cancels dead jobs only if the selection names that state. There is no row for an unknown
+-- queue. The broker replays `dead_letters`, and offers the partitions again.
 CREATE OR REPLACE FUNCTION queen.change_jobs_v2(
     p_tenant uuid, p_queue text, p_action text, p_selection queen.selection_v2, p_after text, p_limit integer,
     p_more jsonb DEFAULT NULL)
@@ -45,12 +51,14 @@ LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
 DECLARE
     v_queue queen.queues := queen._queue(p_tenant, p_queue);
     v_page  record := queen._page_of_jobs(v_queue, p_selection, p_more, p_after, p_limit);
+    v_keeps boolean := p_action = 'cancel' AND p_selection.state = 'dead';
     v_jobs  queen.jobs[];
 BEGIN
     IF v_queue.id IS NULL THEN
         RETURN;
     END IF;
-    v_jobs := queen._lock_jobs(v_queue, v_page.o_ids);
+    v_jobs := CASE WHEN v_keeps THEN queen._lock_with_dead_letters(v_queue, v_page.o_ids)
+                   ELSE queen._lock_jobs(v_queue, v_page.o_ids) END;
     -- A job that has changed since it was selected must still be one of those that the caller means.
     v_jobs := ARRAY(SELECT s.job FROM queen._with_states(v_jobs) s
                     WHERE queen._selects_state(p_selection.state, queen._listed_state(s.job, s.state))
@@ -61,12 +69,13 @@ BEGIN
                           WHERE p_action <> 'cancel' AND queen._dead_letter_of(j) IS NOT NULL);
     IF p_action = 'cancel' THEN
         SELECT * INTO changed, partition_ids FROM queen._cancel_jobs(v_queue, v_jobs);
+        changed := CASE WHEN v_keeps THEN queen._keep_dead(v_queue, v_jobs) ELSE changed END;
     ELSIF p_action = 'retry' THEN
         SELECT * INTO changed, partition_ids FROM queen._hasten_jobs(v_queue, v_jobs);
     ELSE
         -- Without its row, nothing else would keep a seek from delivering a job that was stopped.
         PERFORM queen._record_withdrawn(d.partition_id, ARRAY[d."offset"], true) FROM unnest(v_jobs) d
-        WHERE d.undone AND d.partition_id IS NOT NULL AND NOT queen._is_needed(d);
+        WHERE (d.undone OR d.stays_dead) AND d.partition_id IS NOT NULL AND NOT queen._is_needed(d);
         DELETE FROM queen.jobs j WHERE j.ctid = ANY (ARRAY(
             SELECT r.tid FROM unnest(v_jobs) d, queen._job_rows(v_queue, ARRAY[d.job_id]) r
             WHERE NOT queen._is_needed(d)));

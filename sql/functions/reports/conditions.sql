@@ -142,12 +142,11 @@ LANGUAGE sql STABLE AS $$
     CROSS JOIN LATERAL (SELECT * FROM queen.queues q WHERE q.id = r.queue_id OFFSET 0) q
     LEFT JOIN queen.queue_stats s ON s.queue_id = q.id
     LEFT JOIN queen.queue_waits w ON w.queue_id = q.id
-    -- A worker's last pop is recorded up to 14 s after its last report. A later one is another consumer's.
     CROSS JOIN LATERAL (
         SELECT s.backlog > 0 AND NOT r.live AND r.seen_at < p_now - interval '25 s' AND NOT EXISTS (
             SELECT FROM queen.queue_events e
             WHERE e.queue_id = q.id AND e.kind = 'polled' AND e.consumer_group = queen._queue_mode()
-              AND e.at > r.seen_at + interval '14 s') AS deserted OFFSET 0) d
+              AND e.at > r.seen_at + queen._pop_record_lag()) AS deserted OFFSET 0) d
     CROSS JOIN LATERAL (
         SELECT v.reason, NULL::text, NULL::text, v.messages, NULL::timestamptz, NULL::timestamptz
         FROM (VALUES

@@ -13,6 +13,23 @@ BEGIN
             FROM queen.queues q WHERE q.id = p_qid);
 END $$;
 
+-- A lease keeps expired messages stored, although their groups skip them. If the queue has since been told to keep
+-- messages for longer, they stay. Null unless messages of that age are stored.
+CREATE OR REPLACE FUNCTION queen._recovery_advice(p_qid uuid, p_group text) RETURNS text
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT format('The queue now keeps messages for longer, so some of these may still be stored. A seek '
+                          'recovers them, and also delivers again what the group has finished since: '
+                          'queenctl groups seek %s %s --time %s',
+                          queen._shell_word(p_group), queen._shell_word(q.name), queen._iso(o.oldest))
+            FROM queen.queues q,
+                 LATERAL (SELECT max(l.cutoff) AS cutoff FROM queen.group_losses l
+                          WHERE l.queue_id = q.id AND l.consumer_group = p_group) l,
+                 LATERAL (SELECT min(p.oldest_live_at) AS oldest FROM queen.log_partitions p WHERE p.queue_id = q.id) o
+            WHERE q.id = p_qid AND o.oldest < l.cutoff
+              AND (l.cutoff > queen._clock() - make_interval(secs => queen._lifetime(q))) IS NOT FALSE);
+END $$;
+
 -- Advice that fits better than that of the condition's kind; null if there is none.
 CREATE OR REPLACE FUNCTION queen._advice(p_qid uuid, p_reason text, p_group text, p_messages bigint, p_error_type text)
 RETURNS text
@@ -20,6 +37,8 @@ LANGUAGE plpgsql STABLE AS $$
 BEGIN
     IF p_reason = 'no_consumer' AND p_group <> queen._queue_mode() THEN
         RETURN queen._unused_group_advice(p_qid, p_group, p_messages);
+    ELSIF p_reason = 'expired' THEN
+        RETURN queen._recovery_advice(p_qid, coalesce(p_group, queen._queue_mode()));
     ELSIF p_reason = 'hook_dead' THEN
         RETURN (SELECT format('Fix the hook, and replay the dead letters of the queue %s.', queen._notice_queue(q.name))
                 FROM queen.queues q WHERE q.id = p_qid);

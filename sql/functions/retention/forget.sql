@@ -11,12 +11,12 @@ BEGIN
     MERGE INTO queen.jobs j
     USING (SELECT j.ctid AS tid, q.q, j.finished_at + make_interval(secs => (q.q).job_retention_seconds) AS until,
                   -- A dead job is needed as long as its dead letter, and a cancelled one as its message. A hook reads
-                  -- the steps of both. One that is undone has to keep a seek from delivering its message.
+                  -- the steps of both. One that is undone or stays dead has to keep a seek from delivering its message.
                   ((j.outcome IS NULL OR j.outcome = 'cancelled' OR j.run_id IS NOT NULL) AND queen._is_needed(j)
                    OR j.outcome = 'dead' AND queen._dead_letter_of(j) IS NOT NULL
                    OR j.run_id IS NOT NULL AND j.outcome <> 'completed'
                       AND queen._is_hook_owed(j.queue_id, queen._ending_of(j))
-                   OR j.undone AND j."offset" >= (
+                   OR (j.undone OR j.stays_dead) AND j."offset" >= (
                        SELECT p.log_start FROM queen.log_partitions p WHERE p.id = j.partition_id)
                    OR j.parent_run IS NOT NULL AND j.errors IS NOT NULL AND queen._awaits_recount(j)) IS TRUE AS needed
            FROM queen.jobs j LEFT JOIN LATERAL (SELECT q FROM queen.queues q WHERE q.id = j.queue_id OFFSET 0) q ON true

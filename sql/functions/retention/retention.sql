@@ -4,9 +4,10 @@
 --   retention               Older than retentionSeconds, consumed or not. Needs retentionEnabled.
 --   completed_retention     Older than completedRetentionSeconds and consumed by every known group.
 --                           Needs retentionEnabled. A group is known if it has a cursor in the
---                           partition. A group that is registered with the queue or its labels is
---                           known too, and counts from where its cursor would start. Without a known
---                           group nothing is removed, because the first one may still arrive.
+--                           partition. A group that is registered with the queue or its labels, or
+--                           that a seek has created, is known too. It counts from where its cursor
+--                           would start. Without a known group nothing is removed, because the first
+--                           one may still arrive.
 --   max_wait_time_eviction  Older than maxWaitTimeSeconds, or than ttl if that was set explicitly.
 --                           Applies even without retentionEnabled.
 -- An age of zero disables its rule. functions/retention/free.sql reaches behind unfinished messages.
@@ -192,10 +193,13 @@ LANGUAGE sql STABLE AS $$
           FROM queen.log_partitions p
           CROSS JOIN LATERAL (SELECT * FROM queen.queues q WHERE q.id = p.queue_id OFFSET 0) q
           CROSS JOIN LATERAL (
-              SELECT * FROM queen.consumer_groups_metadata m WHERE m.queue_id = q.id
+              SELECT m.consumer_group, m.subscription_timestamp, m.partition_name
+              FROM queen.consumer_groups_metadata m WHERE m.queue_id = q.id
+              UNION ALL
+              SELECT s.consumer_group, s.at, '' FROM queen.group_seeks s WHERE s.queue_id = q.id
               UNION ALL  -- subscriptions to labels that have not reached the queue yet
-              SELECT * FROM (SELECT * FROM queen.consumer_groups_metadata d
-                             WHERE d.queue_id IS NULL OFFSET 0) m
+              SELECT m.consumer_group, m.subscription_timestamp, m.partition_name
+              FROM (SELECT * FROM queen.consumer_groups_metadata d WHERE d.queue_id IS NULL OFFSET 0) m
               WHERE m.tenant_id = q.tenant_id
                 AND m.namespace IN ('', q.namespace) AND m.task IN ('', q.task)
                 AND NOT EXISTS (SELECT 1 FROM queen.consumer_groups_metadata r

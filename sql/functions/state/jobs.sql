@@ -12,11 +12,12 @@ CREATE OR REPLACE FUNCTION queen._job_at(p_pid uuid, p_offset bigint) RETURNS SE
 LANGUAGE sql STABLE AS $$ SELECT * FROM queen.jobs j WHERE j.partition_id = p_pid AND j."offset" = p_offset LIMIT 1 $$;
 
 -- The jobs among the messages of a partition from p_first up to, but not including, p_end. The planner inlines this
--- function and the next. A claim treats a job that is undone like a cancelled one.
+-- function and the next. A claim treats a job that is undone or stays dead like a cancelled one.
 CREATE OR REPLACE FUNCTION queen._jobs_from(p_pid uuid, p_first bigint, p_end bigint)
 RETURNS TABLE (tid tid, "offset" bigint, outcome text, follows boolean, claimed queen.claimed_job_v2)
 LANGUAGE sql STABLE AS $$
-    SELECT j.ctid, j."offset", CASE WHEN j.undone THEN 'cancelled' ELSE j.outcome END, j.follows IS NOT NULL,
+    SELECT j.ctid, j."offset", CASE WHEN j.undone OR j.stays_dead THEN 'cancelled' ELSE j.outcome END,
+           j.follows IS NOT NULL,
            ROW(j."offset", queen._shown_job_id(j.job_id), j.run_id IS NOT NULL, coalesce(j.earlier_attempts, 0),
                coalesce(j.earlier_failures, 0))::queen.claimed_job_v2
     FROM queen.jobs j WHERE j.partition_id = p_pid AND j."offset" >= p_first AND j."offset" < p_end

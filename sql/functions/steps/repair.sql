@@ -99,19 +99,13 @@ CREATE OR REPLACE FUNCTION queen.forget_steps_v1(
 RETURNS TABLE (state text, dead_letter uuid, unknown text)
 LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
 DECLARE
-    v_locked uuid := (SELECT l.id FROM queen.log_dlq l
-                      WHERE l.id = (SELECT queen._dead_letter_of(j) FROM queen._find_job(p_tenant, p_queue, p_id) j)
-                      FOR UPDATE);
-    v_job    queen.jobs := (queen._lock_jobs(queen._queue(p_tenant, p_queue), ARRAY[p_id]))[1];
+    v_job queen.jobs := (queen._lock_with_dead_letters(queen._queue(p_tenant, p_queue), ARRAY[p_id]))[1];
 BEGIN
     PERFORM queen._reject_frozen(ARRAY[p_tenant]);
     IF v_job.job_id IS NULL THEN
         RETURN;
     END IF;
     dead_letter := queen._dead_letter_of(v_job);
-    IF dead_letter IS DISTINCT FROM v_locked THEN
-        RAISE serialization_failure USING MESSAGE = 'the job has just changed';
-    END IF;
     state := CASE WHEN dead_letter IS NOT NULL THEN queen._replay_obstacle(v_job) END;
     IF state = 'compensating' AND NOT queen._is_hook_pending(v_job.queue_id, queen._ending_of(v_job)) THEN
         state := CASE WHEN NOT p_force THEN 'hook_dead' END;
@@ -125,6 +119,7 @@ BEGIN
     unknown := CASE WHEN dead_letter IS NOT NULL THEN queen._unknown_step(v_job, p_names) END;
     IF state = 'dead' AND dead_letter IS NOT NULL AND unknown IS NULL THEN
         PERFORM queen._forget_steps(queen._with_run(v_job), p_names, p_restart) WHERE p_restart OR p_names <> '{}';
+        PERFORM queen._lift_cancellation(v_job);  -- the broker replays its children before it
         PERFORM queen._drop_notices(ARRAY[dead_letter]);
         UPDATE queen.log_dlq l SET compensated = NULL
         WHERE l.id = ANY (ARRAY(SELECT d.id FROM queen._dead_letters_at(v_job.partition_id, v_job."offset") d))

@@ -120,6 +120,23 @@ BEGIN
                          @> jsonb_build_array(jsonb_build_object('name', q.name, 'tasks', ARRAY[p_task])));
 END $$;
 
+-- A pop is recorded up to this long after the last report of its worker. A later one is another consumer's.
+CREATE OR REPLACE FUNCTION queen._pop_record_lag() RETURNS interval
+LANGUAGE sql IMMUTABLE AS $$ SELECT interval '14 s' $$;
+
+-- Whether a named group has a live worker, or another consumer that has asked for messages in the last two minutes.
+CREATE OR REPLACE FUNCTION queen._has_consumer(q queen.queues, p_group text, p_now timestamptz) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT bool_or(queen._worker_state(w, p_now) = 'live') IS TRUE
+                   OR (SELECT max(e.at) FROM queen.queue_events e
+                       WHERE e.queue_id = q.id AND e.kind = 'polled' AND e.consumer_group IN ('', p_group))
+                      > greatest(max(w.seen_at) + queen._pop_record_lag(), p_now - interval '2 minutes')
+            FROM queen.workers w
+            WHERE w.tenant_id = q.tenant_id AND w.report -> 'queues' @> jsonb_build_array(jsonb_build_object(
+                      'name', q.name, 'groups', jsonb_build_array(jsonb_build_object('name', p_group))))) IS TRUE;
+END $$;
+
 -- How many jobs of a queue its live workers can run at once, within its limit; 0 if that is not known.
 CREATE OR REPLACE FUNCTION queen.worker_slots_v1(
     p_tenant uuid, p_queue text, OUT o_slots bigint, OUT o_has_weights boolean)

@@ -9,7 +9,6 @@ namespace queen::test {
 namespace {
 
 using testing::AllOf;
-using testing::Contains;
 using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
@@ -153,7 +152,7 @@ TEST_F(UpgradeFromSchema11, ASeekRecoversTheMessagesThatExpiredBehindALease) {
     const auto leased = leased_message("select 'e1', partition_id, worker_id "
                                        "from queen.log_consumers where consumer_group = 'reader'");
     EXPECT_EQ(api.ack(leased, "completed", "reader"), "true");
-    EXPECT_THAT(pop(api, "expiring", "reader"), Contains("e4"));
+    EXPECT_THAT(pop(api, "expiring", "reader"), ElementsAre("e4"));
     api.http.post("/api/v1/consumer-groups/reader/queues/expiring/partitions/p/seek",
                   R"({"offset":1})");
     EXPECT_THAT(pop(api, "expiring", "reader"), ElementsAre("e2", "e3", "e4"));

@@ -99,7 +99,10 @@ export class JobHandle<Result = unknown> {
     }
   }
 
-  /** Cancels the job unless it has finished. Waits for a staged job to reach its queue. */
+  /**
+   * Cancels an unfinished job. A dead one stays dead, and bulk retries skip it.
+   * Waits for a staged job to reach its queue.
+   */
   cancel(): Promise<JobStatus<Result>> {
     return this.#change('cancel');
   }

@@ -201,12 +201,12 @@ export async function readQueue(
     type Stored = QueueSettings & Numbers & { retentionEnabled?: boolean };
     type Response = QueueSettings & { options: Stored; unsetOptions?: string[] };
     const response = await transport.request<Response>(path + suffix, request);
-    const { options: stored, unsetOptions = [], failureHooks, consumerGroups } = response;
+    const { options: stored, unsetOptions = [], failureHooks, consumerGroups, workerLeaseTime } = response;
     const hasRetryDelay = !unsetOptions.includes('retryDelay') || (stored.retryBackoff ?? 1) !== 1;
     const ttl = !unsetOptions.includes('ttl') && stored.ttl;
     const ages = [ttl, stored.maxWaitTimeSeconds, stored.retentionEnabled && stored.retentionSeconds];
     const maxAgeMs = 1000 * Math.min(...ages.map((seconds) => seconds || Infinity));
-    return { ...stored, hasRetryDelay, maxAgeMs, failureHooks, consumerGroups, oldBroker };
+    return { ...stored, hasRetryDelay, maxAgeMs, failureHooks, consumerGroups, workerLeaseTime, oldBroker };
   } catch (error) {
     if (isUnknownRoute(error) && !oldBroker) return readQueue(transport, path, options, error);
     if (hasStatus(error, 404)) return undefined;

@@ -137,6 +137,8 @@ export interface QueueSettings {
   readonly ackMode?: 'cumulative' | 'individual';
   /** Seconds. */
   readonly leaseTime: number;
+  /** The seconds for which a worker asks in place of `leaseTime`, if the broker names them. */
+  readonly workerLeaseTime?: number;
   readonly retryLimit: number;
   readonly maxDeliveries: number;
   readonly keyed?: boolean;
@@ -312,8 +314,7 @@ export class Queues {
     } catch (error) {
       const cause = obstacleToDeclaring(error);
       const actual = await readQueue(this.#transport, queuePath(queue), request, error);
-      const initial = { leaseTime: IMPLICIT_QUEUE.leaseTime, ...defaults, ...options };
-      if (!actual) return (await configure({ queue, mode: 'create', options: initial })).options;
+      if (!actual) return (await configure({ queue, mode: 'create', options: { ...defaults, ...options } })).options;
       const stored = (name: string): unknown => Reflect.get(actual, name);
       const different = Object.keys(options ?? {}).filter((name) => !isDeepStrictEqual(stored(name), options![name]));
       if (different.length === 0) return actual;

@@ -45,6 +45,8 @@ export interface JobStatus<Result = unknown> {
   readonly parent?: { readonly queue: string; readonly jobId: string };
   /** The parent that has stopped this job and gone on, if it is known. */
   readonly givenUpBy?: { readonly queue: string | null; readonly jobId: string | null };
+  /** Set if the job or an ancestor was cancelled while dead. Only its own `retry` runs it again. */
+  readonly staysDead?: boolean;
   readonly lastError?: string;
   /** The last ten, oldest first. */
   readonly errors: readonly { at: string; attempt: number; error: string }[];
@@ -107,6 +109,7 @@ export function toStatus<Result>(job: JobReport<Result>): JobStatus<Result> {
     children: job.children ?? undefined,
     parent: job.parent ?? undefined,
     ...(job.givenUpBy && { givenUpBy: job.givenUpBy }),
+    ...(job.staysDead && { staysDead: true }),
     lastError,
     errors: errors ?? [],
     createdAt,

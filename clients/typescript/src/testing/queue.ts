@@ -27,7 +27,7 @@ export interface CaptureAccess {
   readonly groups: CapturedGroups;
   readonly paused: Set<string>;
   hasRun(job: CapturedJob): boolean;
-  needsForce(job: CapturedJob): boolean;
+  isSkippedInBulk(job: CapturedJob): boolean;
   stepsOf(job: CapturedJob): CapturedSteps;
   schedules(): Operation[];
   cancel(job: CapturedJob): void;
@@ -112,7 +112,7 @@ export class CapturedQueue implements QueueBackend {
   }
 
   retryFailed(task?: string): number {
-    const dead = this.#select('dead', task).filter((job) => !this.#capture.needsForce(job));
+    const dead = this.#select('dead', task).filter((job) => !this.#capture.isSkippedInBulk(job));
     for (const job of dead) this.#capture.retry(job);
     return dead.length;
   }

@@ -1,4 +1,4 @@
-// Which captured jobs a compensation or a parent has stopped, and whether they may run again.
+// Which captured jobs a compensation, a parent or a cancellation has stopped, and whether they may run again.
 import type { CapturedJob } from './job.js';
 import { isFinished, type CapturedSteps } from './steps.js';
 
@@ -8,6 +8,7 @@ export type Stopper = readonly [parent: CapturedJob, step: string];
 /** What the stops need from the rest of the test mode. */
 export interface StopAccess {
   stepsOf(job: CapturedJob): CapturedSteps;
+  parentOf(job: CapturedJob): CapturedJob | undefined;
   cancel(job: CapturedJob): void;
   /** Whether the job's own hook has begun to compensate it. */
   hasOwnCompensation(job: CapturedJob): boolean;
@@ -17,6 +18,7 @@ export class CapturedStops {
   /** Each stopped job, and whether a hook has stopped it or an ancestor. */
   readonly #undone = new WeakMap<CapturedJob, boolean>();
   readonly #stoppers = new WeakMap<CapturedJob, Stopper>();
+  readonly #keptDead = new WeakSet<CapturedJob>();
   readonly #access: StopAccess;
 
   constructor(access: StopAccess) {
@@ -36,6 +38,22 @@ export class CapturedStops {
   /** Follows a retry. Its parent's stop holds again if it dies again. */
   release(job: CapturedJob): void {
     this.#undone.delete(job);
+    this.#keptDead.delete(job);
+  }
+
+  /** Follows the cancellation of a dead job. */
+  keepDead(job: CapturedJob): void {
+    this.#keptDead.add(job);
+  }
+
+  /** Whether the job was cancelled while dead. */
+  isKeptDead(job: CapturedJob): boolean {
+    return this.#keptDead.has(job);
+  }
+
+  /** The same for the job or an ancestor, so that bulk retries skip it. */
+  staysDead(job: CapturedJob | undefined): boolean {
+    return job !== undefined && (this.isKeptDead(job) || this.staysDead(this.#access.parentOf(job)));
   }
 
   isCompensated(job: CapturedJob): boolean {

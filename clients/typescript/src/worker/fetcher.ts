@@ -121,6 +121,7 @@ export class Fetcher {
   #request(batch: number): PopRequest {
     const { subscription, settings, limited, features, batches } = this.#pool;
     const partitions = settings.keyed || limited || subscription.hasBatches ? MAX_POP : MAX_PARTITIONS;
+    const leaseSeconds = Math.min(settings.workerLeaseTime ?? settings.leaseTime, MAX_LEASE_SECONDS);
     return {
       queue: subscription.queue,
       group: subscription.group,
@@ -131,13 +132,13 @@ export class Fetcher {
       aliases: subscription.aliases,
       batch,
       partitions: Math.min(batch, partitions, batches.suspects.maxPartitions),
-      leaseSeconds: Math.min(settings.leaseTime, MAX_LEASE_SECONDS),
+      leaseSeconds,
       gatherMs: supportedGather(features, this.#shared.gatherMs),
       needsPromptAcks: Boolean(settings.keyed || settings.maxInFlight || subscription.noticesOf),
       // A pop that outlasts a lease in an outage would take a workflow's job before its save.
       waitMs: Math.min(
         this.#pool.hasBacklog ? 0 : this.#drain ? DRAIN_WAIT_MS : WAIT_MS,
-        subscription.hasWorkflows ? 250 * Math.min(settings.leaseTime, MAX_LEASE_SECONDS) : Infinity,
+        subscription.hasWorkflows ? 250 * leaseSeconds : Infinity,
       ),
     };
   }

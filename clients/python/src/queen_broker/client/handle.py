@@ -103,6 +103,8 @@ class JobStatus:
     """The state of the failure hook's own job. A dead hook has not compensated."""
     given_up_by: tuple[str | None, str | None] | None = None
     """The queue and the id of the parent that has stopped this job and gone on, if known."""
+    stays_dead: bool = False
+    """Whether the job or an ancestor was cancelled while dead. Only its own `retry` runs it."""
 
 
 def to_status(job: Any) -> JobStatus:
@@ -118,7 +120,8 @@ def to_status(job: Any) -> JobStatus:
                      compat.is_suspended(job), get("failedStep"),
                      counts and ChildCounts(*map(counts.get, ChildCounts._fields)),
                      get("jobId"), get("taskName"), get("hookRan", False), get("compensation"),
-                     get("hookState"), stopper and (stopper["queue"], stopper["jobId"]))
+                     get("hookState"), stopper and (stopper["queue"], stopper["jobId"]),
+                     get("staysDead", False))
 
 
 def _unread(listing: Any) -> list[UnreadMessage]:
@@ -190,7 +193,10 @@ class JobHandle(Generic[R]):
         return self._result_of(await self._wait_async(timeout))
 
     def cancel(self) -> JobStatus:
-        """Cancels the job unless it has finished. Waits for a staged job to reach its queue."""
+        """Cancels an unfinished job. A dead one stays dead, and bulk retries skip it.
+
+        Waits for a staged job to reach its queue.
+        """
         return wait_for(self._change("DELETE"))
 
     async def cancel_async(self) -> JobStatus:

@@ -144,8 +144,7 @@ async def load_settings(
                 raise
             obstacle = str(error)
     # This changes nothing if the queue has been created meanwhile.
-    options = options or await configure(mode="create", options={
-        "leaseTime": QueueSettings.lease_seconds, **defaults, **(wanted or {})})
+    options = options or await configure(mode="create", options={**defaults, **(wanted or {})})
     if apply and obstacle:
         _check_unapplied(declared, {**declared.implied, **(wanted or keyed)}, options, obstacle)
     return _to_settings(options, is_current, found)
@@ -188,7 +187,8 @@ def _to_settings(options: Mapping[str, Any], is_current: bool, found: Any) -> Qu
             options.get("retentionEnabled") and options.get("retentionSeconds"),
             "ttl" not in found.get("unsetOptions", ()) and options.get("ttl")]
     return QueueSettings(
-        ordered, options["leaseTime"], options["retryLimit"], options["maxDeliveries"],
+        ordered, found.get("workerLeaseTime", options["leaseTime"]), options["retryLimit"],
+        options["maxDeliveries"],
         is_current=is_current, encrypted=options.get("encryptionEnabled", False),
         keyed=options.get("keyed", False), has_notices=found.get("failureHooks", False),
         cumulative=ordered and options.get("ackMode") != "individual",

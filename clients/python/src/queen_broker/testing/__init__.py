@@ -296,6 +296,8 @@ class Recorder:
                     raise StepError(f"the job id {item['jobId']} is in use")
             job.children[chunk["name"]] = [
                 self._add(item, item.get("taskName"), None, job._depth + 1) for item in job._list]
+            for child in job.children[chunk["name"]]:
+                child._parent = job
             if chunk.get("owned"):
                 job._steps.owned.add(chunk["name"])
             timeout = chunk.get("timeoutMs", MAX_WAIT * 1000)
@@ -504,6 +506,7 @@ class _RecordedHandle(JobHandle[Any]):
             job_id=job.job_id, task=job.task, compensation=job._compensation,
             given_up_by=(parent.queue, parent.job_id) if (parent := job._given_up_by) else None,
             hook_state=job._notice.state if job._notice and job._notice.attempts else None,
+            stays_dead=job.state == "dead" and job._stays_dead,
             hook_ran=bool(job._notice and job._notice.state != "waiting")))
 
     def _listing(self) -> Future[Any]:
@@ -523,6 +526,7 @@ class _RecordedHandle(JobHandle[Any]):
     def _change(self, method: str, suffix: str = "", repair: Any = None) -> Future[JobStatus]:
         job = self._job()
         if method == "DELETE":
+            job._is_kept_dead = job.state == "dead"
             job._cancel()
         elif job.state == "dead":
             job._revive(self.recorder._now, **(repair or {}))

@@ -72,6 +72,9 @@ class RecordedJob:
         """That parent, and its step."""
         self._is_compensated = False
         """A hook has stopped it or an ancestor."""
+        self._parent: RecordedJob | None = None
+        self._is_kept_dead = False
+        """It was cancelled while dead."""
         self._created_at = datetime.now(timezone.utc).isoformat()
         self._copies: dict[str, RecordedJob] = {}
         """What has become of the message in each named group."""
@@ -163,6 +166,11 @@ class RecordedJob:
         """Whether only `force` or `restart` runs a dead job again."""
         return bool(self._compensation or self._given_up_by)
 
+    @property
+    def _stays_dead(self) -> bool:
+        """Whether it or an ancestor was cancelled while dead, so that bulk retries skip it."""
+        return self._is_kept_dead or bool(self._parent and self._parent._stays_dead)
+
     def _due_notice(self) -> "RecordedJob | None":
         if self.state in ("dead", "cancelled") and not self._notice:
             payload = {
@@ -219,14 +227,14 @@ class RecordedJob:
         for name, [child] in given_up:
             child._undo((self, name), False)
         self.state, self.failures, self._notice = "waiting", 0, None
-        self._is_undone = self._is_compensated = False
+        self._is_undone = self._is_compensated = self._is_kept_dead = False
         for copy in self._copies.values():
             if copy.state == "dead":
                 copy._revive(now)
         for name in forget:
             self.children.pop(name, None)
         for child in self._all_children() if children else ():
-            if child.state == "dead" and not child._is_stopped:
+            if child.state == "dead" and not (child._is_stopped or child._is_kept_dead):
                 child._revive(now)
 
 

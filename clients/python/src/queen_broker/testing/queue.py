@@ -95,7 +95,8 @@ class RecordedQueue:
     async def retry_failed(self, task: str | None) -> int:
         groups = {name for job in self._select() for name in job._copies if task is None}
         count = sum([await self.group(name).retry_failed(None) for name in groups])
-        dead = [job for job in self._select("dead", task) if not job._is_stopped]
+        dead = [job for job in self._select("dead", task)
+                if not (job._is_stopped or job._stays_dead)]
         for job in dead:
             job._revive(self._recorder._now)
         return count + len(dead)
