@@ -164,6 +164,13 @@ class TypeScript(Signals, Deployment):
     def test_the_copy_of_a_launcher_does_not_end_the_clean_up_of_a_program(self) -> None:
         self.assert_exits(self.stop_service("tini", "-s", "--", "node", "raising.mjs", "lingers"))
 
+    def test_a_signal_that_a_program_forwards_to_its_group_does_not_end_its_clean_up(self) -> None:
+        self.assert_exits(self.stop_service("node", "raising.mjs", "forwards"))
+
+    @slow
+    def test_a_program_ends_if_it_signals_its_group_after_its_worker(self) -> None:
+        self.assert_exits(self.stop_service("node", "raising.mjs", "signals-group"), -SIGTERM)
+
     def test_a_program_without_a_listener_may_ask_for_its_stop_twice(self) -> None:
         program = self.start_jobs("node", "raising.mjs", "recycles")
         program.send_signal(SIGUSR2)

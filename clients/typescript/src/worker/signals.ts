@@ -35,8 +35,9 @@ function listener(name: NodeJS.Signals): void {
   if (name === 'SIGINT') setTimeout(() => process.off(name, listener), COPY_MS).unref();
   const current: StopRequest = (request ??= {
     received: new Set(),
-    unwatch: onRaise((own) => {
-      if (current.isHandled || stops.size === 0) current.raised ??= own;
+    unwatch: onRaise((own, isForGroup) => {
+      // While a worker runs, a signal to the whole group only passes the request on to the program's children.
+      if (stops.size === 0 || (current.isHandled && !isForGroup)) current.raised ??= own;
     }),
   });
   current.received.add(name);
@@ -68,14 +69,14 @@ function release({ received, unwatch, raised }: StopRequest): void {
 }
 
 /**
- * Reports the stop signals that this process sends to itself, until the returned function is called.
+ * Reports the stop signals that this process sends to itself or its group, until the returned function is called.
  * Node does not name the sender of a signal, so a listener cannot distinguish these from a launcher's copy.
  */
-function onRaise(report: (name: NodeJS.Signals) => void): () => void {
+function onRaise(report: (name: NodeJS.Signals, isForGroup: boolean) => void): () => void {
   const original = Reflect.get(process, 'kill');
   const watching: typeof original = (pid, signal = 'SIGTERM') => {
     const name = STOP_SIGNALS.find((each) => each === signal || constants.signals[each] === signal);
-    if (name && [process.pid, -process.pid, 0].includes(Number(pid))) report(name);
+    if (name && [process.pid, -process.pid, 0].includes(Number(pid))) report(name, Number(pid) !== process.pid);
     return original.call(process, pid, signal);
   };
   const install = (kill: typeof original) => {

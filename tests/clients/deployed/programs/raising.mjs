@@ -30,8 +30,13 @@ if (mode === 'awaits') {
   process.on('SIGTERM', last);
   await work();
   process.kill(process.pid);
-} else if (mode === 'lingers' || mode === 'recycles') {
+} else if (mode === 'signals-group') {
+  await work();
+  process.kill(0, 'SIGTERM');
+} else if (['lingers', 'forwards', 'recycles'].includes(mode)) {
   const original = process.kill;
+  // As a program does that has children. Its own process is in the group too.
+  if (mode === 'forwards') process.once('SIGTERM', () => process.kill(0, 'SIGTERM'));
   if (mode === 'lingers') process.once('SIGTERM', () => undefined);
   // As jobs do that stop their worker after a number of runs.
   process.once('SIGUSR2', async () => {
