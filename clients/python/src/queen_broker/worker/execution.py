@@ -40,6 +40,9 @@ class Execution:
         """Returns what a local runner starts in this one's place, without the control loop."""
         return None
 
+    def vacate(self) -> None:
+        """The handler has ended, but the outcome waits for its threads. In the control loop."""
+
     def run(self, hooks: RunHooks, wait: Wait) -> Outcome:
         """`wait` serves a plain decorator around an async function, which returns an awaitable."""
         return complete(self.run_async(hooks, wait))

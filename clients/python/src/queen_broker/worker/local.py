@@ -14,6 +14,7 @@ from ..jobs.job import Interruption
 from ..jobs.middleware import run_hooks
 from ..jobs.registry import Registry
 from .execution import Execution, OnReturn
+from .executor_calls import ExecutorCalls
 from .outcome import Outcome
 
 
@@ -28,6 +29,7 @@ class LocalRunner:
         self._hooks = run_hooks(registry.around_run, registry.encode)
         self._context, self._task_context = copy_context(), copy_context()
         self._loop = asyncio.get_running_loop()
+        self._calls = ExecutorCalls.of(self._loop)
         self._to_handlers = Mailbox(self._loop)
         self._to_control = Mailbox(control_loop)
         self._threads = threads
@@ -67,6 +69,12 @@ class LocalRunner:
     def _report(self, ended: Execution, outcome: Outcome, on_return: OnReturn) -> Execution | None:
         """Returns a successor of the same kind, plain or async, and starts any other itself."""
         ended.free_frames()
+        job = ended.job
+        if job.interruption and outcome["status"] != "completed" and self._calls.running(job):
+            # The ack would let a retry, a failure hook or the job's parent run beside the threads.
+            self._to_control.post(ended.vacate)
+            self._calls.after(job, partial(self._to_control.post, on_return, ended, outcome))
+            return None
         successor = ended.follow(outcome)
         self._to_control.post(on_return, ended, outcome, urgent=successor is None)
         if successor and successor.handler.is_async != ended.handler.is_async:

@@ -1,0 +1,88 @@
+"""An interrupted async handler counts as running until its threads have ended."""
+from typing import Any
+
+from harness.forking import ForkedPython
+from support.runner import slow
+from support.waiting import eventually
+
+from .case import WorkerCase, is_running
+
+WAYS = ("to_thread", "loop", "group", "executor")
+
+
+class Threads(WorkerCase):
+    def work(self, *arguments: object, **settings: Any) -> ForkedPython:
+        worker = self._launch(
+            ForkedPython, ["-m", "queen_broker", "worker", "threaded", *arguments], **settings)
+        self.events.wait_for_log("consuming", 2)
+        return worker
+
+    def run_other_job(self) -> None:
+        """It needs a slot, and its ack follows any that the worker has sent before."""
+        self.enqueue("other", job_id="other")
+        eventually(lambda: self.broker.job(self.queue, "other")["state"] == "completed")
+
+    def choose_wallet(self, *ways: str) -> None:
+        for way in ways:
+            self.enqueue("order", job_id=way, way=way)
+        self.events.wait("paying", len(ways))
+        for way in ways:
+            self.broker.call(f"jobs/{self.escaped_queue}/{way}/signals/wallet", b"{}")
+        self.events.wait("cancelled", len(ways))
+
+    def test_a_parent_and_a_hook_wait_for_the_thread_of_a_stopped_child(self) -> None:
+        self.work("--concurrency", len(WAYS) + 1)
+        self.choose_wallet(*WAYS)
+        self.run_other_job()
+        self.assertEqual(self.broker.depth(self.queue)[1], len(WAYS))
+        self.assertEqual(self.events.find("wallet") + self.events.find("hook"), [])
+        self.open("pay")
+        self.events.wait("wallet", len(WAYS))
+        self.events.wait("hook", len(WAYS))
+        self.assertCountEqual([each["way"] for each in self.events.find("paying")], WAYS)
+
+    def test_a_job_that_has_timed_out_keeps_its_lease_and_frees_its_slot(self) -> None:
+        self.work("--slots", 1, "--grace", 600, task={"timeout": 0.2, "retries": 0})
+        self.enqueue("card", job_id="card", way="to_thread")
+        self.events.wait("cancelled")
+        self.run_other_job()
+        self.assertEqual(self.broker.job(self.queue, "card")["state"], "running")
+        self.open("pay")
+        self.events.wait("hook")
+        self.assertEqual(self.errors(), ["the job timed out after 0.2 s"])
+
+    @slow  # a step has 3 s to stop
+    def test_a_step_that_has_timed_out_is_retried_only_after_its_thread(self) -> None:
+        self.work("--grace", 600)
+        self.enqueue("overruns", job_id="order", way="to_thread")
+        self.events.wait("cancelled")
+        self.run_other_job()
+        self.assertIsNone(self.broker.job(self.queue, "order")["lastError"])
+        self.open("pay")
+        self.events.wait("paying", 2)
+
+    def test_threads_that_outlast_the_grace_period_do_not_stop_the_worker(self) -> None:
+        worker = self.work("--concurrency", 1, "--grace", 0.1, task={"timeout": 0.2, "retries": 0})
+        for _ in range(2):
+            self.enqueue("card", way="to_thread")
+        self.events.wait("hook", 2)
+        self.open("pay")
+        self.events.wait("paid", 2)
+        self.run_other_job()
+        self.stop(worker)
+
+    def test_a_child_process_is_killed_before_the_parent_goes_on(self) -> None:
+        self.work("--processes", 2, "--kill-after", 0.3)
+        self.choose_wallet("to_thread")
+        self.events.wait("wallet")
+        self.assertFalse(is_running(self.events.find("paying")[0]["pid"]))
+
+    def test_a_handler_that_is_not_interrupted_may_leave_a_thread_behind(self) -> None:
+        self.work(task={"retries": 0})
+        self.enqueue("card", way="abandons")
+        self.events.wait("hook")
+
+    def test_a_process_pool_receives_the_function_itself(self) -> None:
+        self.work()
+        self.enqueue("in_process", job_id="n", n=-7)
+        eventually(lambda: self.broker.job(self.queue, "n").get("result") == 7)
