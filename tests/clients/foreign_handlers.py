@@ -335,6 +335,19 @@ class Endpoints(Foreign):
         old.gate.set()
         self.ended("long", "completed")
 
+    def test_a_new_group_exists_before_its_endpoint_does(self) -> None:
+        self.push("old", status=204)
+        options = "--http", self.url, "--group", "g", "--start", "new"
+        first = self.work(*options)
+        path = f"resources/queues/{self.escaped_queue}"
+        eventually(lambda: self.broker.call(f"{path}/options")["consumerGroups"] == ["g"])
+        self.push("new", status=204)
+        first.terminate()
+        self.assertEqual(first.wait(), 0)
+        server = self.serve()
+        self.assertEqual(self.work(*options, "--drain").wait(), 0)
+        self.assertEqual(len(server.requests), 1)
+
     def test_a_worker_without_its_endpoint_is_listed_and_takes_no_job(self) -> None:
         self.push("j", status=204)
         stopped, draining = (self.work("--http", self.url, "--log-jobs", *drain)

@@ -2,6 +2,8 @@
 import functools
 import itertools
 from datetime import datetime, timedelta, timezone
+from time import monotonic
+from typing import Any
 from urllib.parse import quote
 
 from harness.proxy import LOSE
@@ -136,6 +138,56 @@ class Groups(StreamScenario):
     def test_the_test_mode_has_groups(self):
         driver = self.driver(capture=True, consumers=self.consumers())
         self.check_groups(driver, lambda: driver.capture("run"))
+
+
+class LateStarts(StreamScenario):
+    """A group that wants only new messages begins when its worker starts."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.broker.push(self.queue, [{"n": 0}])
+        self.settings = {"tasks": [],
+                         "consumers": [{"queue": self.queue, "group": "g", "start": "new"}]}
+
+    def start_slowly(self, **settings: Any) -> None:
+        worker = self.worker(startGate="ready", **settings)
+        self.events.wait("starting")
+        self.broker.push(self.queue, [{"n": 1}])
+        late = monotonic() + 1
+        eventually(lambda: monotonic() > late)
+        worker.open("ready")
+
+    def test_a_slow_start_hook_skips_nothing(self) -> None:
+        self.start_slowly()
+        self.events.wait_for_log("consuming")
+        self.broker.push(self.queue, [{"n": 2}])
+        self.events.wait("end", n=1)
+        self.assertEqual([each["n"] for each in self.events.wait("end", 2)], [1, 2])
+
+    def test_only_the_first_pop_names_the_time_and_by_the_clock_of_the_broker(self) -> None:
+        proxy, capabilities = self.proxy(), self.broker.call("capabilities")
+        proxy.inject("capabilities", itertools.repeat(
+            (200, {"Date": "Thu, 02 Jan 2020 00:00:00 GMT"}, capabilities)))
+        self.start_slowly(via=proxy)
+
+        def pops() -> list[str]:
+            return [path for path in proxy.paths if "/pop/" in path]
+
+        eventually(lambda: len(pops()) >= 2)
+        first, second, *_ = pops()
+        self.assertIn("subscriptionFrom=2020-01-01T23", first)
+        self.assertIn("subscriptionMode=new", second)
+
+    def test_the_group_exists_while_another_queue_has_every_slot(self) -> None:
+        urgent = self.queue + " urgent"
+        self.broker.enqueue(urgent, steps(range(10, 20), gate="idle"))
+        worker = self.worker(tasks=[urgent], work={"slots": 1, "queueOrder": [urgent]})
+        path = f"resources/queues/{self.escaped_queue}/options"
+        eventually(lambda: self.broker.call(path)["consumerGroups"] == ["g"])
+        self.broker.push(self.queue, [{"n": 1}])
+        worker.open("idle")
+        self.events.wait("end", n=1)
+        self.assertEqual(self.events.find("start", n=0), [])
 
 
 class Seeking(StreamScenario):

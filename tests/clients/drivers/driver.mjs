@@ -120,6 +120,12 @@ for (const [name, { kind = 'task', handler, key, onFailure, ...options }] of Obj
 }
 if (settings.onFailure) app.onFailure(hookOf('app'));
 for (const [name, options] of Object.entries(settings.sagas ?? {})) TASKS[name].onFailure(programs.compensate, options);
+if (settings.startGate) {
+  app.onStart(async () => {
+    emit('starting');
+    while (!opened.has(settings.startGate)) await sleep(20);
+  });
+}
 if (settings.middleware) {
   app.aroundRun(programs.aroundRun);
   app.aroundEnqueue(programs.aroundEnqueue);

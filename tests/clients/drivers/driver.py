@@ -60,6 +60,12 @@ def throttle(step: dict[str, Any]) -> None:
         raise queen_broker.Throttled(**to_python(step["throttle"]))
 
 
+async def hold_start() -> None:
+    emit("starting")
+    while settings["startGate"] not in opened:
+        await asyncio.sleep(0.02)
+
+
 def is_held(job: Job, step: dict[str, Any]) -> bool:
     if not step.get("gate") or step["gate"] in opened:
         return False
@@ -232,6 +238,8 @@ if settings.get("onFailure"):
     app.on_failure(failure_hook("app"))
 for name, options in settings.get("sagas", {}).items():
     (TASKS[name].on_failure(**options) if options else TASKS[name].on_failure)(programs.compensate)
+if settings.get("startGate"):
+    app.on_start(hold_start)
 if settings.get("middleware"):
     app.around_run(programs.around_run)
     app.around_enqueue(programs.around_enqueue)

@@ -17,11 +17,16 @@ export class Drain {
     return this.#empty.size === this.#pools.length;
   }
 
-  /** Makes a pop for `pool`. It returns `undefined` if there was no job. */
-  async observe<Popped>(pool: Pool, pop: () => Promise<Popped | undefined>): Promise<Popped | undefined> {
+  /** Makes a pop for `pool`. It returns `undefined` if there was no job, which counts only if it `mayWait`. */
+  async observe<Popped>(
+    pool: Pool,
+    pop: () => Promise<Popped | undefined>,
+    mayWait: boolean,
+  ): Promise<Popped | undefined> {
     const empty = this.#empty;
     const { pauses } = pool;
-    const idle = !pool.hasBacklog && this.#pools.every((each) => each.idle && !each.isolating && !each.paused);
+    const idle =
+      mayWait && !pool.hasBacklog && this.#pools.every((each) => each.idle && !each.isolating && !each.paused);
     if (idle) await this.#shared.keeper.channel.call('flush');
     const popped = await pop();
     if (this.finished) return popped;

@@ -1,7 +1,7 @@
 // Pops the jobs of one subscription as its pool has room for them.
 import { BrokerError, describe } from '../base/errors.js';
 import { now, pause } from '../base/time.js';
-import { MAX_BATCH_SIZE } from '../jobs/job.js';
+import { MAX_BATCH_SIZE, type Subscription } from '../jobs/job.js';
 import { ackFields, mayPollSettings, supportedGather } from '../protocol/compat.js';
 import { IMPLICIT_QUEUE, isCumulative, type Queues } from '../protocol/queues.js';
 import type { Drain } from './drain.js';
@@ -36,19 +36,23 @@ export class Fetcher {
     pool.refill = () => this.#refill();
   }
 
-  /** Returns when the worker stops, or has drained. */
-  async run(): Promise<void> {
+  /**
+   * Returns when the worker stops, or has drained. With `firstStart`, messages are skipped until the first pop has
+   * created the group. That pop therefore waits for neither a slot nor the end of a pause.
+   */
+  async run(firstStart?: Subscription['start']): Promise<void> {
     const { state } = this.#shared;
     const pool = this.#pool;
     const drain = this.#drain;
     for (;;) {
-      await state.until(() => state.stopped || drain?.finished || pool.demand > 0);
+      await state.until(() => state.stopped || drain?.finished || firstStart !== undefined || pool.demand > 0);
       if (state.stopped || drain?.finished) break;
       const batch = Math.min(Math.max(pool.demand, 1), this.#maxBatch);
-      const pop = () => this.#pop(batch);
+      const pop = () => this.#pop({ ...this.#request(batch), ...(firstStart && { start: firstStart, waitMs: 0 }) });
       let sequences;
       try {
-        sequences = await pool.during(drain ? drain.observe(pool, pop) : pop());
+        sequences = await pool.during(drain ? drain.observe(pool, pop, !firstStart) : pop());
+        firstStart = undefined;
       } catch (error) {
         if (state.stopped) break;
         if (drain && error instanceof BrokerError) throw error;
@@ -94,8 +98,7 @@ export class Fetcher {
     }
   }
 
-  async #pop(batch: number): Promise<Sequence[] | undefined> {
-    const request = this.#request(batch);
+  async #pop(request: PopRequest): Promise<Sequence[] | undefined> {
     const popped = await this.#shared.keeper.pop(request);
     return popped && this.#toSequences(request, popped);
   }

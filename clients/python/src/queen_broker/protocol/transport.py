@@ -12,7 +12,7 @@ import logging
 import math
 import os
 import random
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import nullcontext
 from decimal import Decimal
 from functools import partial
@@ -27,6 +27,8 @@ from . import compat
 from .brokers import Address, Brokers, check_token
 
 log = logging.getLogger(__name__)
+
+OnHeaders = Callable[[Mapping[str, str]], None]
 
 # Seconds; all are guesses. An attempt must be short enough to renew a 30 s lease through a second
 # broker.
@@ -85,7 +87,7 @@ class Transport:
     async def request(
         self, path: str, body: str | None = None, *, expect: str | None, method: str | None = None,
         deadline: float = math.inf, wait: float = 0, max_pause: float = _MAX_RETRY_AFTER,
-        on_headers: Callable[[], None] | None = None, must_wait: Callable[[], bool] | None = None,
+        on_headers: OnHeaders | None = None, must_wait: Callable[[], bool] | None = None,
         read: Callable[[str], Any] | None = None,
     ) -> Any:
         """Returns the parsed response, or None for 204. Raises BrokerError or UnavailableError.
@@ -96,7 +98,7 @@ class Transport:
         deadline: A reading of `time.monotonic`. Each broker gets one attempt even after it.
         wait: How long the broker may hold the request.
         max_pause: The longest Retry-After that is obeyed.
-        on_headers: Called when a response begins to arrive.
+        on_headers: Receives them when a response begins to arrive.
         must_wait: No attempt is made while it returns true.
         read: Replaces `parse` for a successful response.
         """
@@ -175,7 +177,7 @@ class Transport:
 
     async def _send(
         self, address: Address, method: str, path: str, body: str | None, expect: str | None,
-        timeout: float, on_headers: Callable[[], None] | None, read: Callable[[str], Any],
+        timeout: float, on_headers: OnHeaders | None, read: Callable[[str], Any],
         token: str | None,
     ) -> Any:
         data = None if body is None else body.encode()
@@ -189,7 +191,7 @@ class Transport:
                                           sock_connect=_CONNECT_TIMEOUT),
         ) as response:
             if on_headers:
-                on_headers()
+                on_headers(response.headers)
             text = (await response.read()).decode(errors="replace")
         if response.status == 204 and expect == "messages":
             return None

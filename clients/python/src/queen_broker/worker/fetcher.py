@@ -18,6 +18,7 @@ from ..protocol.queues import Declaration, QueueSettings, load_settings, subscri
 from ..protocol.transport import parse
 from .acks import Send
 from .delivery import Delivery, Sequence
+from .group_start import ONLY_NEW, first_start
 from .lease import Lease
 from .pool import Pool
 from .prefetch import MAX_POP
@@ -52,6 +53,8 @@ class Fetcher:
         self._settings = QueueSettings()
         self._max_batch = MAX_SIZE
         self._responded_at = 0.0
+        self._lacks_group = False
+        """Whether messages are skipped until the next pop, which therefore waits for no slot."""
         pool.acks.with_pop = self._acknowledge_and_pop
         pool.acks.pop_must_wait = pool.has_steps_to_save
 
@@ -68,18 +71,20 @@ class Fetcher:
         if self._settings.ordered and self._declared.merged.get("ordering") == "none":
             log.warning("queue %s is ordered, so each of its partitions runs one job at a time",
                         self._queue)
+        self._lacks_group = (pool.subscription.start == ONLY_NEW
+                             and pool.subscription.group not in self._settings.groups)
         log.info("consuming queue %s", self._queue)
         state.spawn(self._watch_settings())
         while True:
-            await state.until(lambda: state.stopped or (
+            await state.until(lambda: state.stopped or self._lacks_group or (
                 pool.demand > 0 and not (pool.limited and pool.acks.sending)))
             if state.stopped:
                 return
-            has_turn = pool.has_backlog
-            idle_after = state.pops if drain and self._all_idle() and not has_turn else None
+            is_brief = pool.has_backlog or self._lacks_group
+            idle_after = state.pops if drain and self._all_idle() and not is_brief else None
             try:
                 with self._limit_reservation():
-                    await self._fetch(0 if has_turn else _DRAIN_WAIT if drain else _WAIT)
+                    await self._fetch(0 if is_brief else _DRAIN_WAIT if drain else _WAIT)
             except QueenError as error:
                 if drain:
                     raise
@@ -100,12 +105,14 @@ class Fetcher:
                 timer.cancel()
 
     async def _fetch(self, wait: float) -> None:
+        start = self._pool.subscription.start
+        if self._lacks_group:
+            start = await first_start(self._state.transport, self._state.started_at)
         with self._pop() as pop:
             if any(each.is_workflow for each in self._pool.subscription.handlers.values()):
                 # A pop that outlasts a lease in an outage would take its job before the save.
                 wait = min(wait, pop["leaseSeconds"] / 4)
-            query = {**pop, **self._pool.subscription.start, "wait": "true",
-                     "timeout": round(wait * 1000)}
+            query = {**pop, **start, "wait": "true", "timeout": round(wait * 1000)}
             if wait:
                 gather = self._state.options.gather_seconds
                 query |= compat.gather_query(self._settings.features, gather)
@@ -116,6 +123,7 @@ class Fetcher:
                 expect="messages", wait=wait, on_headers=self._note_response,
                 must_wait=self._pool.has_steps_to_save,
                 read=_with_text if self._pool.subscription.has_batches else None)
+        self._lacks_group = False
         if not response and self._state.options.drain:
             self._pool.batches.flush()
             self._pool.fill()
@@ -139,7 +147,7 @@ class Fetcher:
     @contextmanager
     def _pop(self) -> Iterator[dict[str, Any]]:
         """Yields the parameters of a pop, and keeps its slots from being requested again."""
-        pool, batch = self._pool, min(self._pool.demand, self._max_batch)
+        pool, batch = self._pool, min(max(self._pool.demand, 1), self._max_batch)
         spread = self._settings.keyed or pool.limited or pool.subscription.has_batches
         partitions = min(batch, MAX_POP if spread else _MAX_PARTITIONS,
                          pool.batches.suspects.max_partitions or batch)
@@ -166,7 +174,7 @@ class Fetcher:
             self._dispatch(messages, Lease(self._state, response, seconds, responded_at,
                                            self._pool.on_lease_change), pop["batch"])
 
-    def _note_response(self) -> None:
+    def _note_response(self, _headers: object) -> None:
         self._responded_at = monotonic()
 
     def _dispatch(self, messages: list[dict[str, Any]], lease: Lease, requested: int) -> None:

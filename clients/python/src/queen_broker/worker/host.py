@@ -8,6 +8,7 @@ from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
 from contextlib import AsyncExitStack, nullcontext, suppress
 from dataclasses import replace
+from time import monotonic
 from typing import Any
 
 from ..base import greenlets
@@ -99,6 +100,7 @@ class Worker:
                     stopping.cancel()
 
     async def __aenter__(self) -> "Worker":
+        started_at = monotonic()
         async with AsyncExitStack() as stack:
             try:
                 subscriptions = _select(self._registry.subscriptions, self._options)
@@ -113,7 +115,7 @@ class Worker:
                 log.error("the worker cannot start: %s", describe(error))
                 raise
             self._registry.workers += 1
-            control = self._control(subscriptions, runner, self._in_test_mode())
+            control = self._control(subscriptions, runner, self._in_test_mode(), started_at)
             self._ended = asyncio.run_coroutine_threadsafe(control, loop)
             self._cleanup = stack.pop_all()
         return self
@@ -132,9 +134,10 @@ class Worker:
         await asyncio.wait([ended])
 
     async def _control(
-        self, subscriptions: list[Subscription], runner: Runner | None, in_test_mode: bool
+        self, subscriptions: list[Subscription], runner: Runner | None, in_test_mode: bool,
+        started_at: float,
     ) -> None:
-        self._state = state = WorkerState(Transport(self._brokers), self._options)
+        self._state = state = WorkerState(Transport(self._brokers), self._options, started_at)
         state.steps = StepRequests(state)
         if self._stop_requested:
             state.stop()

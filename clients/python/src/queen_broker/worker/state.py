@@ -26,11 +26,13 @@ _numbers = itertools.count(1)
 class WorkerState:
     steps: "StepRequests"
 
-    def __init__(self, transport: Transport, options: WorkerOptions) -> None:
+    def __init__(self, transport: Transport, options: WorkerOptions, started_at: float) -> None:
         suffix = f":{number}" if (number := next(_numbers)) > 1 else ""
         self.id = f"{socket.gethostname()}:{os.getpid()}{suffix}"
         self.transport = transport
         self.options = options
+        self.started_at = started_at
+        """Before the start hooks, as a reading of `time.monotonic`."""
         self.loop = asyncio.get_running_loop()
         self.loop.set_exception_handler(self._on_loop_error)
         self.stopped = False

@@ -73,8 +73,8 @@ export class Transport {
     return (await this.exchange<T>(path, request)).body;
   }
 
-  /** Like `request`, but also returns the text of the response. */
-  async exchange<T>(path: string, request: Request): Promise<{ body: T; text: string }> {
+  /** Like `request`, but also returns the text and the headers of the response. */
+  async exchange<T>(path: string, request: Request): Promise<Response & { body: T }> {
     const { deadline = Infinity, signal, urgent } = request;
     const count = this.#links.length;
     let untrusted = 0;
@@ -87,7 +87,7 @@ export class Transport {
         const unparsed = response.status === 200 && request.unparsed?.(response.text);
         const body = (unparsed ? undefined : parse(response, request.expect)) as T;
         this.#noteSuccess(link, response);
-        return { body, text: response.text };
+        return { ...response, body };
       } catch (error) {
         signal?.throwIfAborted();
         const rejection = error instanceof BrokerError ? error : undefined;

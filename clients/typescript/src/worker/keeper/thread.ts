@@ -68,7 +68,7 @@ class Keeper implements KeeperApi, Context {
   readonly #reports: Reports = new Reports(this, this.#leases);
   readonly #acks = new Map<string, Acks>();
   /** The open pop of each subscription. */
-  readonly #pops = new Map<string, AbortController>();
+  readonly #pops = new Map<string, { open: AbortController; waits: boolean }>();
   /** The pops that wait for their summary, by ticket. */
   readonly #unparsed = new Map<number, Pop>();
   #nextTicket = 0;
@@ -101,7 +101,7 @@ class Keeper implements KeeperApi, Context {
   async pop(request: PopRequest): Promise<PopResult | undefined> {
     this.state.stopping.signal.throwIfAborted();
     const open = new AbortController();
-    this.#pops.set(keyOf(request), open);
+    this.#pops.set(keyOf(request), { open, waits: request.waitMs > 0 });
     try {
       return await this.#pop(request, open.signal);
     } catch (error) {
@@ -218,7 +218,8 @@ class Keeper implements KeeperApi, Context {
   }
 
   cancelPop(of: Pick<PopRequest, 'queue' | 'group'>): void {
-    this.#pops.get(keyOf(of))?.abort();
+    const pop = this.#pops.get(keyOf(of));
+    if (pop?.waits) pop.open.abort(); // any other ends by itself, and may have a group to create
   }
 
   stopGathering(): void {
@@ -228,7 +229,7 @@ class Keeper implements KeeperApi, Context {
 
   abortPops(): void {
     this.state.stop();
-    for (const open of this.#pops.values()) open.abort();
+    for (const { open } of this.#pops.values()) open.abort();
   }
 
   setUnhealthy(): void {
