@@ -3,7 +3,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from harness.programs import HOUR
+from harness.programs import HOUR, children
 from harness.scenario import Driver, Scenario, calls
 from support.runner import slow
 from support.tokens import SECRET, token
@@ -139,3 +139,33 @@ class Warnings(Scenario):
         self.assertEqual(self.broker.depth(readable), (3, 0))
         [line] = self.lines("readable")
         self.assertIn("-a, which is not", line)
+
+    def test_an_encrypted_workflow_has_children_in_a_queue_that_is_not(self) -> None:
+        readable, encrypted, intended = (f"{self.queue}-{each}" for each in ("a", "b", "c"))
+        self.broker.configure(encrypted, ordering="none", **ENCRYPTED)
+        rows = {name: {"queue": queue, "handler": "row"} for name, queue in [
+            ("row", self.queue), ("a", readable), ("b", encrypted), ("c", intended)]}
+        worker = self.worker(
+            tasks=[], folder=self.enterContext(tempfile.TemporaryDirectory()),
+            queues={self.queue: ENCRYPTED, intended: {"encryptionEnabled": False}},
+            declare={"flow": {"kind": "workflow", "queue": self.queue, "handler": "program"},
+                     **rows})
+        program = [children(name, 2, task=name) for name in rows]
+        worker.send([{"task": "flow", "args": {"program": program}}])
+        self.events.wait("row", 2 * len(rows))
+        [line] = self.lines("readable")
+        self.assertRegex(line, "starts children in queue .*-a, which is not")
+
+    def test_a_task_moves_from_an_encrypted_queue_to_one_that_is_not(self) -> None:
+        readable, encrypted, intended = (f"{self.queue}-{each}" for each in ("a", "b", "c"))
+        for queue in self.queue, encrypted:
+            self.broker.configure(queue, ordering="none", **ENCRYPTED)
+        moves = {"a": (self.queue, readable), "b": (self.queue, encrypted),
+                 "c": (self.queue, intended), "d": (self.queue + "-plain", readable)}
+        worker = self.worker(
+            tasks=[], work={"drain": True}, queues={intended: {"encryptionEnabled": False}},
+            declare={name: {"queue": queue, "formerQueues": [former], "handler": "step"}
+                     for name, (former, queue) in moves.items()})
+        self.assertEqual(worker.exit_status(), 0)
+        [line] = self.lines("readable")
+        self.assertRegex(line, "task a has moved to queue .*-a, which is not")

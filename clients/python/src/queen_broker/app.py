@@ -294,6 +294,8 @@ class App(_Parts):
             for each in dict.fromkeys([*queues, *(() if remote else former_queues)]):
                 self._registry.add_task(each, [task_name, *aliases], handler, remote)
                 self._registry.queue(each).keyed |= key is not None and each in queues
+                if each not in queues:
+                    self._registry.moves += [(task_name, each, target) for target in queues]
             return task
 
         return declare

@@ -155,8 +155,13 @@ export class Producer {
   ): Promise<Message> {
     const message = await this.prepare(queue, payload, options);
     if (message.hasChosenJobId) await this.checkJobId(queue);
-    if (source !== undefined && !this.interceptor) await this.#checks.checkTarget(source, queue);
+    if (source !== undefined) await this.checkTarget(source, queue, 'emits to');
     return message;
+  }
+
+  /** Warns if `target` lacks the encryption of `source`. */
+  async checkTarget(source: string, target: string, relation: string): Promise<void> {
+    if (!this.interceptor) await this.#checks.checkTarget(source, target, relation);
   }
 
   /** For a message that does not pass an outbox. Its queue must have been prepared. */

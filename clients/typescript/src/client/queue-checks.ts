@@ -89,16 +89,19 @@ export class QueueChecks {
     );
   }
 
-  /** For a message that a job of the encrypted queue `source` emits. The App's own option settles the matter. */
-  async checkTarget(source: string, target: string): Promise<void> {
+  /**
+   * Warns if `target` lacks the encryption of `source`, which for example "emits to" it.
+   * The App's own option settles the matter.
+   */
+  async checkTarget(source: string, target: string, relation: string): Promise<void> {
     const pair = JSON.stringify([source, target]);
     if (source === target || this.#targets.has(pair)) return;
     await this.#attempt(`check that queue ${target} is encrypted like ${source}`, async () => {
       const isDeclared = this.#registry.declarationOf(target)?.options?.encryptionEnabled !== undefined;
       if (!isDeclared && !(await this.#read(target)).encryptionEnabled) {
         this.#warn(
-          `queue ${source} is encrypted and emits to queue ${target}, which is not, so those payloads are readable; ` +
-            'declare encryptionEnabled for that queue, as false if this is intended',
+          `queue ${source} is encrypted and ${relation} queue ${target}, which is not, so those payloads are ` +
+            'readable; declare encryptionEnabled for that queue, as false if this is intended',
         );
       }
       this.#targets.add(pair);

@@ -181,7 +181,11 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     const workflow = classes && { errors: classes, resumePriority: options.resumePriority };
     const handler = handle && { ...toHandler(name, handle, options, workflow), warn: producer.warn };
     const declared = { name, aliases, handler, schema: options.schema, hooks: this.#hooks };
-    registry.addTask(declared, this.#queues, key ? [queue, ...otherQueues] : []);
+    const current = [queue, ...otherQueues];
+    registry.addTask(declared, this.#queues, key ? current : []);
+    for (const from of formerQueues.filter((each) => !current.includes(each))) {
+      registry.moves.push(...current.map((to) => ({ task: name, from, to })));
+    }
   }
 
   /** Sets and removes recurring jobs at run time, such as one for each user. */
@@ -217,13 +221,15 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     }
     const encoder =
       (isInvoked: boolean): Call['encode'] =>
-      async (isEncrypted, leastPriority = 0) => {
+      async (isEncrypted, leastPriority = 0, source) => {
         const { queue, payload, partition, checked } = this.#wrap(args, options, Date.now());
         if (isInvoked) payload.invoked = true;
         if (checked) await checked;
         const pushed = toPushOptions(options, partition);
         if (leastPriority > 0) pushed.priority = Math.max(pushed.priority ?? 0, leastPriority);
-        return this.#producer.prepare(queue, payload, pushed, this.name, isEncrypted);
+        const message = await this.#producer.prepare(queue, payload, pushed, this.name, isEncrypted);
+        if (source !== undefined) await this.#producer.checkTarget(source, queue, 'starts children in');
+        return message;
       };
     return { encode: encoder(false), invoked: () => ({ encode: encoder(true) }) };
   }

@@ -28,6 +28,8 @@ export interface RunningWorker {
 /** Everything that an application has declared. */
 export class Registry {
   readonly schedules: Schedule[] = [];
+  /** A task, a queue that it has left, and one that takes its new jobs. */
+  readonly moves: { task: string; from: string; to: string }[] = [];
   readonly aroundEnqueue = new Chain<OutgoingJob, Receipt>(tracedEnqueue);
   readonly aroundRun = new Chain<Job, unknown>(tracedRun);
   readonly onStart: Hook[] = [];

@@ -279,6 +279,9 @@ export class Worker {
     if (pool.subscription.taskOf && pool.settings.ordering !== 'none' && !declaration?.options?.ordering) {
       log.warn(`queue ${queue} is ordered, so each of its partitions runs one job at a time`);
     }
+    for (const { task, from, to } of pool.settings.encryptionEnabled ? registry.moves : []) {
+      if (from === queue) await producer.checkTarget(from, to, `its task ${task} has moved to`);
+    }
     log.info(`consuming queue ${queue}`);
   }
 

@@ -112,20 +112,20 @@ class Producer:
             await self.recorder.after_enqueue(is_async)
         return [await result_of(each, is_async) for each in receipts]
 
-    async def prepare(self, job: NewJob, is_async: bool, encrypted: bool = False) -> Message:
-        """For a child, which is sent with a step. The hooks end when it is encoded."""
-        async with around(self._hooks(), job, is_async):
-            await self.prepare_queue(job.queue, is_async, encrypted)
-            return encode(job)
-        raise QueenError(_SUPPRESSED)
+    async def prepare_child(self, job: NewJob, is_async: bool, source: str | None) -> Message:
+        """For a child, which is sent with a step. `source` is its parent's queue, if encrypted."""
+        message = await self._prepare(job, is_async, encrypted=bool(source))
+        if source and not self.recorder:
+            await self._sender().check_target(source, message.queue, "starts children in", is_async)
+        return message
 
     async def prepare_emitted(self, job: NewJob, is_async: bool, source: str | None) -> Message:
         """For a message that is sent with an ack. `source` is its job's queue, if encrypted."""
-        message = await self.prepare(job, is_async)
+        message = await self._prepare(job, is_async)
         if message.has_chosen_job_id and not self.recorder:
             await self._sender().check_job_id(message.queue, is_async)
         if source and not self.recorder:
-            await self._sender().check_target(source, message.queue, is_async)
+            await self._sender().check_target(source, message.queue, "emits to", is_async)
         return message
 
     async def prepare_queue(self, queue: str, is_async: bool, encrypted: bool = False) -> None:
@@ -160,6 +160,13 @@ class Producer:
     def _hooks(self) -> Sequence[Hook]:
         declared = self._registry.around_enqueue
         return [tracing.send_span, *declared] if tracing.available() else declared
+
+    async def _prepare(self, job: NewJob, is_async: bool, encrypted: bool = False) -> Message:
+        """The hooks end when the job is encoded."""
+        async with around(self._hooks(), job, is_async):
+            await self.prepare_queue(job.queue, is_async, encrypted)
+            return encode(job)
+        raise QueenError(_SUPPRESSED)
 
     async def _check_held(self, job: NewJob, is_async: bool) -> None:
         """Rejects a job id while the caller can still roll its transaction back."""

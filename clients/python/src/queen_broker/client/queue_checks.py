@@ -14,7 +14,7 @@ _OUTAGE_PAUSE = 30  # seconds for which `attempt` does not ask a broker that was
 
 
 class QueueChecks:
-    """Its coroutines run in the sender's loop. Any thread may call the other methods."""
+    """Its coroutines run in the transport's loop. Any thread may call the other methods."""
 
     def __init__(self, registry: Registry, transport: Callable[[], Transport]) -> None:
         self._registry = registry
@@ -84,17 +84,23 @@ class QueueChecks:
         return (source != target and (source, target) not in self._targets
                 and not (declared and "encryptionEnabled" in declared.merged))
 
-    async def check_target(self, source: str, target: str) -> None:
-        """For a message that a job of the encrypted queue `source` emits."""
+    async def check_target(self, source: str, target: str, relation: str) -> None:
+        """Warns if `target` lacks the encryption of `source`, which for example "emits to" it."""
         async def check() -> None:
             if not (await self._read(target)).encrypted:
                 self._registry.mistakes.warn(
-                    f"queue {source} is encrypted and emits to queue {target}, which is not, so "
+                    f"queue {source} is encrypted and {relation} queue {target}, which is not, so "
                     "those payloads are readable; declare encryption_enabled for that queue, as "
                     "False if this is intended")
             self._targets.add((source, target))
 
         await self.attempt(f"check that queue {target} is encrypted like {source}", check)
+
+    async def check_moves(self, source: str) -> None:
+        """For the tasks that have left the encrypted queue `source`."""
+        for task, former, target in self._registry.moves:
+            if former == source and self.must_check_target(source, target):
+                await self.check_target(source, target, f"its task {task} has moved to")
 
     async def attempt(self, action: str, request: Callable[[], Awaitable[None]]) -> None:
         """For a caller that can proceed without a broker or a token, such as a transaction."""

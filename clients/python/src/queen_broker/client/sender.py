@@ -76,10 +76,10 @@ class Sender:
 
         await result_of(self.call(check), is_async)
 
-    async def check_target(self, source: str, target: str, is_async: bool) -> None:
-        """Warns if the encrypted queue `source` emits to one that is not encrypted."""
+    async def check_target(self, source: str, target: str, relation: str, is_async: bool) -> None:
+        """Warns if `target` lacks the encryption of `source`."""
         if self._checks.must_check_target(source, target):
-            checking = self.call(lambda _: self._checks.check_target(source, target))
+            checking = self.call(lambda _: self._checks.check_target(source, target, relation))
             await result_of(checking, is_async)
 
     def prepare_staging(self, queue: str) -> Future[str | None]:

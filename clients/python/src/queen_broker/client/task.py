@@ -135,13 +135,13 @@ class Task(Generic[P, R, E]):
         unused = [self._job(args, kwargs)]  # each further use is another child, with its own id
 
         async def encode(
-            is_async: bool, encrypted: bool, is_invoked: bool, priority: int
+            is_async: bool, source: str | None, is_invoked: bool, priority: int
         ) -> Message:
             job = unused.pop() if unused else self._job(args, kwargs)
             if is_invoked:
                 job.payload["invoked"] = True
             job.track, job.priority, job.delay = True, max(job.priority, priority), 0
-            return await self._producer.prepare(job, is_async, encrypted)
+            return await self._producer.prepare_child(job, is_async, source)
 
         return Call(encode, self._decode_result)
 

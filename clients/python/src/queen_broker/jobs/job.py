@@ -163,6 +163,11 @@ class Job:
             raise RuntimeError("fail is for the jobs of a running batch; raise the error instead")
         self._failure = error if isinstance(error, BaseException) else Exception(error)
 
+    @property
+    def _encrypted_queue(self) -> str | None:
+        """The job's queue, if that is encrypted."""
+        return self.queue if self._settings.encrypted else None
+
     def _require_no_steps(self) -> None:
         """A replay would skip the messages that a step has emitted."""
         is_workflow = self._attempt and self._attempt.handler.is_workflow

@@ -125,6 +125,8 @@ class Registry:
     on_failure: list[DeclaredHook] = field(default_factory=list)
     remote_tasks: dict[str, list[tuple[str, Handler]]] = field(default_factory=dict)
     """By queue, each with its name or an alias."""
+    moves: list[tuple[str, str, str]] = field(default_factory=list)
+    """A task, a queue that it has left, and one that takes its new jobs."""
     modules: dict[str, None] = field(default_factory=dict)
     """Those whose import has declared something, in that order."""
     local_zone: str | None = None

@@ -112,8 +112,8 @@ class Message:
 class Call(Generic[R]):
     """A task with its arguments, for `Job.children` and `Job.invoke`."""
 
-    encode: Callable[[bool, bool, bool, int], Awaitable[Message]]
-    """Applies the hooks. Takes whether they may be async, whether the parent is encrypted,
+    encode: Callable[[bool, str | None, bool, int], Awaitable[Message]]
+    """Applies the hooks. Takes whether they may be async, the parent's queue if it is encrypted,
     `is_invoked`, and the least priority."""
     decode: Callable[[Any], R]
     """Converts the result."""

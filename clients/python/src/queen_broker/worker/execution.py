@@ -128,7 +128,7 @@ class Execution:
             if job._emitted and job._failure is None:
                 job._require_no_steps()
                 encoded = emits.setdefault(job, [])
-                source = job.queue if job._settings.encrypted else None
+                source = job._encrypted_queue
                 for emitted in job._emitted[len(encoded):]:
                     own_id, message = str(emitted.id), await hooks.encode(emitted, is_async, source)
                     if message.id != own_id:  # a duplicate would keep the job from completing

@@ -10,6 +10,7 @@ from typing import Any
 from urllib.parse import quote, urlencode
 
 from ..base.arguments import to_json
+from ..client.queue_checks import QueueChecks
 from ..errors import QueenError
 from ..jobs.batch import MAX_SIZE
 from ..jobs.registry import Registry
@@ -48,6 +49,7 @@ class Fetcher:
         self._queue = pool.subscription.queue
         self._declared = registry.queue(pool.subscription.source or self._queue)
         self._has_hooks = bool(registry.notices(self._declared.queue))
+        self._checks = QueueChecks(registry, lambda: state.transport)
         self._subscribed_at = -math.inf
         self._all_idle = all_idle
         self._settings = QueueSettings()
@@ -71,6 +73,8 @@ class Fetcher:
         if self._settings.ordered and self._declared.merged.get("ordering") == "none":
             log.warning("queue %s is ordered, so each of its partitions runs one job at a time",
                         self._queue)
+        if self._settings.encrypted:
+            await self._checks.check_moves(self._queue)
         self._lacks_group = (pool.subscription.start == ONLY_NEW
                              and pool.subscription.group not in self._settings.groups)
         log.info("consuming queue %s", self._queue)

@@ -19,9 +19,10 @@ export interface Call<Result = unknown> {
   readonly '~result'?: Result;
   /**
    * Applies the schema and the middleware. `isEncrypted` is called if the child's queue may have to be created.
+   * `source` is the parent's queue, if the worker knows it to be encrypted.
    * @internal
    */
-  encode(isEncrypted?: () => Promise<boolean>, leastPriority?: number): Promise<Message>;
+  encode(isEncrypted?: () => Promise<boolean>, leastPriority?: number, source?: string): Promise<Message>;
 }
 
 export type Calls = Iterable<Call> | (() => Iterable<Call> | PromiseLike<Iterable<Call>>);

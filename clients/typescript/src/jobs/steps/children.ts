@@ -18,7 +18,7 @@ export async function sendChildren(
   head: object,
   calls: Call[],
   asList: boolean,
-  priority?: number,
+  parent: { queue: string; isEncrypted?: boolean; resumePriority?: number },
 ): Promise<void> {
   if (!calls.every((call) => typeof call?.encode === 'function')) {
     throw new StepError("a child must be the result of a task's method call");
@@ -26,6 +26,7 @@ export async function sendChildren(
   const list = asList ? randomUUID() : undefined;
   let encrypted: Promise<boolean> | undefined;
   const isEncrypted = () => (encrypted ??= send('read', '').then((job) => job.encrypted === true));
+  const source = parent.isEncrypted ? parent.queue : undefined;
   /** The calls from `first` on that have been encoded, and their size. */
   const encoded: string[] = [];
   let size = 0;
@@ -34,7 +35,8 @@ export async function sendChildren(
   for (;;) {
     // A call passes the middleware once, however its chunk is split.
     while (first + encoded.length < calls.length && encoded.length < maxItems && size <= MAX_CHARACTERS) {
-      const { json } = await calls[first + encoded.length]!.encode(asList ? isEncrypted : undefined, priority);
+      const call = calls[first + encoded.length]!;
+      const { json } = await call.encode(asList ? isEncrypted : undefined, parent.resumePriority, source);
       encoded.push(json);
       size += json.length;
     }

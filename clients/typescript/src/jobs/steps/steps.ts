@@ -303,7 +303,7 @@ export class Steps {
     const asList = dialect.stores('join') && !this.#journal.lists.includes(name);
     const head = dialect.head({ name, parent: parent?.name, ...timeout, owned: owns || undefined });
     const send = (...request: StepRequest) => this.#send(operation, ...request);
-    if (list.length > 0 || asList) await sendChildren(send, head, list, asList, this.#job.resumePriority);
+    if (list.length > 0 || asList) await sendChildren(send, head, list, asList, this.#job);
     return undefined;
   }
 

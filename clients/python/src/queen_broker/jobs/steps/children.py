@@ -78,10 +78,13 @@ def to_error(name: str, child: ChildOutcome) -> BaseException | None:
 
 
 async def create(
-    journal: Journal, join: dict[str, Any], given: Iterable[Call[Any]], encrypted: bool,
+    journal: Journal, join: dict[str, Any], given: Iterable[Call[Any]], source: str | None,
     priority: int,
 ) -> int:
-    """Stores the list, unless another has won. Returns its length."""
+    """Stores the list, unless another has won. Returns its length.
+
+    source: The parent's queue, if that is encrypted.
+    """
     name, calls = join["name"], list(given)
     if not all(isinstance(each, Call) for each in calls):
         raise StepError("a child must be the result of a task's method call")
@@ -106,7 +109,7 @@ async def create(
     while created < len(calls):
         items, size = [], 0
         for call in calls[created:created + _MAX_CHILDREN]:
-            message = await call.encode(bool(running_loop()), encrypted, call.is_invoked, priority)
+            message = await call.encode(bool(running_loop()), source, call.is_invoked, priority)
             items.append(message.json)
             if (size := size + message.size) > _MAX_BYTES:
                 break

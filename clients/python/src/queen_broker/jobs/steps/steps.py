@@ -480,7 +480,7 @@ class Steps:
             given = calls() if callable(calls) else calls
             if running_loop() and inspect.isawaitable(given):
                 given = await given
-            return await children.create(journal, head, given, self._job._settings.encrypted,
+            return await children.create(journal, head, given, self._job._encrypted_queue,
                                          self._attempt.handler.resume_priority)
 
         operation.starts_last = timeout.owns and operation.branch is not None
