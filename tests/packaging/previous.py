@@ -7,7 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-COMMIT = "34e89153080f66a7a5a8433f0a99edcde13b4efc"  # 0.4.0
+COMMIT = "970947409b4ce36e63840951f80be55906bde96e"  # 0.5.0
 
 
 def export(folder, *paths):
