@@ -288,7 +288,8 @@ TEST_F(Groups, RemovingOneFromAQueueLeavesItInOthers) {
     EXPECT_EQ(list(), "g@s 1/1/1/0 Dead all;");
     EXPECT_EQ(remove("g", true, "nope"), "0 false []");
     EXPECT_EQ(sql.one("select queen.log_delete_consumer_group_v1('g', true, $1)", {kOtherTenant}),
-              R"({"queues": [], "metadataDeleted": false, "deletedPartitions": 0})");
+              R"({"queues": [], "metadataDeleted": false, "deletedPartitions": 0, )"
+              R"("unfinishedReplays": 0, "unfinishedMessages": 0})");
     EXPECT_EQ(remove(), "1 true [\"s\"]");
     EXPECT_EQ(list(), "") << "the labels are forgotten as well";
     EXPECT_EQ(repairs(), "q/g/* group deleted s/g/* group deleted");
