@@ -89,13 +89,12 @@ Response delete_group(Call& call) {
         out.key("queueName").string(*queue);
     }
     out.key("deletedPartitions").integer(deleted.cursors);
-    out.key("unfinishedMessages").integer(deleted.unfinished);
-    out.key("unfinishedReplays").integer(deleted.unfinished_replays);
     out.key("metadataDeleted").boolean(deleted.subscription).key("queues").begin_array();
     for (const std::string& name : deleted.queues) {
         out.string(name);
     }
-    out.end_array().end_object();
+    out.end_array().key("unfinishedMessages").integer(deleted.unfinished);
+    out.key("unfinishedReplays").integer(deleted.unfinished_replays).end_object();
     co_return json_reply(std::move(body));
 }
 

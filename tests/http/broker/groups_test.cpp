@@ -217,13 +217,15 @@ TEST_F(GroupsOfTwoBrokers, AGroupDeletedElsewhereMakesFirstContactAgain) {
     auto on_b = park(*b_, "&consumerGroup=g&partitions=100");
     const auto gone = a_->api.http.request("DELETE", "/api/v1/consumer-groups/g");
     EXPECT_EQ(gone.body, R"({"success":true,"consumerGroup":"g","deletedPartitions":10,)"
-                         R"("metadataDeleted":true,"queues":["q"]})");
+                         R"("metadataDeleted":true,"queues":["q"],)"
+                         R"("unfinishedMessages":20,"unfinishedReplays":0})");
     EXPECT_EQ(Api::read_pop(on_b->read()).messages.size(), 20u)
         << "its consumer lives, so the group is made anew and begins at the start";
     EXPECT_EQ(b_->api.ack(held.messages[0], "completed", "g"), "invalid or expired lease");
     EXPECT_EQ(a_->api.http.request("DELETE", "/api/v1/consumer-groups/nobody").body,
               R"({"success":true,"consumerGroup":"nobody","deletedPartitions":0,)"
-              R"("metadataDeleted":false,"queues":[]})");
+              R"("metadataDeleted":false,"queues":[],)"
+              R"("unfinishedMessages":0,"unfinishedReplays":0})");
 }
 
 // K47, K34: with the floors that are there without a mesh.

@@ -90,10 +90,12 @@ TEST(GroupsRoute, DeleteSaysWhatIsGone) {
     subscribe(api);
     EXPECT_EQ(api.ask("DELETE", kGroup).body,
               R"({"success":true,"consumerGroup":"g","deletedPartitions":1,"metadataDeleted":true,)"
-              R"("queues":["q"]})");
+              R"("queues":["q"],)"
+              R"("unfinishedMessages":1,"unfinishedReplays":0})");
     EXPECT_EQ(api.ask("DELETE", std::string(kGroup) + "/queues/a%2Fb?deleteMetadata=false").body,
               R"({"success":true,"consumerGroup":"g","queueName":"a/b","deletedPartitions":0,)"
-              R"("metadataDeleted":false,"queues":[]})");
+              R"("metadataDeleted":false,"queues":[],)"
+              R"("unfinishedMessages":0,"unfinishedReplays":0})");
 }
 
 TEST(GroupsRoute, SubscriptionIsEchoedAsItTookEffect) {
