@@ -4,14 +4,16 @@ import uuid
 
 from harness.flows import Flow, FlowScenario, also
 from harness.programs import (
-    DAY, attempt, bug, children, first, hold, invoke, nap, race, receive, sleep, step, together,
-    wait,
+    DAY, attempt, bug, children, first, hold, invoke, mark, nap, race, receive, sleep, step,
+    together, version, wait,
 )
-from harness.scenario import LANGUAGE
+from harness.scenario import LANGUAGE, released_libraries
+from support.runner import slow
 
 DECLINED = step("charge", "permanent")
 """It succeeds if it runs again."""
 WALLET = step("wallet")
+STOP = [receive("stop", "stop"), mark("stopped")]
 
 
 class Parent(FlowScenario):
@@ -147,6 +149,17 @@ class Races(Parent):
             self.assertEqual(flow.wake().result()[1][0], "other")
             self.assertIsNone(flow.status().get("children"))
 
+    def test_a_child_does_not_start_if_a_message_has_arrived_during_the_step_before(self) -> None:
+        if self.captured:
+            self.skipTest("the test mode takes no call while a step runs")
+        card = [step("check", "pause"), self.pay("card")]
+        flow = self.submit(first("race", card=card, stop=STOP))
+        flow.wait("ran", name="check")
+        flow.call("send", "stop", 1)
+        flow.open("check#1")
+        self.assertEqual(flow.result()[0][0], "stop")
+        self.assertIsNone(flow.status().get("children"))
+
     def test_a_loser_that_has_not_started_never_does(self) -> None:
         flow = self.submit(first("race", card=[self.pay("card", step("charge"))], now=[]))
         self.assertEqual((flow.result(), flow.effects()), ([["now", []]], []))
@@ -187,28 +200,296 @@ class Finishing(Parent):
                            wait("late", 0, ["go"]), step("ship"))
         flow.wait("ran", name="receipt")
         flow.signal("go")
-        self.app.until(lambda: "race" in [
+        self.app.until(lambda: "$late race" in [
             each["name"] for each in self.app.broker.steps(flow.queue, flow.id)["steps"]])
         flow.open("receipt#1")
         self.assertEqual([each[0] for each in flow.result()[:2]], ["card", "go"])
         self.assertEqual(flow.effects(), ["charge", "receipt", "ship"])
 
 
-class InTheTestMode(Parent):
+class LateParent(Parent):
+    def late(self, name: str = "card") -> dict[str, object]:
+        """An invoke whose child `complete_late` ends."""
+        if not self.captured:
+            return {**self.pay(name, hold(f"{name} pays", deaf=True)), "task": "task"}
+        call = self.pay(name, wait(f"{name} pays"))
+        call["childOptions"]["1"]["priority"] = 1  # so it runs before its parent
+        return call
+
+    def complete_late(self, flow: Flow, *names: str) -> Flow:
+        """Sends the message `stop`, and lets the children complete before they have stopped."""
+        names = names or ("card",)
+        for name in names:
+            flow.wait("reached" if self.captured else "held", name=f"{name} pays")
+        flow.call("send", "stop", 1)
+        for name in names:
+            if self.captured:
+                self.child(name).signal(f"{name} pays")
+            else:
+                self.child(name).reaches(state="cancelled", held=True)
+        for name in names:
+            if self.captured:
+                self.child(name).call("result")
+            else:
+                flow.open(f"{name} pays")
+        return flow
+
+    def replayed_result(self, flow: Flow) -> list[object]:
+        """Ends the program's `nap`. The attempts before and after that must see the same."""
+        result = flow.wake().result()
+        before, after = ([(each["event"], each["name"], each.get("error"))
+                          for each in self.app.events.of(flow.id) if each.get("at") == nap["at"]
+                          and each["event"] in ("saw", "marked") and each["name"] != "nap"]
+                         for nap in flow.find("reached", name="nap")[-2:])
+        self.assertEqual(before, after[:len(before)])
+        return result
+
+
+@also(plain=True, captured=True)
+class LateBranches(LateParent):
+    def test_it_runs_its_steps_and_loses_at_its_next_wait_or_child(self) -> None:
+        for following, task in ((self.pay("next", step("charge")), "workflow"),
+                                (children("next", 2), "workflow"), (sleep("next", 0), "task"),
+                                (receive("next", "other", 0), "workflow")):
+            self.setUp()
+            work = [self.late(), step("receipt"), step("log"), following, step("never")]
+            flow = self.submit(first("race", work=work, stop=STOP), nap(),
+                               receive("unread", "other", 0), task=task)
+            flow.call("send", "other", 2)
+            self.assertEqual(self.replayed_result(self.complete_late(flow)),
+                             [["stop", [["stop", 1], None]], None, ["other", 2]])
+            self.assertEqual(flow.effects(), ["receipt", "log"])
+            self.assertEqual(flow.status()["children"]["total"], 1)
+
+    def test_it_wins_if_it_returns_and_its_rival_releases_its_message(self) -> None:
+        flow = self.submit(first("race", card=[self.late(), step("receipt")], stop=STOP), nap(),
+                           receive("unread", "stop", 0))
+        self.assertEqual(self.replayed_result(self.complete_late(flow)),
+                         [["card", [[None], "receipt#1"]], None, ["stop", 1]])
+
+    def test_it_wins_if_it_raises(self) -> None:
+        racing = first("race", card=[self.late(), step("receipt", then="declined")], stop=STOP)
+        flow = self.submit(attempt([racing]), nap(), receive("unread", "stop", 0))
+        self.assertEqual(self.replayed_result(self.complete_late(flow)),
+                         [["caught", "Declined receipt#1 402", []], None, ["stop", 1]])
+
+    def test_its_steps_are_retried_and_it_can_still_lose(self) -> None:
+        work = [self.late(), step("receipt", "declined"), step("log", "declined", retries=1),
+                attempt([step("mail", "declined")]), wait("next")]
+        flow = self.submit(first("race", work=work, stop=STOP), nap(), step("undo"))
+        self.assertEqual(self.replayed_result(self.complete_late(flow))[0][0], "stop")
+        self.assertEqual(flow.effects(), ["receipt", "receipt", "log", "log", "mail", "undo"])
+
+    def test_the_error_of_its_rival_stays_if_it_loses(self) -> None:
+        racing = first("race", work=[self.late(), step("receipt"), wait("next")],
+                       stop=[*STOP, step("confirm", "declined")])
+        flow = self.submit(attempt([racing], [step("undo")]), nap())
+        self.assertEqual(self.replayed_result(self.complete_late(flow))[0],
+                         ["caught", "Declined confirm#1 402", ["undo#1"]])
+        self.assertCountEqual(flow.effects(), ["confirm", "receipt", "undo"])
+
+    def test_a_child_that_the_race_has_stopped_does_not_time_out(self) -> None:
+        for nested in (True, False)[:1 if self.plain else 2]:
+            self.setUp()
+            slow_one, card = [self.pay("slow", wait("never"))], [self.late(), step("receipt")]
+            both = first("inner", slow=slow_one, card=card) if nested else together(slow_one, card)
+            flow = self.submit(first("race", work=[both], stop=STOP), nap())
+            flow.wait("reached", name="never")
+            self.assertEqual(self.replayed_result(self.complete_late(flow))[0][0],
+                             "work" if nested else "stop")
+            self.assertEqual(flow.effects(), ["receipt"])
+            self.assertEqual(flow.find("saw", name="slow"), [])
+
+    def test_several_take_turns_until_one_wins(self) -> None:
+        flow = self.submit(first("race", a=[self.late("a"), step("log a"), wait("next")],
+                                 b=[self.late("b"), step("ship b")],
+                                 c=[self.late("c"), step("ship c")], stop=STOP), nap())
+        self.assertEqual(self.replayed_result(self.complete_late(flow, *"cba"))[0][0], "b")
+        self.assertEqual(flow.effects(), ["log a", "ship b"])
+
+    def test_a_race_that_is_forgotten_starts_again(self) -> None:
+        card = version([self.late()], [self.pay("card", step("charge"))])
+        flow = self.submit(first("race", card=[card], stop=STOP), receive("unread", "stop", 0),
+                           bug("dies", fatal=True))
+        self.complete_late(flow).error()
+        flow.open("deployed")
+        flow.call("retry", forget=["race", "card"])
+        self.assertEqual(flow.result()[0], ["card", [[["charge#1"]]]])
+
+
+class LateBranchesAndHooks(LateParent):
     captured = True
 
-    def test_a_branch_that_loses_after_all_releases_its_message(self) -> None:
-        """The message is older than the child's end, and the parent sees both at once."""
-        card = self.pay("card", wait("paid"))
-        card["childOptions"]["1"]["priority"] = 1
+    def test_a_hook_sees_only_the_steps_of_the_handler(self) -> None:
+        self.own_app().add_saga()
+        flow = self.submit(first("race", card=[self.late(), wait("next")], stop=STOP),
+                           bug("dies", fatal=True))
+        self.complete_late(flow).error()
+        self.assertCountEqual(flow.wait("compensated")[0]["steps"], ["stop", "card", "race"])
+
+
+@also(plain=True, captured=True)
+class Deploys(Parent):
+    def deploy(self, old: list[object], new: list[object], **options: object) -> Flow:
+        """Changes a branch while its child `card` waits. The signal `replay` ends no branch."""
         flow = self.submit(
-            first("race", card=[card], stop=[receive("early", "stop")]),
-            receive("late", "stop", 0))
+            first("race", card=[version(old, new)], other=[wait("replay"), wait("go")]), WALLET,
+            nap(), **options)
         flow.wait("reached", name="paid")
-        flow.call("send", "stop", 1)
+        flow.suspended()
+        flow.open("deployed")
+        return flow
+
+    def card(self) -> dict[str, object]:
+        return self.pay("card", wait("paid"), step("charge"))
+
+    def end_other_branch(self, flow: Flow) -> None:
+        flow.signal("replay")
+        flow.signal("go")
+
+    def test_a_removed_child_has_stopped_when_its_race_ends(self) -> None:
+        long_name = "é > " * 40
+        for task, depth in (("workflow", 0), ("task", 0), ("workflow", 1)):
+            self.setUp()
+            old = [first(long_name, card=[self.card()])] if depth else [self.card()]
+            flow = self.deploy(old, [wait("never")], task=task)
+            self.end_other_branch(flow)
+            flow.suspended("nap")
+            self.assertEqual(self.child("card").status()["state"], "cancelled")
+            flow.wake().result()
+            self.assertEqual(flow.effects(), ["wallet"])
+
+    def test_it_has_stopped_when_an_inner_race_ends_with_an_error(self) -> None:
+        broken = [wait("break"), step("voucher", then="declined")]
+        flow = self.deploy([first("inner", card=[self.card()], broken=broken)],
+                           [attempt([first("inner", broken=broken)]), wait("then"), step("cash")])
+        flow.signal("break")
+        self.child("card").reaches(state="cancelled")
+        flow.signal("then")
+        flow.wake().result()
+        self.assertEqual(flow.effects(), ["voucher", "cash", "wallet"])
+
+    def test_it_has_stopped_before_the_child_that_replaces_it_starts(self) -> None:
+        flow = self.deploy([self.card()], [self.pay("renamed", wait("paid too"))])
+        flow.signal("replay")
+        flow.wait("reached", name="paid too")
+        self.assertEqual(self.child("card").status()["state"], "cancelled")
+        self.child("renamed").signal("paid too")
+        self.assertEqual(flow.wake().result()[0][0], "card")
+
+    def test_the_job_dies_if_it_has_completed(self) -> None:
+        for repair in ("forget", "restore"):
+            self.setUp()
+            racing = first("race", card=[version([self.card()], [
+                version([wait("never")], [self.card()], "restored")])], other=[wait("go")])
+            flow = self.submit(attempt([racing], [step("fallback")]))
+            flow.wait("reached", name="paid")
+            flow.suspended()
+            flow.open("deployed")
+            self.child("card").signal("paid")
+            self.child("card").result()
+            flow.wait("reached", name="never")
+            flow.signal("go")
+            self.assertIn("the invoke card, whose child has completed", flow.error())
+            if repair == "restore":
+                flow.open("restored")
+            flow.call("retry", **({"forget": ["card"]} if repair == "forget" else {}))
+            self.assertEqual(flow.result()[0][1][0][0], "other" if repair == "forget" else "card")
+            self.assertEqual(flow.effects(), ["charge"])
+
+    def test_a_child_goes_on_if_other_work_is_inserted_before_it(self) -> None:
+        flow = self.deploy([self.card()], [step("log"), invoke("check"), self.card()])
+        flow.signal("replay")
+        flow.wait("saw", name="check")
         self.child("card").signal("paid")
-        self.child("card").call("result")
-        self.assertEqual(flow.result(), [["card", [[None]]], ["stop", 1]])
+        self.assertEqual(flow.wake().result()[0][0], "card")
+        self.assertEqual(flow.effects(), ["log", "charge", "wallet"])
+
+    def test_a_child_goes_on_if_its_branch_fails_before_it_and_is_retried(self) -> None:
+        for failure in (bug("once"), step("log", "declined")):
+            self.setUp()
+            flow = self.deploy([self.card()], [failure, self.card()])
+            flow.signal("replay")
+            flow.wait("failed")
+            self.child("card").signal("paid")
+            self.assertEqual(flow.wake().result()[0][0], "card")
+
+    def test_a_child_goes_on_if_another_race_is_inserted_before_its_own(self) -> None:
+        inserted = first("inserted", check=[self.pay("check")], day=[sleep("day", DAY)])
+        own = first("own", card=[self.card()], other=[wait("replay"), wait("never")])
+        flow = self.submit(version([own], [inserted, own]))
+        flow.wait("reached", name="paid")
+        flow.suspended()
+        flow.open("deployed")
+        flow.signal("replay")
+        flow.wait("saw", name="inserted")
+        self.child("card").signal("paid")
+        flow.result()
+        self.assertEqual(flow.effects(), ["charge"])
+
+
+@slow
+class ReleasedHistories(LateParent):
+    def setUp(self) -> None:
+        super().setUp()
+        released_libraries("0.5.0")
+        self.own_app().settings["appOptions"] = {"guessRaces": False}
+        self.app.start()
+
+    def test_a_late_branch_that_0_5_0_has_saved_as_the_winner_goes_on(self) -> None:
+        old = self.app.work(released="0.5.0")
+        work = [self.late(), step("receipt"), nap(), self.pay("next", step("charge"))]
+        flow = self.submit(first("race", work=work, stop=STOP), receive("unread", "stop", 0))
+        self.complete_late(flow).suspended("nap")
+        old.stop()
+        self.app.work()
+        result = flow.wake().result()
+        self.assertEqual((result[0][0], result[1]), ("work", ["stop", 1]))
+        self.assertEqual(flow.effects(), ["receipt", "charge"])
+
+    def test_other_races_end_as_they_do_with_the_release_that_began_them(self) -> None:
+        for release in ("0.4.0", "0.5.0"):
+            self.assertEqual(self.finish_races(release, None), self.finish_races(release, release))
+
+    def finish_races(self, release: str, successor: str | None) -> list[object]:
+        """Returns the results and effects of jobs that change workers at their `nap`."""
+        owned = {"task": "workflow", "shares": True, "options": {"cancelOnTimeout": True}}
+        paid, unpaid = (invoke("card", program=[each], **owned)
+                        for each in (step("charge"), wait("never")))
+        go = [wait("go"), mark("went")]
+        programs = [
+            [first("race", card=[paid, step("receipt")], go=[wait("never")]), nap()],
+            [first("race", card=[paid, nap(), step("receipt")], go=[wait("never")])],
+            [first("race", card=[step("check"), unpaid], go=go), nap(), WALLET],
+            [first("race", card=[unpaid], go=[nap(), *go]), WALLET],
+            [attempt([first("race", card=[unpaid], go=[*go, step("voucher", "declined")])]), nap()],
+            [first("race", go=[*go, nap(), step("apply")], day=[sleep("day", DAY)])]]
+        worker, flows = self.app.work(released=release), self.app.submit_all(programs)
+        for flow in flows:
+            flow.suspended()
+            flow.signal("go", 1)
+            flow.wait("reached", name="nap")
+            flow.suspended()
+        worker.stop()
+        worker = self.app.work(released=successor)
+        for flow in flows:
+            flow.signal("nap")
+        endings = [(flow.result(), flow.effects()) for flow in flows]
+        worker.stop()
+        return endings
+
+    def test_0_5_0_keeps_the_winner_of_a_late_race(self) -> None:
+        for ending in ("value", "declined"):
+            self.prefix, new = uuid.uuid4().hex, self.app.work()
+            work = [self.late(), step("receipt"), self.pay("next", step("charge"))]
+            racing = first("race", work=work, stop=[*STOP, step("confirm", ending)])
+            flow = self.submit(attempt([racing]), nap(), WALLET)
+            self.complete_late(flow).suspended("nap")
+            new.stop()
+            old = self.app.work(released="0.5.0")
+            flow.wake().result()
+            old.stop()
+            self.assertEqual(flow.effects(), ["confirm", "receipt", "wallet"])
 
 
 @also(captured=True)

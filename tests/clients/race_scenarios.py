@@ -1,8 +1,9 @@
 """`job.race`, in an App that guesses no races."""
 from harness.flows import FlowScenario, also
 from harness.programs import (
-    DAY, attempt, bug, first, invoke, loop, nap, race, receive, sleep, step, wait,
+    DAY, attempt, bug, children, first, invoke, loop, nap, race, receive, sleep, step, wait,
 )
+from harness.scenario import only
 
 UNREAD = receive("late", "vote", 0)
 
@@ -56,6 +57,69 @@ class Races(FlowScenario):
 
     def test_a_race_without_branches_is_an_error(self) -> None:
         self.assertIn("the race empty needs", self.submit(first("empty")).error())
+
+
+@also(plain=True, captured=True)
+class StoredRivals(FlowScenario):
+    guesses = False
+
+    def test_a_stored_signal_or_message_wins_before_a_first_step_or_child(self) -> None:
+        for work, stop in ((step("mail"), [wait("stop")]), (step("mail"), [receive("r", "stop")]),
+                           (children("mails", 2), [wait("stop")]),
+                           (step("mail"), [receive("r", "stop"), step("confirm"), step("log")])):
+            flow = self.submit(nap(), first("race", work=[work], stop=stop))
+            flow.call("send", "stop", 1)
+            flow.signal("stop", 1)
+            self.assertEqual(flow.wake().result()[1][0], "stop")
+            self.assertNotIn("mail", flow.effects())
+            self.assertIsNone(flow.status().get("children"))
+
+    def test_it_wins_before_the_step_of_a_dead_job_runs_again(self) -> None:
+        for task in ("workflow", "task"):
+            work = [step("welcome"), step("mail", "permanent")]
+            flow = self.submit(first("race", work=work, stop=[wait("stop")]), task=task)
+            flow.error()
+            flow.signal("stop", 1)
+            flow.call("retry")
+            self.assertEqual(flow.result(), [["stop", [1]]])
+            self.assertEqual(flow.effects(), ["welcome", "mail"])
+
+    def test_the_steps_after_a_message_start_although_a_rival_has_one_too(self) -> None:
+        work = [receive("event", "event"), step("apply")]
+        flow = self.submit(nap(), first("race", work=work, stop=[receive("stop", "stop")]))
+        flow.call("send", "event", 1)
+        flow.call("send", "stop", 1)
+        flow.wake().result()
+        self.assertEqual(flow.effects(), ["apply"])
+
+    def test_a_sleep_that_is_over_does_not_keep_a_step_from_starting(self) -> None:
+        flow = self.submit(first("race", work=[step("mail")], late=[sleep("deadline", 0)]))
+        flow.result()
+        self.assertEqual(flow.effects(), ["mail"])
+
+
+@only("python")
+class PlainRivals(FlowScenario):
+    """Nothing else polls while the step of a plain handler runs."""
+
+    guesses, plain = False, True
+
+    def test_nothing_is_polled_between_consecutive_steps(self) -> None:
+        work = [step("charge", "pause"), step("receipt")]
+        flow = self.submit(first("race", work=work, stop=[wait("stop")]))
+        flow.wait("ran", name="charge")
+        flow.signal("stop")
+        flow.open("charge#1")
+        self.assertEqual(flow.result()[0][0], "work")
+
+    def test_a_retry_starts_the_steps_after_a_message(self) -> None:
+        work = [receive("event", "event"), step("apply"), step("confirm", "permanent")]
+        flow = self.submit(first("race", work=work, stop=[wait("stop")]))
+        flow.call("send", "event", 1)
+        flow.error()
+        flow.signal("stop")
+        flow.call("retry")
+        self.assertEqual(flow.result()[0][0], "work")
 
 
 class Guessing(FlowScenario):

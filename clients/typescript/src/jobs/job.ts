@@ -75,7 +75,8 @@ export interface RunningJob<Payload = unknown> extends Job<Payload> {
   /**
    * Returns the name and value of the first function to resolve, or rejects with the first error. The others take no
    * further message and start no further step. A child that one of them has invoked with `cancelOnTimeout` is stopped
-   * first; if it completes instead, its branch wins.
+   * first. If it completes instead, its branch runs the steps that follow. It wins if it then ends, and loses at its
+   * next wait or child.
    */
   race<Branches extends RaceBranches>(name: string, branches: Branches): Promise<Winner<Branches>>;
 }

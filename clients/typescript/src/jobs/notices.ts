@@ -9,6 +9,7 @@ import { members, type ChildRow, type StepResponse } from '../protocol/steps.js'
 import type { Attempt } from './attempt.js';
 import { toPolicy, type Handler, type Job, type Subscription } from './job.js';
 import { isEnvelope, type TaskQueue } from './task-queue.js';
+import { isLateRecord } from './steps/race-names.js';
 
 /** A job that has ended as dead or cancelled. */
 export interface FailedJob<Args = Record<string, unknown>> {
@@ -191,7 +192,9 @@ export class Notices implements Subscription {
     const { jobId, uid, data, state, cause, attempts } = notice;
     const queue = this.noticesOf;
     const listing = jobId && uid ? await this.#producer().steps(queue, jobId, uid).catch(waitForKey) : undefined;
-    const saved = (listing?.steps ?? []).filter(({ kind }) => !['failure', 'abandoned', 'unstorable'].includes(kind));
+    const saved = (listing?.steps ?? []).filter(
+      ({ name, kind }) => !['failure', 'abandoned', 'unstorable'].includes(kind) && !isLateRecord(name),
+    );
     let args = isEnvelope(data) ? data.args : {};
     try {
       if (schema) args = (await convert(task!, schema, structuredClone(args))) as typeof args;

@@ -301,7 +301,8 @@ export class CapturedSteps {
     const records = open.map((wait) => {
       const due = wait.until ? Date.parse(wait.until) - Date.now() : time + (wait.timeoutMs ?? MAX_WAIT_MS);
       const deadline = wait.stop ? time : (this.#pending.get(wait.name)?.deadline ?? Math.max(due, time));
-      return { ...wait, kind: wait.join ? 'join' : wait.topics ? 'receive' : 'wait', deadline } as const;
+      const parent = this.#pending.get(wait.name)?.parent ?? wait.parent;
+      return { ...wait, parent, kind: wait.join ? 'join' : wait.topics ? 'receive' : 'wait', deadline } as const;
     });
     for (const { name, signals, deadline, stop } of records) {
       if (stop && !this.children.has(name)) return { status: 'rejected', name, error: 'the step has no children' };

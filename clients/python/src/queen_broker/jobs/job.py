@@ -262,7 +262,7 @@ class Job:
 
         cancel_on_timeout: The child never runs once this job has gone on without it: after a
             timeout, its error, a lost race or `forget`. It has stopped before the job continues. If
-            it completes instead, its result is returned, and its branch wins the race.
+            it completes instead, its result is returned, also to a branch of a `race`.
         """
         return blocking(self.invoke_async(name, call, timeout, cancel_on_timeout=cancel_on_timeout))
 
@@ -300,7 +300,8 @@ class Job:
         """Returns the name and value of the first function to return, or raises the first error.
 
         The others take no further message and start no further step. A child that one of them has
-        invoked with `cancel_on_timeout` is stopped first; if it completes instead, its branch wins.
+        invoked with `cancel_on_timeout` is stopped first. If it completes instead, its branch
+        runs the steps that follow. It wins if it then ends, and loses at its next wait or child.
         """
         return blocking(self.race_async(name, branches))
 

@@ -15,6 +15,7 @@ from ..protocol import compat
 from ..protocol.identity import Resets, first_ids, idempotency_key
 from .job import DEFAULT_TIMEOUT, DeclaredHook, Handler, Job, task_name
 from .steps.journal import FAILURES, lacks_key
+from .steps.race_names import is_late_record
 
 SUFFIX = "$failures"
 """Of the queue that has another's notices."""
@@ -175,7 +176,7 @@ def _to_job(
     notice: Any, name: str | None, task: Handler | None, listing: Any, superseded: bool
 ) -> FailedJob:
     steps = {each["name"]: each["value"] for each in listing.get("steps", ())
-             if each["kind"] not in (*FAILURES, "unstorable")}
+             if each["kind"] not in (*FAILURES, "unstorable") and not is_late_record(each["name"])}
     chosen_id, origin = first_ids(notice)
     args = {} if name is None else notice["data"]["args"]
     with suppress(ArgumentError, ValidationError):

@@ -302,6 +302,7 @@ class Recorder:
                 job._steps.owned.add(chunk["name"])
             timeout = chunk.get("timeoutMs", MAX_WAIT * 1000)
             job._steps.add_wait({"name": chunk["name"], "join": True, "timeoutMs": timeout,
+                                 "parent": chunk.get("parent"),
                                  "cancelOnTimeout": chunk.get("cancelOnTimeout")}, self._now)
         return {"status": "saved", "created": len(job._list)}
 

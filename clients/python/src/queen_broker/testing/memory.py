@@ -141,8 +141,8 @@ class StoredSteps:
             self.signals.pop(record.get("signal", "") if record else name, None)
         self.owned -= set(forget)
         for name in self.reopened():
-            if self.entries.pop(name).get("join"):
-                self.add_wait({"name": name, "join": True}, now)
+            if (entry := self.entries.pop(name)).get("join"):
+                self.add_wait({"name": name, "join": True, "parent": entry.get("parent")}, now)
 
     def reopened(self) -> list[str]:
         """Returns the finished waits for which a dead job waits again when it is retried."""

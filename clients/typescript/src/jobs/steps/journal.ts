@@ -5,6 +5,7 @@ import { MAX_STEP_BYTES, members, RENEW, type Entry, type Pending, type StepResp
 import type { Attempt } from '../attempt.js';
 import type { Handler } from '../job.js';
 import type { Failure } from './branches.js';
+import { labelsIn } from './race-names.js';
 import type { Replay } from './replay.js';
 import { toSaved } from './saved-error.js';
 import type { Operation } from './states.js';
@@ -23,6 +24,10 @@ export class Journal {
   readonly names = new Set<string>();
   /** What a workflow has yet to replay. Until that is empty, its progress is old. */
   readonly ahead = new Set<string>();
+  /** The owned joins that the handler has not reached, and the labels of their races. */
+  readonly unreachedInRaces = new Map<string, string[]>();
+  /** How often an operator has made the job forget each step. */
+  forgotten = new Map<string, number>();
   /** The lists of children that the broker has, in whole or in part. */
   lists: string[] = [];
   /** The step whose value cannot be stored. */
@@ -58,8 +63,11 @@ export class Journal {
     for (const pending of listing.pending ?? []) this.pending.set(pending.name, pending);
     for (const { name, parent } of this.records) {
       this.names.add(name);
-      if (resumes && !parent) this.ahead.add(name);
+      const races = labelsIn(parent);
+      if (races.length > 0) this.unreachedInRaces.set(name, races);
+      if (resumes && (!parent || races.length > 0)) this.ahead.add(name);
     }
+    this.forgotten = new Map(Object.entries(listing.forgotten ?? {}));
     this.lists = (listing.children as { name: string }[]).map(({ name }) => name);
   }
 

@@ -13,6 +13,7 @@ import type { Attempt } from '../attempt.js';
 import { RELEASED, UNDECRYPTABLE, type Outcome } from '../outcome.js';
 import type { Branches } from './branches.js';
 import type { RaceGuesser } from './race-guessing.js';
+import { yieldsTo } from './rivals.js';
 import type { Rules } from './rules.js';
 import { Operation, PHASES, type Phase, type Scope, type Sort, type State } from './states.js';
 
@@ -36,6 +37,7 @@ export class Replay {
   readonly #job: Attempt;
   readonly #branches: Branches;
   readonly #ready: Operation[] = [];
+  readonly #deferred = new Set<Operation>();
   /** The steps that wait for the steps that their functions have left behind. */
   readonly #joining = new Set<Operation>();
   #phase: Phase = 'open';
@@ -135,7 +137,12 @@ export class Replay {
   runAgain(step: string, scope?: Scope): Promise<never> {
     const wait = this.#job.dialect.suspension([{ name: step }]);
     this.halt(new Suspended(`${this.#job.toString()} runs again after ${step}`), { status: 'postponed', wait });
-    const operation = this.open(step, 'wait', scope);
+    return this.blockAt(step, scope);
+  }
+
+  /** Ends the caller of an attempt that has halted. */
+  blockAt(name: string, scope?: Scope): Promise<never> {
+    const operation = this.open(name, 'wait', scope);
     return this.block(operation).finally(() => this.close(operation));
   }
 
@@ -150,7 +157,9 @@ export class Replay {
   pause(operation: Operation, state: State, delayMs = 0): Promise<Entry | undefined> {
     operation.move(state);
     if (state === 'queued') this.#queued++;
-    if (operation.branch?.hasLost || (operation.branch?.willLose && state !== 'ready')) this.#withdraw(operation);
+    if (state === 'deferred') this.#deferred.add(operation);
+    if (operation.branch?.hasLost || (operation.branch?.willLose && state !== 'ready' && state !== 'deferred'))
+      this.#withdraw(operation);
     this.#moves++;
     this.schedule();
     return new Promise((resolve, reject) => Object.assign(operation, { resolve, reject, dueAt: now() + delayMs }));
@@ -201,8 +210,8 @@ export class Replay {
     this.#immediate = undefined;
     clearTimeout(this.#timer);
     const phase = this.#phase;
-    if (phase === 'closed' || this.#requests > 0 || this.#deliverNext() || this.#endJoin()) return;
-    const operations = [...this.operations];
+    if (phase === 'closed' || this.#requests > 0 || this.#passTurn() || this.#deliverNext() || this.#endJoin()) return;
+    const operations = [...this.operations].filter(({ state }) => state !== 'deferred');
     const paused = operations.filter(({ isPaused }) => isPaused);
     const busy = operations.some((each) => !each.isPaused && !this.#cannotFinish(each));
     switch (phase) {
@@ -215,6 +224,26 @@ export class Replay {
       case 'halted':
         return this.#unwind(paused, busy);
     }
+  }
+
+  /** Moves a late race on, the innermost first. Returns whether it has done anything. */
+  #passTurn(): boolean {
+    for (const each of this.#deferred)
+      if (each.state !== 'deferred' || !this.operations.has(each)) this.#deferred.delete(each);
+    if (this.#deferred.size === 0) return false;
+    const deferred = [...this.#deferred];
+    const freed = deferred.filter(({ isDeferred }) => !isDeferred);
+    for (const each of freed) this.#resume(each, 'active');
+    if (freed.length > 0) return true;
+    const others = [...this.operations].filter(({ state }) => state !== 'deferred');
+    const [stuck] = deferred
+      .flatMap((each) => each.branches.filter((branch) => branch.onStuck && branch.defers(each)))
+      .filter((branch) => !others.some(({ branches }) => branches.includes(branch)))
+      .sort((a, b) => b.withOuter.length - a.withOuter.length);
+    if (!stuck) return false;
+    stuck.onStuck!();
+    this.schedule();
+    return true;
   }
 
   #deliverNext(): boolean {
@@ -295,7 +324,7 @@ export class Replay {
     const { dialect } = this.#job;
     const inState = (wanted: State) => paused.filter(({ state }) => state === wanted);
     const rests = inState('resting');
-    const queued = inState('queued').filter(({ startsLast }) => !startsLast || !paused.some(isUncheckedRival));
+    const queued = this.#withoutYielding(inState('queued'), paused, busy);
     const starting = [...queued, ...rests.filter(({ dueAt, overrun }) => dueAt <= time || overrun)];
     const staysForRest = rests.some(({ dueAt }) => !dialect.stores('attempt') || dueAt <= time + MAX_REST_MS);
     const idle = !busy && starting.length === 0 && !staysForRest && paused.length > 0;
@@ -303,6 +332,8 @@ export class Replay {
     if (starting.length > 0) return starting.forEach((each) => this.#resume(each, 'active'));
     const waits = this.guesser?.eligible(inState('waiting'), this.operations, this.#turn) ?? inState('waiting');
     const polled = dialect.pollable(waits);
+    const yielding = inState('queued').filter((each) => yieldsTo(each, polled));
+    if (yielding.length > 0) return void this.#poll(waits, yielding);
     const hasMoved = this.#moves !== this.#movesAtPoll;
     if (polled.some(({ dueAt }) => (idle ? hasMoved : dueAt <= time))) return void this.#poll(waits);
     if (idle) return this.#suspend([...waits, ...rests, ...inState('postponed')], time);
@@ -310,12 +341,23 @@ export class Replay {
     if (dueAt < Infinity) this.#timer = setTimeout(() => this.schedule(), dueAt - time + 1);
   }
 
+  #withoutYielding(queued: Operation[], paused: Operation[], busy: boolean): Operation[] {
+    if (!queued.some(({ branch }) => branch)) return queued;
+    const rivals = [
+      ...this.#job.dialect.pollable(paused.filter(({ isWait }) => isWait)),
+      ...queued.filter(({ sort }) => sort === 'step'),
+      ...(busy ? [...this.operations].filter(({ isPaused }) => !isPaused) : []),
+    ];
+    return queued.filter((each) => !yieldsTo(each, rivals));
+  }
+
   /** The handler has survived these failures, so a replay must see them too. */
   #saveFailures(): void {
     void this.#branches.save().then(() => this.schedule());
   }
 
-  async #poll(operations: Operation[]): Promise<void> {
+  /** `yielding` are the steps and children that start unless a wait has finished. */
+  async #poll(operations: Operation[], yielding: Operation[] = []): Promise<void> {
     const waits = operations.map(({ wait }) => wait);
     this.#movesAtPoll = this.#moves;
     const response = await this.send('write', members({ op: 'await', waits, suspend: false }));
@@ -329,7 +371,9 @@ export class Replay {
       byName.get(response.name)?.move('active');
       return byName.get(response.name)?.reject(error);
     }
-    for (const each of operations) Object.assign(each, { dueAt: now() + POLL_MS, isPolled: true });
+    for (const each of operations) each.dueAt = now() + POLL_MS;
+    // A receive takes no message in a poll in which another wait has finished before it.
+    for (const each of yielding) each.hasCheckedRivals = !response.steps?.length;
     for (const { name, remainingMs } of response.pending ?? []) {
       // A deadline that stays at zero must not make this a tight loop.
       if (byName.has(name) && remainingMs! < POLL_MS) byName.get(name)!.dueAt = now() + Math.max(remainingMs!, 10);
@@ -364,10 +408,4 @@ export class Replay {
     operation.move('stopped');
     operation.reject(this.halted!.error);
   }
-}
-
-/** Whether it is a wait in a race, and may have finished. */
-function isUncheckedRival({ branch, sort, state, isPolled }: Operation): boolean {
-  const isOpen = state === 'queued' || (state === 'waiting' && !isPolled);
-  return branch !== undefined && (sort === 'wait' || sort === 'receive') && isOpen;
 }

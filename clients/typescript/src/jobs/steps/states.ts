@@ -16,6 +16,7 @@ export type Phase = (typeof PHASES)[number];
 
 export type State =
   | 'active' // the library is working on it
+  | 'deferred' // its branch of a late race may not go on with it, or not yet
   | 'queued' // it waits for its turn to start
   | 'running' // its function has been called
   | 'saving' // its value is on its way to the broker
@@ -31,6 +32,7 @@ export type Sort = 'step' | 'wait' | 'receive' | 'list of children' | 'request';
 
 const MOVES: Record<State, readonly State[]> = {
   active: [
+    'deferred',
     'queued',
     'running',
     'saving',
@@ -42,6 +44,7 @@ const MOVES: Record<State, readonly State[]> = {
     'delivered',
     'stopped',
   ],
+  deferred: ['active', 'stopped'],
   queued: ['active', 'stopped'],
   running: ['active'],
   saving: ['active', 'stopped'],
@@ -53,7 +56,7 @@ const MOVES: Record<State, readonly State[]> = {
   delivered: [],
   stopped: [],
 };
-const PAUSED: readonly State[] = ['queued', 'resting', 'waiting', 'postponed', 'blocked', 'ready'];
+const PAUSED: readonly State[] = ['deferred', 'queued', 'resting', 'waiting', 'postponed', 'blocked', 'ready'];
 
 /** One side of `job.race`. */
 export class Branch {
@@ -62,17 +65,44 @@ export class Branch {
   hasCompletedChild = false;
   /** The waits that it has reached since its last step or child. */
   lastWaits: string[] = [];
+  /** Its last finished wait has taken a signal or a message, and no child has ended since. */
+  hasTaken = false;
+  /** In this attempt. */
+  hasRunStep = false;
+  /** In a late race, its other new operations are deferred. */
+  mayStart: 'anything' | 'steps' | 'nothing' = 'anything';
+  /** The finished operations that are deferred too. */
+  withheld: readonly string[] = [];
+  /** Is called when all of its operations are deferred. */
+  onStuck?: () => void;
 
   constructor(
+    readonly race: string,
     readonly name: string,
-    /** An earlier attempt has saved another winner. */
-    readonly isKnownLoser: boolean,
+    /** An earlier attempt has saved that it cannot win. */
+    public isKnownLoser: boolean,
     readonly outer?: Branch,
   ) {}
 
-  reach({ name, sort }: Operation): void {
+  reach({ name, sort, isWait }: Operation): void {
     this.hasCompletedChild &&= sort === 'step';
-    this.lastWaits = sort === 'wait' || sort === 'receive' ? [...this.lastWaits, name] : [];
+    this.lastWaits = isWait ? [...this.lastWaits, name] : [];
+  }
+
+  defers({ name, sort, hasEntry }: Operation): boolean {
+    if (hasEntry) return this.withheld.includes(name);
+    return this.mayStart === 'nothing' || (this.mayStart === 'steps' && sort !== 'step');
+  }
+
+  free(): void {
+    this.mayStart = 'anything';
+    this.withheld = [];
+    this.onStuck = undefined;
+  }
+
+  /** Its race and those around it, the outermost first. */
+  get races(): string[] {
+    return this.withOuter.map(({ race }) => race).reverse();
   }
 
   get withOuter(): Branch[] {
@@ -112,10 +142,12 @@ export class Operation {
   timeoutError?: Error;
   /** The stored failures whose branch the handler had yet to follow when it reached this operation. */
   follows: readonly Failure[] = [];
-  /** It would start an owned child in a race, which a waiting signal or message must win first. */
-  startsLast = false;
-  /** Whether the broker has checked its wait in this attempt. */
-  isPolled = false;
+  /** It had finished when the handler reached it. */
+  hasEntry = false;
+  /** It is a join that owns its child. */
+  owns = false;
+  /** No wait has finished in a poll since it was queued. */
+  hasCheckedRivals = false;
   /** Are called when it has ended or is withdrawn. */
   readonly onGone: (() => void)[] = [];
   resolve!: (entry?: Entry) => void;
@@ -138,6 +170,14 @@ export class Operation {
 
   get branches(): Branch[] {
     return this.branch?.withOuter ?? [];
+  }
+
+  get isWait(): boolean {
+    return this.sort === 'wait' || this.sort === 'receive';
+  }
+
+  get isDeferred(): boolean {
+    return this.branches.some((each) => each.defers(this));
   }
 
   /** Only the replay moves an operation out of these states. */

@@ -19,7 +19,6 @@ import type { ChildCounts } from '../../protocol/status.js';
 import {
   MAX_NAMES,
   MAX_WAIT_MS,
-  members,
   START_RECORD,
   type Entry,
   type Pending,
@@ -47,6 +46,7 @@ import { Functions } from './functions.js';
 import { Journal } from './journal.js';
 import { OwnedChildren } from './owned.js';
 import { RaceGuesser } from './race-guessing.js';
+import { labelsIn, toParent } from './race-names.js';
 import { runRace } from './races.js';
 import { Replay } from './replay.js';
 import { TASK_RULES, WORKFLOW_RULES, type Rules } from './rules.js';
@@ -57,6 +57,7 @@ import { toSources } from './waits.js';
 const DEFAULT_BACKOFF_MS = [1000, 60_000] as const;
 /** How many reports of progress may overtake a completion. Without a bound, a loop of them would never see it. */
 const MAX_REPORTS_IN_TURN = 100;
+const TAKEN: readonly Entry['kind'][] = ['signal', 'message'];
 const NO_CHILDREN: ChildCounts = { total: 0, completed: 0, dead: 0, cancelled: 0, removed: 0 };
 
 /** The stored kinds that each operation accepts. An older library has saved an empty list of children as a step. */
@@ -170,6 +171,7 @@ export class Steps {
       for (let attempts = pending?.attempts ?? 0, restMs = pending?.remainingMs; ;) {
         if (restMs !== undefined) await this.replay.pause(step, 'resting', restMs);
         await this.#admit(step);
+        for (const branch of step.branches) branch.hasRunStep = true;
         let value: unknown;
         try {
           value = await this.functions.call(step, run, timeoutMs, attempts < retries);
@@ -234,12 +236,15 @@ export class Steps {
     return this.replay.guesser?.watch(message, topics, this.#reached.get(name)) ?? message;
   }
 
-  async race(name: string, branches: RaceBranches): Promise<Winner> {
-    const { ending, late } = await runRace(this, this.#owned, name, branches, this.#journal.entries.get(name)?.value);
-    for (const wait of late?.unusedWaits ?? []) await this.replay.send('write', members({ op: 'release', name: wait }));
-    const winner = late?.name ?? (await ending).name;
-    await this.step(name, () => winner);
-    return late === undefined ? ending : this.replay.runAgain(name, this.functions.scope);
+  race(name: string, branches: RaceBranches): Promise<Winner> {
+    const { functions, replay } = this;
+    const save = (step: string, value: unknown) => this.step(step, () => value);
+    const reach = (step: string) => {
+      const operation = this.#reach(step, 'step');
+      this.#journal.ahead.delete(step);
+      if (operation) replay.close(operation);
+    };
+    return runRace({ functions, replay, journal: this.#journal, owned: this.#owned, save, reach }, name, branches);
   }
 
   async sleep(name: string, durationMs: number): Promise<void> {
@@ -292,16 +297,17 @@ export class Steps {
     options: Checked<JoinOptions> | undefined,
     owns: boolean,
   ): Promise<Entry | undefined> {
-    const { name, parent } = operation;
+    const { name, branch } = operation;
+    const parent = owns && branch ? toParent(branch.races) : operation.parent?.name;
     const { dialect } = this.#job;
     const timeout = checked(() => dialect.joinTimeout(options?.timeoutMs, options?.cancelOnTimeout));
-    operation.startsLast = owns && operation.branch !== undefined;
+    operation.owns = owns;
     await this.#admitWait(operation);
     if (owns) this.#owned.joins.add(operation);
     const list = [...(typeof calls === 'function' ? await this.functions.call(operation, calls) : calls)];
     if (list.length === 0 && !dialect.stores('join')) return this.#journal.save(operation, NO_CHILDREN);
     const asList = dialect.stores('join') && !this.#journal.lists.includes(name);
-    const head = dialect.head({ name, parent: parent?.name, ...timeout, owned: owns || undefined });
+    const head = dialect.head({ name, parent, ...timeout, owned: owns || undefined });
     const send = (...request: StepRequest) => this.#send(operation, ...request);
     if (list.length > 0 || asList) await sendChildren(send, head, list, asList, this.#job);
     return undefined;
@@ -357,10 +363,14 @@ export class Steps {
     owns = false,
   ): Promise<Entry> {
     const { replay } = this;
+    // A replay that has left an earlier branch starts nothing, and may reach the invoke next time.
+    const stopping = this.#branches.unfollowed.length === 0 && this.#owned.stopBefore(name, owns, this.functions.scope);
+    if (stopping) await stopping;
     const operation = this.#reach(name, sort);
     if (!operation) return new Promise(() => undefined);
-    if (owns && this.#journal.hasStored(name)) this.#owned.joins.add(operation);
     try {
+      if (operation.branch && operation.isDeferred) await replay.pause(operation, 'deferred');
+      if (owns && this.#journal.hasStored(name)) this.#owned.joins.add(operation);
       if (this.#job.hasSteps) await Promise.resolve(); // lets the handler reach this operation's siblings
       if (replay.halted || this.#job.interruption) await replay.block(operation);
       const stored = this.#journal.entries.get(name);
@@ -383,6 +393,7 @@ export class Steps {
       const turn = replay.finish(operation, failure?.after === undefined ? seq : failure.after + seq / 1e6, !stored);
       if (turn) await turn;
       if (owns) this.#owned.finish(operation, entry);
+      if (sort !== 'step') for (const branch of operation.branches) branch.hasTaken = TAKEN.includes(entry.kind);
       this.#seen = Math.max(this.#seen, failure?.after ?? seq);
       if (!failure) return entry;
       const error = this.#rebuild(failure);
@@ -418,7 +429,9 @@ export class Steps {
     checked(() => checkName('the name of a step', name));
     if (this.#reached.has(name)) throw new StepError(`the step name ${name} is used twice in one attempt`);
     const operation = this.replay.open(name, sort, scope);
+    operation.hasEntry = this.#journal.entries.has(name);
     this.#reached.set(name, operation);
+    this.#journal.unreachedInRaces.delete(name);
     this.#branches.reach(operation);
     operation.follows = this.#branches.unfollowed;
     // A wait may have finished after the last attempt, but a saved step has not.
@@ -544,7 +557,10 @@ export class Steps {
   #warnOfUnreached(): void {
     if (!this.#job.hasSteps) return;
     const isSkipped = ({ name, parent }: Pending | Entry) =>
-      name !== START_RECORD && !this.#reached.has(name) && !this.#journal.names.has(parent!);
+      name !== START_RECORD &&
+      !this.#reached.has(name) &&
+      !this.#journal.names.has(parent!) &&
+      labelsIn(parent).length === 0;
     const names = this.#journal.records.filter(isSkipped).map(({ name }) => name);
     if (names.length === 0 || !this.#job.dialect.stores('parent')) return;
     const listed = names.slice(0, 10).join(', ') + (names.length > 10 ? ` and ${names.length - 10} more` : '');

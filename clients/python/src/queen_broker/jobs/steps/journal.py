@@ -12,6 +12,7 @@ from ...base.background import Mailbox, running_loop
 from ...errors import QueenError, StepError, Unwind
 from ...protocol.compat import StepDialect
 from ...protocol.identity import Resets
+from .race_names import labels_in
 from .states import Attempt, Halt, Operation
 
 MAX_NAMES = 1000  # of a job; the broker's limit
@@ -26,6 +27,8 @@ class Journal:
         self.unreached: dict[str, Any] = {}
         """The entries that the handler has not reached, by name."""
         self.pending: dict[str, Any] = {}
+        self.unreached_in_races: dict[str, list[str]] = {}
+        """The owned joins that the handler has not reached, and the labels of their races."""
         self.ahead: set[str] = set()
         """What a workflow has yet to replay. Until that is empty, its progress is old."""
         self.signals: set[str] = set()
@@ -66,17 +69,25 @@ class Journal:
         self.names = {*self.unreached, *self.pending}
         self.older_lists = {each["name"] for each in listing["children"]} - self.names
         self._highest = max((each.get("seq") or 0 for each in listing["steps"]), default=0)
+        records = self.unreached | self.pending
+        self.unreached_in_races = {name: races for name, each in records.items()
+                                   if (races := labels_in(each.get("parent")))}
         if self._handler.rules.resumes:
-            self.ahead = {name for name, each in (self.unreached | self.pending).items()
-                          if not each.get("parent")}
+            self.ahead = {name for name, each in records.items()
+                          if not each.get("parent") or name in self.unreached_in_races}
 
     def reach(self, operation: Operation) -> Any:
         """Returns the operation's entry, if it has one."""
         self.names.add(name := operation.name)
+        self.unreached_in_races.pop(name, None)
         # A wait may have finished after the last attempt, but a saved step has not.
         if operation.sort != "step" or name in self.pending:
             self.ahead.discard(name)
         return self.unreached.pop(name, None)
+
+    def times_forgotten(self, name: str) -> int:
+        resets: Resets = self._job._resets
+        return resets.forgotten.get(name, 0)
 
     def may_finish(self, wait: Any) -> bool:
         """Whether a poll is likely to save the job a suspension."""
@@ -137,7 +148,8 @@ class Journal:
         requests = []
         for entry in entries:
             value, entry["seq"] = entry["value"], None
-            if entry.get("parent") == following.get("parent"):
+            if entry.get("parent") == following.get("parent") and (
+                    following["name"] not in self.unreached_in_races):  # no replay reaches that
                 value["next"] = following["name"]
             fields = {key: each for key, each in entry.items() if key not in ("value", "seq")}
             requests.append(self.send_save(to_json(value), **fields))

@@ -1,19 +1,22 @@
 """Runs the branches of `Job.race`.
 
 A replay runs the losers too, as far as their steps are saved, because they may have changed the
-handler's variables. That is also how a branch wins after it was withdrawn: its name is saved, and
-the handler runs again.
+handler's variables.
 """
 import asyncio
 import inspect
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import Any, NamedTuple
 
+from ...base.arguments import to_json
 from ...base.background import complete, running_loop
-from ...errors import Postpone, decisive
+from ...errors import Postpone, StepError, decisive
+from .journal import Journal
+from .late import Late, Turns
 from .lockstep import Lockstep
 from .owned import OwnedChildren
+from .race_names import late_record
 from .replay import Line, Replay
 from .states import BRANCH, Attempt, Branch
 
@@ -25,47 +28,105 @@ class Winner(NamedTuple):
     value: Any
 
 
+class Races:
+    """Stores how races have ended, and stops the children that their losers own."""
+
+    def __init__(self, attempt: Attempt, journal: Journal, replay: Replay, owned: OwnedChildren,
+                 save: Callable[[str, object], Awaitable[object]],
+                 reach: Callable[[str], None]) -> None:
+        """`save` runs a step with a value, and `reach` passes a saved one without taking a turn."""
+        self._attempt = attempt
+        self._journal = journal
+        self._replay = replay
+        self._owned = owned
+        self._save = save
+        self._reach = reach
+
+    async def run(self, name: str, functions: Mapping[str, Callable[[], object]]) -> Winner:
+        if not (isinstance(functions, Mapping) and functions and all(
+                isinstance(key, str) and callable(each) for key, each in functions.items())):
+            raise StepError(f"the race {name} needs a dictionary of names and functions")
+        journal = self._journal
+        saved = journal.unreached.get(name, {}).get("value")
+        if saved not in (None, *functions):
+            raise StepError(f"the race {name} no longer has its saved winner {saved}")
+        record = late_record(name, journal.times_forgotten(name))
+        late: Late | None = journal.unreached.get(record, {}).get("value")
+        if late:
+            self._reach(record)
+        race = Race(self._replay, self._attempt, name, functions, saved, late)
+        await race.run()
+        first_has_won = late is not None and race.winner == late["turns"][-1]
+        if saved is None and race.goes_on:
+            stopped = await self._owned.stop_losers(race.losers)
+            self._owned.ended_races.add(name)
+            if late and not first_has_won:  # the branch that has ended first has lost after all
+                for wait in late["waits"]:
+                    await journal.request("write", to_json({"op": "release", "name": wait}))
+            elif not late and (late := race.find_late(stopped)):
+                await self._save(record, late)
+                await self._replay.run_again(record)
+        # An error saves no winner, so that its step can be retried. A late race that the first
+        # branch has won must save one, or a library of 0.5.0 would continue the late branch.
+        if not (first_has_won and race.goes_on):
+            race.result()
+        await self._save(name, race.winner)
+        return race.result()
+
+
 class Race:
-    def __init__(self, replay: Replay, attempt: Attempt,
-                 functions: Mapping[str, Callable[[], object]], saved: str | None) -> None:
+    """One run of the branches."""
+
+    def __init__(self, replay: Replay, attempt: Attempt, name: str,
+                 functions: Mapping[str, Callable[[], object]], saved: str | None,
+                 late: Late | None) -> None:
         step = replay.enclosing()
+        self.branches = {
+            each: Branch(attempt, name, step, replay.branch_in(step), saved not in (None, each))
+            for each in functions}
         self._replay = replay
         self._functions = functions
-        self._branches = {
-            name: Branch(attempt, step, replay.branch_in(step), saved not in (None, name))
-            for name in functions}
-        self._is_saved = saved is not None
+        self._endings: dict[Branch, Winner | BaseException] = {}
         self._outcome: Winner | BaseException | None = None
         self._decided = asyncio.Event()
+        self._turns = (Turns(late, self.branches, saved, self._let_win)
+                       if late and Turns.apply(late, functions, saved) else None)
 
-    async def run(self, owned: OwnedChildren) -> str | None:
-        """Returns when a branch has ended, and the children that the others own have stopped.
-
-        Returns the name of another branch if that must win, because its child has completed.
-        """
+    async def run(self) -> None:
+        """Returns when a branch has won, and the others are withdrawn."""
         await (self._run_tasks() if running_loop() else self._run_threads())
-        outcome = self._outcome
-        goes_on = isinstance(outcome, Winner) or (
-            isinstance(outcome, Exception) and not isinstance(decisive(outcome), Postpone))
-        if self._is_saved or not goes_on:
-            return None
-        await owned.stop_losers([each for each in self._branches.values() if each.is_withdrawn])
-        names = [name for name, each in self._branches.items() if each.has_completed_child]
-        has_won = any(not self._branches[name].is_withdrawn for name in names)
-        return names[0] if names and not has_won else None
 
-    def unused_waits(self) -> list[str]:
-        """Returns the waits with which the first branch has ended, for it to lose after all."""
-        return next(each.last_waits for each in self._branches.values() if not each.is_withdrawn)
+    @property
+    def goes_on(self) -> bool:
+        """Whether the handler can continue after the race in this attempt."""
+        outcome = self._outcome
+        return isinstance(outcome, Winner) or (
+            isinstance(outcome, Exception) and not isinstance(decisive(outcome), Postpone))
+
+    @property
+    def winner(self) -> str | None:
+        return next((name for name, each in self.branches.items() if not each.is_withdrawn), None)
+
+    @property
+    def losers(self) -> list[Branch]:
+        return [each for each in self.branches.values() if each.is_withdrawn]
+
+    def find_late(self, stopped: list[str]) -> Late | None:
+        """Call it when the losers' children have stopped."""
+        late = [name for name, each in self.branches.items() if each.has_completed_child]
+        if not late or (first := self.winner) is None or first in late:
+            return None
+        return {"turns": [*late, first], "waits": self.branches[first].last_waits,
+                "stopped": stopped}
 
     def result(self) -> Winner:
-        """Returns the first branch to end, or raises its error."""
+        """Returns the winner, or raises its error."""
         if isinstance(self._outcome, Winner):
             return self._outcome
         raise self._outcome or asyncio.CancelledError
 
     async def _run_tasks(self) -> None:
-        for name in self._branches:
+        for name in self.branches:
             task = asyncio.create_task(self._run_branch(name))
             self._replay.branch_tasks.add(task)
             task.add_done_callback(self._replay.branch_tasks.discard)
@@ -78,7 +139,7 @@ class Race:
     async def _run_threads(self) -> None:
         outer = Lockstep.current(self._replay)
         lockstep = outer or Lockstep(self._replay, Line())
-        for name in self._branches:
+        for name in self.branches:
             lockstep.start(partial(complete, self._run_branch(name)))
         if outer:
             return outer.wait_until(self._decided.is_set)
@@ -90,7 +151,7 @@ class Race:
             raise
 
     async def _run_branch(self, name: str) -> None:
-        BRANCH.set(branch := self._branches[name])
+        BRANCH.set(branch := self.branches[name])
         outcome: Winner | BaseException
         try:
             value: Any = self._functions[name]()
@@ -98,13 +159,21 @@ class Race:
             outcome = Winner(name, await value if is_async else value)
         except BaseException as error:
             outcome = error
-        if not branch.is_known_loser:
+        if self._outcome is not None:
+            return
+        if self._turns:
+            self._endings[branch] = outcome
+            self._turns.end(branch)
+        elif not branch.is_known_loser:
             self._decide(branch, outcome)
+
+    def _let_win(self, branch: Branch) -> None:
+        self._decide(branch, self._endings[branch])
 
     def _decide(self, winner: Branch | None, outcome: Winner | BaseException) -> None:
         if self._outcome is None:
             self._outcome = outcome
-            for branch in self._branches.values():
+            for branch in self.branches.values():
                 branch.is_withdrawn = branch is not winner
             self._replay.withdraw_losers()
             self._decided.set()

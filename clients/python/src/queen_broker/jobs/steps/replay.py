@@ -19,13 +19,14 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from heapq import heappop, heappush
 from time import monotonic
-from typing import Any
+from typing import Any, NoReturn
 
 from ...base.background import result_of, running_loop
 from ...errors import StepError, Throttled, Unwind, decisive
 from .journal import Journal, new_response
 from .lockstep import Lockstep
 from .race_guessing import RaceGuesser
+from .rivals import WAITS, yields_to
 from .rules import Rules
 from .states import (
     ATTEMPT,
@@ -53,6 +54,7 @@ class Line:
     paused: list[Operation] = field(default_factory=list)
     ready: list[tuple[tuple[float, float], int, Operation]] = field(default_factory=list)
     """A heap."""
+    deferred: list[Operation] = field(default_factory=list)
     wake: Callable[[], object] | None = None
     task: asyncio.Task[None] | None = None
 
@@ -89,6 +91,11 @@ class Replay:
         """Returns the caller's branch, if its race runs directly in this step or the handler."""
         branch = BRANCH.get()
         return branch if branch and (branch.attempt, branch.step) == (self._attempt, step) else None
+
+    def races(self) -> list[str]:
+        """Returns the races in which the caller is, the outermost first."""
+        branch = self.branch_in(self.enclosing())
+        return [each.race for each in branch.with_outer()][::-1] if branch else []
 
     def withdraw_losers(self) -> None:
         """Ends their paused operations. Any other ends when it pauses."""
@@ -140,6 +147,11 @@ class Replay:
                     and not self._is_in_step(operation)
                     and operation.state in ("queued", "resting"))
 
+    async def defer(self, operation: Operation) -> None:
+        """Returns when the operation's branch may go on with it."""
+        if operation.is_deferred:
+            await self.pause(operation, "deferred")
+
     async def start(self, operation: Operation) -> None:
         """Returns when the operation may do something new."""
         journal = self._journal
@@ -175,6 +187,8 @@ class Replay:
             position = ((-1, operation.number) if operation.sort == "request"
                         else self._journal.position(operation.entry))
             heappush(line.ready, (position, next(self._counter), operation))
+        elif state == "deferred":
+            line.deferred.append(operation)
         elif not operation.will_lose:  # or else only the end of its race resumes it
             line.paused.append(operation)
         if lockstep:
@@ -233,15 +247,19 @@ class Replay:
         """Returns when the function of an operation that has lost its race has ended."""
         await self._until(lambda: operation.state != "running" or operation not in self.operations)
 
-    async def run_again(self, step: str) -> None:
+    async def run_again(self, step: str) -> NoReturn:
         """Ends the attempt with a wait for a saved step, so the broker releases the job at once."""
         write = self._journal.dialect.suspension([{"name": step}], None, 0)
-        self._attempt.halt(Halt("suspended", suspension=(step, write)))
-        operation = self.open(step, "wait")
+        await self.halt_at(step, Halt("suspended", suspension=(step, write)))
+
+    async def halt_at(self, name: str, halt: Halt) -> NoReturn:
+        self._attempt.halt(halt)
+        operation = self.open(name, "wait")
         try:
             await self.pause(operation, "blocked")
         finally:
             self.close(operation)
+        raise AssertionError("a blocked operation can only stop")
 
     async def abort(self) -> None:
         """Cancels the running steps. The job's ack must not overtake the save of another, and
@@ -317,7 +335,7 @@ class Replay:
                     break
                 await asyncio.sleep(0)
             self.reacting_to = None
-            if not line.paused and not line.ready:
+            if not (line.paused or line.ready or line.deferred):
                 del self._lines[loop]
                 return
             if delay := await self._decide(line):
@@ -334,25 +352,48 @@ class Replay:
             line = self._lines.pop(task.get_loop())
             if not task.cancelled():
                 self._attempt.halt(Halt("failed", task.exception()))
-            for operation in filter(_is_paused, [*line.paused, *(it[2] for it in line.ready)]):
+            ready = [each[2] for each in line.ready]
+            for operation in filter(_is_paused, [*line.paused, *ready, *line.deferred]):
                 _resume(operation, "stopped")
 
     async def _decide(self, line: Line) -> float:
         """Makes one decision. Returns the seconds for which there is no other to make."""
         if line.task and self._journal.requests:  # a response may have an earlier completion
             return math.inf
+        if line.deferred and self._pass_turn(line):
+            return 0
         if (delay := self._deliver_next(line)) is not None:
             return delay
         line.paused = list(dict.fromkeys(filter(_is_paused, line.paused)))
+        if not line.paused:
+            return math.inf if line.deferred else 0
         live = [each for each in line.paused if not self.must_stop(each)]
         try:
-            if line.paused and not await self._start_next(live):
+            if not await self._start_next(live):
                 return await self._wait_or_end(line, live)
         except Unwind:
             pass  # the response to a request has halted the attempt
         except Exception as error:
             self._attempt.halt(Halt("failed", error))
         return 0
+
+    def _pass_turn(self, line: Line) -> bool:
+        """Moves a late race on, the innermost first. Returns whether it has done anything."""
+        line.deferred = [each for each in line.deferred
+                         if each.state == "deferred" and _is_paused(each)]
+        if freed := [each for each in line.deferred if not each.is_deferred]:
+            for operation in freed:
+                _resume(operation, "active")
+            return True
+        turns = {branch for each in line.deferred for branch in each.branches
+                 if branch.on_stuck and branch.defers(each)}
+        for branch in sorted(turns, key=lambda each: -len([*each.with_outer()])):
+            if branch.on_stuck and all(
+                    _is_stuck(each) for each in list(self.operations) if branch in each.branches):
+                self.reacting_to = line.deferred[0] if line.task else None  # and not to a timer
+                branch.on_stuck()
+                return True
+        return False
 
     def _deliver_next(self, line: Line) -> float | None:
         """Returns None if no outcome is due."""
@@ -389,8 +430,12 @@ class Replay:
         starting = [each for each in live if not self.is_held_back(each) and (
             each.state == "queued" or each.state == "resting" and (
                 each.due <= now or each.overrun))]
-        if any(each.starts_last for each in starting) and any(map(_is_unchecked_rival, live)):
-            starting = [each for each in starting if not each.starts_last]
+        if any(each.branch for each in starting):
+            rivals = self._journal.dialect.pollable([each for each in live if each.sort in WAITS])
+            rivals += [each for each in starting if each.sort == "step"]
+            if self._is_busy():
+                rivals += [each for each in list(self.operations) if each.state not in PAUSED]
+            starting = [each for each in starting if not yields_to(each, rivals)]
         if starting and self._journal.unsaved:
             await self._journal.save_failures(starting[0].names)
         else:
@@ -413,7 +458,13 @@ class Replay:
         stays |= rest <= _MAX_REST or (rest < math.inf and not journal.may_suspend)
         # Only a poll fixes the deadlines if the job is postponed instead of suspended.
         postpones = any(each.state == "postponed" for each in live)
-        if any(not each.due or ((stays or postpones) and each.due <= now) for each in polled):
+        if yielding := [each for each in live
+                        if not self.is_held_back(each) and yields_to(each, polled)]:
+            # A receive takes no message in a poll in which another wait has finished before it.
+            has_finished = await self._poll(waits)
+            for operation in yielding:
+                operation.has_checked_rivals = not has_finished
+        elif any(not each.due or ((stays or postpones) and each.due <= now) for each in polled):
             await self._poll(waits)
         elif stays and not self._job.interruption:
             return min([rest, *(each.due - now for each in polled)])
@@ -423,7 +474,8 @@ class Replay:
             self._end(line, live, waits)
         return 0
 
-    async def _poll(self, waits: list[Operation]) -> None:
+    async def _poll(self, waits: list[Operation]) -> bool:
+        """Returns whether any has finished."""
         entries, remaining = await self._journal.poll([each.wait for each in waits])
         for each in filter(_is_paused, waits):
             left = remaining.get(each.name, 0) / 1000
@@ -431,6 +483,7 @@ class Replay:
             if each.name in entries:
                 each.entry = entries[each.name]
                 _resume(each, "active")
+        return bool(entries)
 
     def _end(self, line: Line, live: list[Operation], waits: list[Operation]) -> None:
         """Nothing more can happen in this attempt."""
@@ -475,10 +528,10 @@ def _is_abandoned(operation: Operation) -> bool:
     return operation.entry is not None and operation.entry["kind"] == "abandoned"
 
 
-def _is_unchecked_rival(operation: Operation) -> bool:
-    """Whether it is a wait in a race, and may have finished."""
-    return operation.branch is not None and operation.sort in ("wait", "receive") and (
-        operation.state == "queued" or operation.state == "waiting" and not operation.due)
+def _is_stuck(operation: Operation) -> bool:
+    """Whether only its race can resume it."""
+    return operation.state == "deferred" or (
+        operation.will_lose and operation.state in PAUSED and operation.state != "ready")
 
 
 def _is_paused(operation: Operation) -> bool:

@@ -27,6 +27,7 @@ Phase = Literal[
 
 State = Literal[
     "active",  # the library is working on it
+    "deferred",  # its branch of a late race may not go on with it, or not yet
     "queued",  # it waits for its turn to start
     "running",  # its function has been called
     "saving",  # its value is on its way to the broker
@@ -40,11 +41,13 @@ State = Literal[
 ]
 
 Sort = Literal["step", "wait", "receive", "fan-out", "request"]
+SORTS: tuple[Sort, ...] = get_args(Sort)
 
 _PHASES = get_args(Phase)
 _MOVES: dict[State, set[State]] = {
-    "active": {"queued", "running", "saving", "resting", "waiting", "postponed", "blocked",
-               "ready", "delivered", "stopped"},
+    "active": {"deferred", "queued", "running", "saving", "resting", "waiting", "postponed",
+               "blocked", "ready", "delivered", "stopped"},
+    "deferred": {"active", "stopped"},
     "queued": {"active", "stopped"},
     "running": {"active"},
     "saving": {"active", "stopped"},
@@ -56,7 +59,7 @@ _MOVES: dict[State, set[State]] = {
     "delivered": set(),
     "stopped": set(),
 }
-PAUSED: set[State] = {"queued", "resting", "waiting", "postponed", "blocked", "ready"}
+PAUSED: set[State] = {"deferred", "queued", "resting", "waiting", "postponed", "blocked", "ready"}
 """Only the replay moves an operation out of these."""
 
 _changing_phase = threading.RLock()
@@ -131,21 +134,40 @@ class Branch:
     """One side of `Job.race`."""
 
     attempt: Attempt
+    race: str
     step: "Operation | None"
     """The step in whose function the race runs."""
     outer: "Branch | None"
     is_known_loser: bool
-    """An earlier attempt has saved another winner."""
+    """An earlier attempt has saved that it cannot win."""
     is_withdrawn: bool = False
     has_completed_child: bool = False
     """A child that it owns has completed, and it has reached no wait since."""
     last_waits: list[str] = field(default_factory=list)
     """The waits that it has reached since its last step or child."""
+    has_taken: bool = False
+    """Its last finished wait has taken a signal or a message, and no child has ended since."""
+    has_run_step: bool = False
+    """In this attempt."""
+    may_start: tuple[Sort, ...] = SORTS
+    """In a late race, its other new operations are deferred."""
+    withheld: set[str] = field(default_factory=set)
+    """The finished operations that are deferred too."""
+    on_stuck: Callable[[], None] | None = None
+    """Is called when all of its operations are deferred."""
 
     def reach(self, operation: "Operation") -> None:
         self.has_completed_child &= operation.sort == "step"
         is_wait = operation.sort in ("wait", "receive")
         self.last_waits = [*self.last_waits, operation.name] if is_wait else []
+
+    def defers(self, operation: "Operation") -> bool:
+        if operation.entry:
+            return operation.name in self.withheld
+        return operation.sort not in self.may_start
+
+    def free(self) -> None:
+        self.may_start, self.withheld, self.on_stuck = SORTS, set(), None
 
     def with_outer(self) -> Iterator["Branch"]:
         yield self
@@ -184,8 +206,10 @@ class Operation:
     """Stands in for the job's event, in the function of a step with a timeout."""
     timeout_error: Exception | None = None
     """Set when that timeout has passed."""
-    starts_last: bool = False
-    """It would start an owned child in a race, which a waiting signal or message must win first."""
+    owns: bool = False
+    """It is a join that owns its child."""
+    has_checked_rivals: bool = False
+    """No wait has finished in a poll since it was queued."""
 
     @property
     def names(self) -> dict[str, str]:
@@ -212,6 +236,10 @@ class Operation:
     @property
     def will_lose(self) -> bool:
         return self.branch is not None and any(each.is_known_loser for each in self.branches)
+
+    @property
+    def is_deferred(self) -> bool:
+        return any(each.defers(self) for each in self.branches)
 
     def ancestors(self) -> Iterator["Operation"]:
         if self.parent:

@@ -36,7 +36,8 @@ from .failures import rebuild, to_failure
 from .functions import Detached, Functions
 from .journal import MAX_NAMES, Journal
 from .owned import OwnedChildren
-from .races import Race, Winner
+from .race_names import to_parent
+from .races import Races, Winner
 from .replay import Replay
 from .rules import Rules
 from .states import Attempt, Halt, Operation, Sort
@@ -112,9 +113,10 @@ class Steps:
     async def step(
         self, name: str, function: Callable[[], Any], options: StepOptions, returns: Any
     ) -> Any:
-        if self._owned.joins:
-            await self._owned.stop_cancelled()
+        await self._owned.stop_before(name)
         with self._operation(name, "step") as operation:
+            if operation.branch:
+                await self.replay.defer(operation)
             if not operation.entry:
                 await self._run(operation, function, options)
             elif operation.entry["kind"] == "unstorable":
@@ -123,8 +125,7 @@ class Steps:
 
     async def wait(self, name: str, signals: list[str], until: Any, is_sleep: bool) -> Any:
         """Returns the entry. `until` is a datetime or a duration."""
-        if self._owned.joins:
-            await self._owned.stop_cancelled()
+        await self._owned.stop_before(name)
         with self._operation(name, "wait") as operation:
             await self._wait(operation, signals, until, {"sleep": True} if is_sleep else {})
             return await self._result(operation, None if is_sleep else (
@@ -132,8 +133,7 @@ class Steps:
 
     async def receive(self, name: str, topics: list[str], timeout: Duration) -> Any:
         """Returns the entry."""
-        if self._owned.joins:
-            await self._owned.stop_cancelled()
+        await self._owned.stop_before(name)
         with self._operation(name, "receive") as operation:
             if guesser := self.replay.guesser:
                 guesser.add(operation, topics)
@@ -142,21 +142,15 @@ class Steps:
                 operation, f"no message of the topic {' or '.join(topics)} has arrived in time")
 
     async def race(self, name: str, branches: Mapping[str, Callable[[], object]]) -> Winner:
-        if not (isinstance(branches, Mapping) and branches and all(
-                isinstance(key, str) and callable(each) for key, each in branches.items())):
-            raise StepError(f"the race {name} needs a dictionary of names and functions")
-        saved = self.journal.unreached.get(name, {}).get("value")
-        if saved not in (None, *branches):
-            raise StepError(f"the race {name} no longer has its saved winner {saved}")
-        race = Race(self.replay, self._attempt, branches, saved)
-        if late := await race.run(self._owned):
-            for wait in race.unused_waits():
-                await self.journal.request("write", to_json({"op": "release", "name": wait}))
-            await self.step(name, lambda: late, StepOptions(), None)
-            await self.replay.run_again(name)
-        winner = race.result()
-        await self.step(name, lambda: winner.name, StepOptions(), None)
-        return winner
+        def save(step: str, value: object) -> Any:
+            return self.step(step, lambda: value, StepOptions(), None)
+
+        def reach(step: str) -> None:
+            with self._operation(step, "step"):
+                pass
+
+        races = Races(self._attempt, self.journal, self.replay, self._owned, save, reach)
+        return await races.run(name, branches)
 
     async def invoke(self, name: str, call: Call[Any], timeout: JoinTimeout) -> Any:
         if isinstance(call, Call):  # or else `children` rejects it
@@ -175,9 +169,9 @@ class Steps:
         return call.decode(outcomes[0].result)
 
     async def children(self, name: str, calls: Any, timeout: JoinTimeout) -> children.Children:
-        if self._owned.joins:
-            await self._owned.stop_cancelled()
+        await self._owned.stop_before(name, timeout.owns)
         with self._operation(name, "fan-out") as operation:
+            await self.replay.defer(operation)
             is_stored = operation.entry or name in self.journal.pending
             if is_stored and timeout.owns:
                 self._owned.joins[name] = operation
@@ -343,6 +337,8 @@ class Steps:
         attempts = record.get("attempts") or 0
         rest = record.get("remainingMs") if attempts else None
         await self._start(step)
+        for branch in step.branches:
+            branch.has_run_step = True
         while True:
             if rest is not None:
                 step.due = monotonic() + rest / 1000
@@ -475,6 +471,8 @@ class Steps:
         journal = self.journal
         with self._checking(operation):
             head = {"name": operation.name} | journal.dialect.join_timeout(*timeout)
+        if timeout.owns and operation.branch:
+            head["parent"] = to_parent(self.replay.races())
 
         async def create() -> int:
             given = calls() if callable(calls) else calls
@@ -483,7 +481,7 @@ class Steps:
             return await children.create(journal, head, given, self._job._encrypted_queue,
                                          self._attempt.handler.resume_priority)
 
-        operation.starts_last = timeout.owns and operation.branch is not None
+        operation.owns = timeout.owns
         await self._start_wait(operation)
         if timeout.owns:
             self._owned.joins[operation.name] = operation
@@ -512,6 +510,7 @@ class Steps:
     async def _wait(
         self, operation: Operation, sources: list[str], until: Any, fields: dict[str, bool]
     ) -> None:
+        await self.replay.defer(operation)
         if not operation.entry:
             with self._checking(operation):
                 wait = to_wait(self.journal, operation, sources, until) | fields
@@ -533,6 +532,8 @@ class Steps:
             await replay.finish(operation)
         if operation.name in self._owned.joins:
             self._owned.finish(operation, entry)
+        for branch in operation.branches if operation.sort != "step" else ():
+            branch.has_taken = entry["kind"] in ("signal", "message")
         if entry["kind"] == "failure":
             operation.error = operation.error or rebuild(entry["value"])
             self.branches.failed.append(operation)
