@@ -1,8 +1,9 @@
 """Random orders pay through children, at a provider that may answer late.
 
 An order has paid once if it has completed, and otherwise not at all, unless its hook is dead. That
-still holds after repairs, a seek and bulk retries. With QUEEN_WORKFLOW_API=0.3.0 or 0.4.0, the
-libraries of that release run what they can express, and fail.
+still holds after repairs, a seek and bulk retries. A loop of instalments ends at its stop signal.
+With QUEEN_WORKFLOW_API=0.3.0, 0.4.0 or 0.5.0, the libraries of that release run what they can
+express, and fail.
 """
 import os
 from random import Random
@@ -10,19 +11,26 @@ from urllib.parse import quote
 
 from harness.flows import FINISHED, Flow, FlowScenario
 from harness.programs import (
-    DAY, attempt, bug, children, first, invoke, nap, race, receive, sleep, step, wait,
+    DAY, attempt, bug, children, first, hold, invoke, nap, race, receive, sleep, step, together,
+    wait,
 )
 from support.runner import slow
 
 RELEASED = os.environ.get("QUEEN_WORKFLOW_API")
 LACKS_RACES = RELEASED == "0.3.0"
 FATES = ("completes", "cancelled", "dies", "falls back", "times out", "is declined", "loses a race",
-         "is forgotten")
+         "is forgotten", "stops a loop", "is cancelled when dead")
+UNPAID = ("cancelled", "dies", "times out", "is cancelled when dead")
 Program = list[dict[str, object]]
 
 
 def any_of(name: str, one: Program, other: Program) -> Program:
     return [race(one, other) if LACKS_RACES else first(name, one=one, other=other)]
+
+
+def owned(name: str, program: Program, task: str = "child") -> dict[str, object]:
+    options = {} if LACKS_RACES else {"cancelOnTimeout": True}
+    return invoke(name, task=task, program=program, shares=True, options=options)
 
 
 class Order:
@@ -36,6 +44,10 @@ class Order:
         self.is_declined = self.fate in ("is declined", "is forgotten")
         if self.fate == "is forgotten":
             self.hook = "works"
+        # A hook that compensates would also keep a bulk retry from running the job.
+        self.task = "child" if self.fate == "is cancelled when dead" else "workflow"
+        self.instalments = self._random.randint(1, 3) if self.fate == "stops a loop" else 0
+        """How many have been paid when the signal arrives."""
         ending = bug("dies", fatal=True) if self.fate == "dies" else step("ship")
         self.program = [*self._lost_receive(), nap(), attempt([receive("vote", "vote", 0)]),
                         *self._payment(), ending]
@@ -46,7 +58,24 @@ class Order:
             loser = any_of(f"loser {depth}", loser, [sleep(f"day {depth}", DAY)])
         return any_of("start", loser, [step("reserve")])
 
+    def _loop(self) -> Program:
+        """The last child that may pay completes while it is being stopped."""
+        rounds: Program = []
+        for n in range(1, self.instalments + 3):
+            answer = [hold("answer", deaf=True)] if n == self.instalments else []
+            paying = [owned(f"pay {n}", [step("instalment"), *answer], "task"), step(f"log {n}")]
+            if answer and self.seed // len(FATES) % 2:
+                paying = [together([owned("remind", [wait("never")])], paying)]
+            rounds += [*paying, *[sleep(f"gap {n}", 1)] * self._random.randrange(2)]
+        stop = self._random.choice([wait("stop"), receive("stop", "stop")])
+        return [*any_of("instalments", rounds, [stop]), step("undo"), step("wallet")]
+
     def _payment(self) -> Program:
+        if self.fate == "stops a loop":
+            return self._loop()
+        if self.fate == "is cancelled when dead":
+            declined = step("charge", "permanent")
+            return [self._random.choice([declined, owned("pay", [declined])])]
         outcome = "permanent" if self.is_declined else "deaf" if self.is_late else "value"
         program = [step("charge", outcome)]
         for depth in range(self._random.randrange(3)):
@@ -70,7 +99,7 @@ class Order:
         charges = 0
         for each in self.flow.app.events.of(self.flow.id):
             ended = each["event"] == "left" and each["outcome"] != "permanent" and each["name"]
-            if ended in ("charge", "wallet"):
+            if ended in ("charge", "instalment", "wallet"):
                 charges += 1
             elif ended == "undo" or each["event"] == "compensated":
                 charges = 0
@@ -78,6 +107,8 @@ class Order:
 
     def has_settled(self) -> bool:
         job = self.flow.app.broker.job(self.flow.queue, self.flow.id)
+        if self.task == "child":
+            return job["state"] in FINISHED
         return job["state"] == "completed" or job.get("hookState") in FINISHED
 
 
@@ -87,8 +118,10 @@ class Orders(FlowScenario):
         app.add_saga()
         app.settings["appOptions"] = {} if LACKS_RACES else {"guessRaces": False}
         app.work(released=RELEASED, concurrency=2 * len(orders))
-        for order, flow in zip(orders, app.submit_all([each.program for each in orders])):
-            order.flow = flow
+        for order in orders:
+            order.flow = app.submit(*order.program, task=order.task)
+        for order in orders:
+            flow = order.flow
             if order.hook != "works":
                 flow.open("hook breaks")
             flow.wait("reached", name="nap")
@@ -134,12 +167,28 @@ class Orders(FlowScenario):
                 order.flow.error()
             elif order.fate == "loses a race":
                 self.lose_race(order.flow)
+            elif order.fate == "stops a loop":
+                self.stop_loop(order)
+            elif order.fate == "is cancelled when dead":
+                order.flow.error()
+                order.flow.call("cancel")
 
     def lose_race(self, flow: Flow) -> None:
         """The provider answers once the child has been asked to stop, or the wallet has paid."""
         flow.wait("ran", name="charge")
         flow.signal("use wallet")
-        job = f"jobs/{quote(flow.queue, safe='')}/{flow.id}/children?name=pay"
+        self.wait_until_stopping(flow, "pay")
+
+    def stop_loop(self, order: Order) -> None:
+        flow = order.flow
+        flow.wait("held", name="answer")
+        flow.call("send", "stop", 1)
+        flow.signal("stop")
+        self.wait_until_stopping(flow, f"pay {order.instalments}")
+        flow.open("answer")
+
+    def wait_until_stopping(self, flow: Flow, name: str) -> None:
+        job = f"jobs/{quote(flow.queue, safe='')}/{flow.id}/children?name={quote(name)}"
         self.app.until(lambda: flow.find("left", name="wallet")
                        or self.app.broker.call(job)["children"][0]["state"] == "cancelled")
 
@@ -150,11 +199,13 @@ class Orders(FlowScenario):
 
     def verify(self, order: Order) -> None:
         status = order.flow.status()
-        self.assertEqual(status["state"] == "completed",
-                         order.fate not in ("cancelled", "dies", "times out"))
+        self.assertEqual(status["state"] == "completed", order.fate not in UNPAID)
+        effects = [each.split()[0] for each in order.flow.effects()]
+        self.assertEqual([each for each in effects if each in ("instalment", "log")],
+                         ["instalment", "log"] * order.instalments)
         self.assertLessEqual(order.flow.effects().count("charge"),
                              2 if order.fate == "is forgotten" else 1)
-        if status["state"] == "completed" or order.hook != "dies":
+        if status["state"] == "completed" or order.hook != "dies" or order.task == "child":
             self.assertEqual(order.balance(), int(status["state"] == "completed"))
         else:
             self.assertEqual(status.get("hookState"), "dead")
@@ -162,7 +213,7 @@ class Orders(FlowScenario):
         self.assertEqual(order.flow.find("saw", name="vote", error="StepTimeoutError"), [])
 
     def test_an_order_pays_once_or_is_refunded(self) -> None:
-        self.check(range(24))
+        self.check(range(30))
 
     @slow
     def test_many_more(self) -> None:
