@@ -195,6 +195,7 @@ function reportCall(command) {
 createInterface({ input: process.stdin }).on('line', async (line) => {
   const command = JSON.parse(line);
   if (command.open) return void opened.add(command.open);
+  if (command.shut) return void opened.delete(command.shut);
   if (!command.send) return reportCall(command);
   for (const [index, result] of (await sendAll(command)).entries()) {
     if (result.result) handles.set(result.jobId, result);

@@ -360,6 +360,9 @@ def obey() -> None:
             if "open" in command:
                 opened.add(command["open"])
                 continue
+            if "shut" in command:
+                opened.discard(command["shut"])
+                continue
             if "send" not in command:
                 report_call(command)
                 continue

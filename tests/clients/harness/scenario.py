@@ -130,6 +130,9 @@ class Driver:
     def open(self, gate):
         self._command(open=gate)
 
+    def shut(self, gate):
+        self._command(shut=gate)
+
     def start_sending(self, calls, **transaction):
         self._sent += len(calls)
         self._command(send=calls, **transaction)

@@ -3,12 +3,9 @@ import { now } from '../base/time.js';
 import type { Attempt } from '../jobs/attempt.js';
 import type { Handler } from '../jobs/job.js';
 import { RELEASED, type Outcome } from '../jobs/outcome.js';
+import type { Probe } from './batch-breaker.js';
 import type { Admission } from './execution.js';
 import type { Delivery, KeeperClient, Sequence } from './keeper/client.js';
-
-const FIRST_PAUSE_MS = 100; // a guess
-/** Of one batch, because a good job may be among the bad ones. A guess. */
-const ALL_PAUSES_MS = 4000;
 
 export interface Call {
   readonly plan: Plan;
@@ -26,11 +23,11 @@ export class Plan {
   isIsolated = false;
   /** How many of its deliveries have completed. */
   completed = 0;
-  resumeAt = 0;
+  /** Its next or running call, if a breaker has chosen that. */
+  probe?: Probe;
+  readonly createdAt = now();
   readonly #keeper: KeeperClient;
-  #failedAlone = 0;
-  #pauseMs = 0;
-  #pausesLeftMs = ALL_PAUSES_MS;
+  readonly #isOrdered: boolean;
 
   /** `tails` are the further jobs of the batch's ordered partitions, which run after it. */
   constructor(
@@ -38,9 +35,18 @@ export class Plan {
     readonly handler: Handler,
     readonly deliveries: Delivery[],
     public tails: Sequence[],
+    isOrdered: boolean,
   ) {
     this.#keeper = keeper;
+    this.#isOrdered = isOrdered;
     this.parts = deliveries.length > 0 ? [deliveries] : [];
+  }
+
+  /** The jobs that may run next. In an ordered partition, only the first may. */
+  get heads(): Delivery[] {
+    const deliveries = this.parts.flat();
+    if (!this.#isOrdered) return deliveries;
+    return [...new Map(deliveries.reverse().map((each) => [each.message.partitionId, each])).values()];
   }
 
   /** Passes the jobs of the next part that must not run to `refuse`, and returns the others. */
@@ -50,8 +56,6 @@ export class Plan {
   ): Call {
     const call: Call = { plan: this, deliveries: [], jobs: [] };
     const stopped = new Set<string>();
-    // The largest part is the farthest from a run of bad jobs.
-    if (this.#pauseMs > 0) this.parts.sort((a, b) => b.length - a.length);
     const part = this.parts.shift() ?? [];
     for (const delivery of part) {
       const { job, handler, outcome = RELEASED } = admit(delivery);
@@ -73,18 +77,20 @@ export class Plan {
     return call;
   }
 
-  /**
-   * Pauses once two jobs have failed alone, until a call succeeds. It may be an outage.
-   * It never does if that would hold up other jobs, or add to the back-off of a retry.
-   */
-  noteCall(jobs: readonly Attempt[], { status }: Outcome, isLimited: boolean): void {
-    if (status !== 'failed') return void (this.#failedAlone = this.#pauseMs = this.resumeAt = 0);
-    if (isLimited || jobs.some((job) => job.isOrdered || job.attempt > 1)) this.#pausesLeftMs = 0;
-    this.#failedAlone += Number(jobs.length === 1);
-    if (this.#failedAlone < 2) return;
-    this.#pauseMs = Math.min(2 * this.#pauseMs || FIRST_PAUSE_MS, this.#pausesLeftMs);
-    this.#pausesLeftMs -= this.#pauseMs;
-    this.resumeAt = now() + this.#pauseMs;
+  /** Makes one of the heads the next call. Without ordering, the half around it follows: good jobs tend to be together. */
+  singleOut(probe: Probe): void {
+    const { delivery } = (this.probe = probe);
+    let { parts } = this;
+    if (!this.#isOrdered) {
+      const part = parts.find((each) => each.includes(delivery))!;
+      const halves = [part.slice(0, part.length >> 1), part.slice(part.length >> 1)];
+      parts = [
+        ...(halves[0]!.includes(delivery) ? halves : halves.reverse()),
+        ...parts.filter((each) => each !== part),
+      ];
+    }
+    const others = parts.map((part) => part.filter((each) => each !== delivery));
+    this.parts = [[delivery], ...others.filter(({ length }) => length > 0)];
   }
 
   /** Schedules the jobs of a failed call again, in calls of `size`. */
@@ -101,9 +107,21 @@ export class Plan {
   /** Gives up the jobs that are not running, or those of some partitions. */
   release(partitions?: ReadonlySet<string>): void {
     if (partitions?.size === 0) return;
-    const isKept = ({ message }: Delivery) => partitions?.has(message.partition) === false;
-    this.#keeper.release([...this.parts, ...this.tails].flat().filter((each) => !isKept(each)));
+    this.#keeper.release(this.#remove(({ message }) => partitions?.has(message.partition) === false));
+  }
+
+  /** Releases the jobs without an outcome, except `kept` and those that must follow it. */
+  giveUp(outcomes: ReadonlyMap<Delivery, Outcome>, kept?: Delivery): void {
+    const partitionId = this.#isOrdered ? kept?.message.partitionId : undefined;
+    const removed = this.#remove((each) => each === kept || each.message.partitionId === partitionId);
+    for (const [delivery, outcome] of outcomes) this.#keeper.finish(delivery, outcome, []);
+    this.#keeper.release(removed.filter((each) => !outcomes.has(each)));
+  }
+
+  #remove(isKept: (delivery: Delivery) => boolean): Delivery[] {
+    const removed = [...this.parts, ...this.tails].flat().filter((each) => !isKept(each));
     this.parts = this.parts.map((part) => part.filter(isKept)).filter(({ length }) => length > 0);
     this.tails = this.tails.filter(([first]) => isKept(first!));
+    return removed;
   }
 }

@@ -3,8 +3,10 @@ import { now } from '../base/time.js';
 import type { BatchLimits, Handler, Subscription } from '../jobs/job.js';
 import type { Outcome } from '../jobs/outcome.js';
 import type { Envelope } from '../jobs/task-queue.js';
+import type { Slots } from './batch-breaker.js';
 import { Pacing } from './batch-pacing.js';
-import { Plan } from './batch-plan.js';
+import { Plan, type Call } from './batch-plan.js';
+import { PlanQueue } from './batch-queue.js';
 import { Suspects, type Queue } from './batch-suspects.js';
 import { lifetimeMs } from './expiry.js';
 import type { Delivery, KeeperClient, Sequence } from './keeper/client.js';
@@ -17,10 +19,8 @@ const MAX_PARTITIONS = 10_000;
 /** Absorbs the rounding errors in a sum of fractions. */
 const EPSILON = 1e-6;
 
-interface Owner extends Queue {
+interface Owner extends Queue, Slots {
   readonly subscription: Subscription;
-  readonly concurrency: number;
-  readonly limited: boolean;
 }
 
 /** The jobs of one handler that wait for their batch. */
@@ -56,7 +56,7 @@ class Collector {
   }
 
   /** Follows each change of the sequences. `added` are those that `dueAt` does not cover. */
-  update(added: readonly Sequence[], hasWaited: (delivery: Delivery) => boolean): void {
+  update(added: readonly Sequence[], hasWaited: (delivery: Delivery, handler: Handler) => boolean): void {
     const { sequences, limits } = this;
     const time = now();
     this.fill = sequences.reduce((sum, each) => sum + each.length / this.sizeFor(each), 0);
@@ -66,7 +66,7 @@ class Collector {
     for (const sequence of added) {
       const [first] = sequence;
       const { partition, createdAt } = first!.message;
-      let since = hasWaited(first!) ? -Infinity : first!.arrival!.at;
+      let since = hasWaited(first!, this.handler) ? -Infinity : first!.arrival!.at;
       // It may have waited behind the last batch.
       if (blocked.has(partition)) since = Math.min(since, time - (Date.now() - Date.parse(createdAt)));
       const halfLives = sequence.map((each) => Date.parse(each.message.createdAt) + this.lifetimeMs(each) / 2);
@@ -96,10 +96,9 @@ class Collector {
 
 export class Batches {
   dueAt = Infinity;
-  /** The batches that are between two calls. */
-  plans: Plan[] = [];
   /** Whether the last pop was the first, and would otherwise have had more jobs. */
   isCutShort = false;
+  readonly plans: PlanQueue;
   readonly suspects: Suspects;
   readonly #keeper: KeeperClient;
   readonly #owner: Owner;
@@ -115,6 +114,7 @@ export class Batches {
   /** `onDue` is called when a batch or a pop can start, and while a batch finds no slot. */
   constructor(keeper: KeeperClient, owner: Owner, onDue: () => void) {
     const limits = owner.subscription.handlers?.map(({ policy }) => policy.batch) ?? [undefined];
+    this.plans = new PlanQueue(owner, (...postponed) => this.noteEnd(...postponed));
     this.suspects = new Suspects(keeper, owner, (delivery) => this.handlerOf(delivery));
     this.#keeper = keeper;
     this.#owner = owner;
@@ -137,7 +137,7 @@ export class Batches {
 
   /** How many jobs would fill the slots, if they are like those of the last pop. */
   demand(freeSlots: number): number {
-    if (this.isDue || this.#putsPopOff) return 0;
+    if (this.isDue || this.#putsPopOff || this.#searchesAt > now()) return 0;
     const wanted = Math.min(freeSlots * this.#jobsPerSlot, this.#maxPop ?? FIRST_POP);
     const held = Math.round(
       [...this.#collectors.values()].reduce((sum, { fill }) => sum + fill, 0) * this.#jobsPerSlot,
@@ -188,20 +188,33 @@ export class Batches {
     return others;
   }
 
-  /** Returns a batch that is due. */
-  take(): Plan {
-    const plan =
-      this.plans.find(({ resumeAt }) => resumeAt <= this.dueAt) ??
-      this.#cut([...this.#collectors.values()].reduce((a, b) => (b.dueAt < a.dueAt ? b : a)));
-    this.plans = this.plans.filter((each) => each !== plan);
+  /** Returns a batch that is due, unless a breaker keeps it waiting. `noteStart` must follow if it makes a call. */
+  take(): Plan | undefined {
+    const time = now();
+    const [first] = [...this.#collectors.values()]
+      .filter(({ dueAt }) => dueAt <= time)
+      .sort((a, b) => a.dueAt - b.dueAt);
+    if (first && this.plans.dueAt > time) this.plans.waiting.push(this.#cut(first));
+    const plan = this.plans.take();
     this.#update();
     return plan;
   }
 
-  /** Takes a batch that needs further calls. One may pause for each slot, to bound memory. */
+  /** Takes a batch that needs further calls. */
   resume(plan: Plan): void {
-    if (this.plans.length >= this.#owner.concurrency) plan.resumeAt = 0;
-    this.plans.push(plan);
+    this.plans.waiting.push(plan);
+    this.#update();
+  }
+
+  noteStart({ plan: { probe, handler }, jobs }: Call): void {
+    if (!probe) return;
+    if (probe.isSpared) jobs[0]!.lastAttempt = false;
+    this.plans.breakerOf(handler).noteStart(probe);
+    this.#update();
+  }
+
+  noteCall({ plan, deliveries }: Call, outcome: Outcome, durationMs: number): void {
+    this.plans.breakerOf(plan.handler).noteCall(deliveries, outcome, plan.probe, durationMs);
     this.#update();
   }
 
@@ -227,8 +240,7 @@ export class Batches {
   }
 
   release(partition?: string): void {
-    for (const plan of this.plans) plan.release(partition === undefined ? undefined : new Set([partition]));
-    this.plans = this.plans.filter(({ parts, tails }) => parts.length + tails.length > 0);
+    this.plans.release(partition);
     for (const collector of this.#collectors.values()) this.#releaseCollected(collector, partition);
     this.#update();
   }
@@ -252,13 +264,21 @@ export class Batches {
     return !!pacing && pacing.popsAt > now() && [...this.#collectors.values()].every(({ fill }) => fill === 0);
   }
 
+  /** With one handler, only its probes need the jobs behind a failing backlog. */
+  get #searchesAt(): number {
+    const [handler] = this.#collectors.keys();
+    const breaker = handler && this.#owner.subscription.handlers?.length === 1 && this.plans.breakerOf(handler);
+    return breaker && breaker.postponed >= MAX_POP ? breaker.callsAt : 0;
+  }
+
   /** A job waits for a batch only once, and a backlog does not wait behind the first pop. */
-  readonly #hasWaited = ({ message, arrival }: Delivery): boolean =>
+  readonly #hasWaited = ({ message, arrival }: Delivery, handler: Handler): boolean =>
     message.deliveryAttempt > 1 ||
     !!message.failures ||
     message.offset <= (this.#returned.get(message.partitionId) ?? -1) ||
     (this.isCutShort && this.#owner.settings.ordering !== 'none') ||
-    !!this.#pacing?.hasWaited(arrival!.at);
+    !!this.#pacing?.hasWaited(arrival!.at) ||
+    (this.#owner.limited && this.plans.breakerOf(handler).isOpen);
 
   #noteReturn({ message: { partitionId, offset } }: Delivery): void {
     if (this.#returned.size >= MAX_PARTITIONS) this.#returned.clear();
@@ -293,7 +313,7 @@ export class Batches {
     this.#pacing?.noteBatch(deliveries, Math.min(collector.fill + EPSILON, 1), collector.lifetimeMs(deliveries[0]!));
     collector.dueAt = Infinity;
     collector.update(sequences, this.#hasWaited);
-    return new Plan(this.#keeper, handler, deliveries, tails);
+    return new Plan(this.#keeper, handler, deliveries, tails, this.#owner.settings.ordering !== 'none');
   }
 
   #releaseCollected(collector: Collector, partition?: string): void {
@@ -306,12 +326,13 @@ export class Batches {
   }
 
   #update(): void {
+    this.plans.trim();
     const collected = [...this.#collectors.values()].map(({ dueAt }) => dueAt);
-    this.dueAt = Math.min(...collected, ...this.plans.map(({ resumeAt }) => resumeAt));
+    this.dueAt = Math.min(...collected, this.plans.dueAt);
     clearTimeout(this.#timer);
     const time = now();
-    const popInMs = (this.#pacing?.nextPop ?? time) - time;
-    const delayMs = Math.min(this.dueAt > time ? this.dueAt - time : MAX_WAIT_MS, popInMs > 0 ? popInMs : Infinity);
+    const popsAt = [this.#pacing?.nextPop ?? 0, this.#searchesAt].filter((each) => each > time);
+    const delayMs = Math.min(this.dueAt > time ? this.dueAt : time + MAX_WAIT_MS, ...popsAt) - time;
     if (delayMs < Infinity) this.#timer = setTimeout(this.#onDue, Math.ceil(delayMs)).unref();
   }
 }

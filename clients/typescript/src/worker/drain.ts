@@ -25,9 +25,9 @@ export class Drain {
   ): Promise<Popped | undefined> {
     const empty = this.#empty;
     const { pauses } = pool;
-    const idle =
-      mayWait && !pool.hasBacklog && this.#pools.every((each) => each.idle && !each.isolating && !each.paused);
+    let idle = mayWait && !pool.hasBacklog && this.#pools.every((each) => each.idle && !each.isolating && !each.paused);
     if (idle) await this.#shared.keeper.channel.call('flush');
+    idle &&= !this.#pools.some(({ batches }) => batches.plans.expectsJobs());
     const popped = await pop();
     if (this.finished) return popped;
     if (popped) this.#empty = new Set();

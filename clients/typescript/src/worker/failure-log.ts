@@ -19,7 +19,7 @@ export class FailureLog {
 
   failed(job: Attempt, { status, error }: Outcome): void {
     const failed = `${job.toString()} failed in attempt ${job.attempt}${job.traceId ? ` (trace ${job.traceId})` : ''}`;
-    if (job.batch) this.#log.warn(`${failed} and is split: ${error}`);
+    if (job.batch && job.batch.length > 1) this.#log.warn(`${failed} and is split: ${error}`);
     else if (status === 'dlq' || job.lastAttempt) this.#log.error(`${failed} and becomes a dead letter: ${error}`);
     else this.#log.warn(`${failed}: ${error}`);
   }

@@ -226,7 +226,7 @@ export class Pool {
 
   /** Whether a call of the batch is running, or waits for a slot. */
   isCalling(plan: Plan): boolean {
-    return this.batches.plans.includes(plan) || [...this.#running].some(({ call }) => call?.plan === plan);
+    return this.batches.plans.waiting.includes(plan) || [...this.#running].some(({ call }) => call?.plan === plan);
   }
 
   /** Gives up the jobs that have not started, or those of one partition. */
@@ -342,8 +342,9 @@ export class Pool {
       const time = now();
       let sequence = this.#continuing.shift();
       if (!sequence && !this.batches.isDue) this.#waitingJobs -= (sequence = this.#waiting.shift()!).length;
+      const plan = sequence ? undefined : this.batches.take();
       if (sequence) this.#start(sequence, time);
-      else this.#startCall(this.batches.take(), time);
+      else if (plan) this.#startCall(plan, time);
       if (now() - this.#yieldedAt > YIELD_AFTER_MS) {
         await setImmediate();
         this.#yieldedAt = now();
@@ -369,7 +370,7 @@ export class Pool {
     const { job, handler, outcome } = this.#admit(delivery);
     if (handler?.policy.batch) {
       const tails = sequence.length > 1 ? [sequence.slice(1)] : [];
-      return this.#startCall(new Plan(keeper, handler, [delivery], tails), startedAt); // a last delivery
+      return this.#startCall(new Plan(keeper, handler, [delivery], tails, job.isOrdered), startedAt); // a last delivery
     }
     if (state.stopped || !keeper.take(delivery, handler?.policy)) {
       keeper.release(sequence);
@@ -389,6 +390,7 @@ export class Pool {
     if (!handler) return this.#continueBatch(plan);
     const { policy } = handler;
     this.#shared.keeper.startCall(deliveries, policy);
+    this.batches.noteStart(call);
     const job = Attempt.ofBatch(jobs);
     this.#run({ delivery: deliveries[0]!, rest: [], job, policy, startedAt, call, stuck: false }, handler);
   }
@@ -446,16 +448,18 @@ export class Pool {
     const { plan, deliveries, jobs } = call;
     execution.call = undefined;
     keeper.endCall(execution.delivery);
-    plan.noteCall(jobs, outcome, this.limited);
-    if (jobs.length > 1 && isFailure(outcome)) {
-      this.#failures.failed(execution.job, outcome);
+    const durationMs = Math.round(now() - execution.startedAt);
+    this.batches.noteCall(call, outcome, durationMs);
+    const first = outcome.each?.[0] ?? outcome;
+    if ((jobs.length > 1 && isFailure(outcome)) || (plan.probe?.isSpared && first.status === 'failed')) {
+      this.#failures.failed(execution.job, first);
       plan.split(deliveries, partSize);
     } else {
-      const durationMs = Math.round(now() - execution.startedAt);
       const stopped = new Set<string>();
       jobs.forEach((job, index) => {
         const own = keepingRetries(outcome.each?.[index] ?? outcome, job, execution.policy, this.settings);
         this.batches.noteEnd(plan, deliveries[index]!, own);
+        if (own.status === 'failed' && !job.lastAttempt) this.batches.plans.noteRetry(plan, deliveries[index]!, own);
         keeper.finish(deliveries[index]!, own, [], Math.floor((durationMs + index) / jobs.length));
         this.#afterAck(job, own);
         if (own.hold || (job.isOrdered && own.status !== 'completed')) stopped.add(job.partition);

@@ -39,7 +39,7 @@ class Control:
         self._pools = [
             Pool(state, turns, each, registry.queue(each.source or each.queue).concurrency)
             for each in subscriptions]
-        self._fetchers = [Fetcher(state, pool, registry, self._idle) for pool in self._pools]
+        self._fetchers = [Fetcher(state, pool, registry, self._has_no_work) for pool in self._pools]
         self._may_fetch = False
         self._has_started = False
 
@@ -92,6 +92,9 @@ class Control:
 
     def _idle(self) -> bool:
         return all(pool.idle for pool in self._pools)
+
+    def _has_no_work(self) -> bool:
+        return self._idle() and not any(pool.batches.plans.expects_jobs() for pool in self._pools)
 
     def _drained(self) -> bool:
         """A job of one queue may enqueue to another, so all must be empty at the same time."""
