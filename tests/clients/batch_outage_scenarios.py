@@ -16,10 +16,15 @@ class Outages(BatchScenario):
     def wait_for_probes(self, count):
         self.events.until(lambda: sum(len(each) == 1 for each in self.calls()) >= count)
 
+    def assert_few(self, jobs, began_at):
+        """Eight jobs may use a retry soon, and then one every 5 s."""
+        self.assertLessEqual(jobs, 8 + (time.monotonic() - began_at) / 5)
+
     def check_mode(self, mode):
         """The batches are more than the worker may hold, so some go back to the broker."""
         self.create_queue(**MODES[mode])
         self.push_spread(60, partitions=30)
+        began_at = time.monotonic()
         worker = self.consume(3, batch={"size": 10}, retries=1, **AT_ONCE)
         self.wait_for_probes(13)
         worker.open("up")
@@ -27,6 +32,8 @@ class Outages(BatchScenario):
         self.assertEqual(self.dead(), {})
         ends = [each["n"] for each in self.events.wait("end", 60)]
         self.assertCountEqual(ends, range(60))
+        self.assert_few(len({n for call in self.events.find("batch")
+                             for n, used in zip(call["ns"], call["failures"]) if used}), began_at)
         for n in range(30) if mode != "unordered" else ():
             self.assertLess(ends.index(n), ends.index(n + 30))
 
@@ -48,7 +55,7 @@ class Outages(BatchScenario):
         worker.open("up")
         self.wait_for_group()
         dead = len(self.dead())
-        self.assertLessEqual(dead, 8 + (time.monotonic() - began_at) / 5)
+        self.assert_few(dead, began_at)
         self.events.wait("end", 60 - dead)
         logged = [each for each in self.events.find("log") if "dead letter" in each["text"]]
         self.assertEqual(len(logged), dead)
