@@ -11,8 +11,8 @@ from urllib.parse import quote
 
 from harness.flows import FINISHED, Flow, FlowScenario
 from harness.programs import (
-    DAY, attempt, bug, children, first, hold, invoke, nap, race, receive, sleep, step, together,
-    wait,
+    DAY, HOUR, attempt, bug, children, first, hold, invoke, nap, race, receive, sleep, step,
+    together, wait,
 )
 from support.runner import slow
 
@@ -117,7 +117,8 @@ class Orders(FlowScenario):
         app, orders = self.own_app(), list(map(Order, seeds))
         app.add_saga()
         app.settings["appOptions"] = {} if LACKS_RACES else {"guessRaces": False}
-        app.work(released=RELEASED, concurrency=2 * len(orders))
+        # A charge that outlasts the grace period could end after the fallback.
+        app.work(released=RELEASED, concurrency=2 * len(orders), graceMs=HOUR)
         for order in orders:
             order.flow = app.submit(*order.program, task=order.task)
         for order in orders:
