@@ -84,6 +84,14 @@ class Warnings(Scenario):
             [line] = self.lines(change)
             self.assertRegex(line, f"`queenctl configure .* {argument} .*--merge`")
 
+    def test_the_limit_with_which_a_producer_creates_a_queue_is_not_an_operators(self) -> None:
+        self.driver(queues={self.queue: {"limit": {"running": 4}}}).send(calls([0]))
+        self.deploy(limit={"running": 4})
+        self.assertEqual(self.lines("operator"), [])
+        self.merge(maxRunning=1)
+        self.deploy(limit={"running": 8})
+        self.assertEqual(len(self.lines("operator")), 1)
+
     def test_a_producer_ends_the_encryption_of_a_deleted_queue(self) -> None:
         self.broker.call("configure", {"queue": self.queue, "mode": "declare",
                                        "defaults": ENCRYPTED})

@@ -49,6 +49,8 @@ BEGIN
     IF v_result ? 'error' THEN
         RETURN v_result;
     END IF;
+    -- A producer's values must not look like an operator's when a worker brings other defaults.
+    INSERT INTO queen.queue_configurations SELECT (v_result ->> 'queueId')::uuid, '{}', false WHERE v_queue.id IS NULL;
     INSERT INTO queen.queue_declarations AS d (tenant_id, name, defaults, options, created_queue)
     VALUES (p_tenant, p_name, p_defaults, p_options, v_queue.id IS NULL)
     ON CONFLICT (tenant_id, name) DO UPDATE SET defaults = excluded.defaults, options = excluded.options,
