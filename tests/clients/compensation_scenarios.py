@@ -1,6 +1,8 @@
 """What holds between a workflow, its children and its hooks."""
 from harness.flows import FlowScenario, also
-from harness.programs import HOUR, attempt, bug, children, invoke, nap, race, receive, step, wait
+from harness.programs import (
+    HOUR, attempt, bug, children, first, invoke, nap, race, receive, step, wait,
+)
 
 DIES = bug("dies", fatal=True)
 
@@ -89,6 +91,21 @@ class Compensation(Saga):
         self.assertEqual(self.app.events.find("hook"), [])
         self.app.work()
         flow.wait("compensated")
+
+
+@also(plain=True)
+class StepsThatIgnoreAStop(FlowScenario):
+    def test_a_step_in_a_branch_keeps_the_lease_after_the_grace_period(self) -> None:
+        self.own_app().work(graceMs=0)
+        flow = self.submit(first("race", card=[step("charge", "deaf")], other=[wait("never")]))
+        flow.wait("ran")
+        flow.call("cancel")
+        self.app.events.wait_for_log("been cancelled")
+        for _ in range(2):  # their acks follow any that the worker has sent for the first job
+            self.submit(step("other"), nap()).wake().result()
+        self.assertTrue(flow.status()["held"])
+        flow.open("charge#1")
+        flow.finished("cancelled")
 
 
 @also(captured=True)

@@ -11,8 +11,8 @@ from urllib.parse import quote
 
 from harness.flows import FINISHED, Flow, FlowScenario
 from harness.programs import (
-    DAY, HOUR, attempt, bug, children, first, hold, invoke, nap, race, receive, sleep, step,
-    together, wait,
+    DAY, attempt, bug, children, first, hold, invoke, nap, race, receive, sleep, step, together,
+    wait,
 )
 from support.runner import slow
 
@@ -117,8 +117,7 @@ class Orders(FlowScenario):
         app, orders = self.own_app(), list(map(Order, seeds))
         app.add_saga()
         app.settings["appOptions"] = {} if LACKS_RACES else {"guessRaces": False}
-        # A charge that outlasts the grace period could end after the fallback.
-        app.work(released=RELEASED, concurrency=2 * len(orders), graceMs=HOUR)
+        app.work(released=RELEASED, concurrency=2 * len(orders))
         for order in orders:
             order.flow = app.submit(*order.program, task=order.task)
         for order in orders:

@@ -262,14 +262,15 @@ class Replay:
         raise AssertionError("a blocked operation can only stop")
 
     async def abort(self) -> None:
-        """Cancels the running steps. The job's ack must not overtake the save of another, and
-        its retry must not run beside a step that has outlasted its own timeout."""
+        """Cancels the running steps, and returns when they have ended and all saves are stored.
+
+        The job's ack would let a retry, a hook or the job's parent run beside such a step.
+        """
         for operation in list(self.operations):
             if task := operation.task:
                 with suppress(RuntimeError):  # its loop is closed
                     task.get_loop().call_soon_threadsafe(task.cancel)
-        await self._until(lambda: not any(
-            each.state == "running" and each.timeout_error for each in self._alive()))
+        await self._until(lambda: not any(each.state == "running" for each in self._alive()))
         for request in list(self._journal.requests):
             await result_of(request, bool(running_loop()))
 
