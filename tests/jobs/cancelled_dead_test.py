@@ -165,11 +165,12 @@ class Children(Case):
         orders.cancel()
         return orders, payments
 
-    def test_a_bulk_retry_skips_them_until_the_parent_is_retried(self) -> None:
+    def test_bulk_retries_and_seeks_skip_them_until_the_parent_is_retried(self) -> None:
         for is_owned in False, True:
             orders, payments = self.family(is_owned)
             self.assert_has(payments.job("c"), staysDead=True)
             self.assertIn("was cancelled", payments.replay()["skipped"][0]["reason"])
+            self.assertFalse(is_revived(payments))
             retry(orders)
             self.assertEqual(payments.replay()["replayed"], 1)
 

@@ -87,9 +87,9 @@ BEGIN
                  THEN queen._replay_obstacle(l.job) END,
             CASE WHEN l.compensated THEN queen._compensation(l.id) END,
             -- A job that a seek has revived keeps its dead letter, and can then be cancelled like any other.
-            CASE WHEN l.runs_job AND (l.job).job_id IS NOT NULL
-                      AND ((l.job).outcome = 'cancelled' AND l.consumer_group = queen._queue_mode()
-                           OR queen._stays_dead(l.job)) THEN 'cancelled' END,
+            CASE WHEN (l.job).outcome = 'cancelled' AND l.consumer_group = queen._queue_mode()
+                      OR l.runs_job AND queen._stays_dead((l.job).outcome, (l.job).stays_dead, (l.job).parent_run)
+                 THEN 'cancelled' END,
             (SELECT 'no_group' FROM absent a
              WHERE (a.queue, a.queue_id, a.recipient) = (l.queue, l.queue_id, l.recipient))) AS result OFFSET 0) o
         WHERE o.result IS NOT NULL);

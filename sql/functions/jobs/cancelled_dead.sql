@@ -1,17 +1,7 @@
 -- A dead job that a user has cancelled. It keeps its state and its dead letter, and only its own retry runs it again.
 --
--- A claim never delivers a job with `stays_dead`, so no seek revives it. A replay asks _stays_dead after it has locked
--- the dead letter, and a cancellation locks that too.
-
--- Whether a job or an ancestor was cancelled while dead. The nearest one that has a value decides.
-CREATE OR REPLACE FUNCTION queen._stays_dead(j queen.jobs) RETURNS boolean
-LANGUAGE plpgsql STABLE AS $$
-BEGIN
-    WHILE j.stays_dead IS NULL AND j.parent_run IS NOT NULL LOOP
-        j := (SELECT p FROM queen.jobs p WHERE p.run_id = j.parent_run);
-    END LOOP;
-    RETURN j.stays_dead IS TRUE;
-END $$;
+-- A claim never delivers a job for which _stays_dead holds, so no seek revives it. A replay asks that after it has
+-- locked the dead letter, and a cancellation locks it too.
 
 -- Marks the dead ones among some jobs from _lock_with_dead_letters. Returns how many had no mark.
 CREATE OR REPLACE FUNCTION queen._keep_dead(q queen.queues, p_jobs queen.jobs[]) RETURNS bigint
@@ -31,7 +21,7 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._lift_cancellation(INOUT j queen.jobs)
 LANGUAGE plpgsql AS $$
 BEGIN
-    IF queen._stays_dead(j) THEN
+    IF queen._stays_dead(j.outcome, j.stays_dead, j.parent_run) THEN
         UPDATE queen.jobs k SET stays_dead = false WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id;
         j.stays_dead := false;
     END IF;

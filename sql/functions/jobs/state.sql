@@ -25,7 +25,8 @@ BEGIN
     v_cursor := (SELECT c.whole FROM queen._cursor(p_job.partition_id, queen._queue_mode()) c);
     run := (SELECT r FROM queen._run_at(v_cursor, p_job."offset") r);
     state := CASE
-        WHEN p_job.outcome = 'cancelled' OR p_job.undone OR p_job.stays_dead THEN coalesce(p_job.outcome, 'removed')
+        WHEN p_job.outcome = 'cancelled' OR p_job.undone
+             OR queen._stays_dead(p_job.outcome, p_job.stays_dead, p_job.parent_run) THEN coalesce(p_job.outcome, 'removed')
         WHEN queen._run_is_leased(run, v_now) THEN 'running'
         WHEN run.attempts > 0 THEN 'retrying'
         WHEN run.state IS NOT NULL OR queen._is_undelivered(p_job, v_cursor) THEN 'waiting'

@@ -75,7 +75,8 @@ BEGIN
     ELSE
         -- Without its row, nothing else would keep a seek from delivering a job that was stopped.
         PERFORM queen._record_withdrawn(d.partition_id, ARRAY[d."offset"], true) FROM unnest(v_jobs) d
-        WHERE (d.undone OR d.stays_dead) AND d.partition_id IS NOT NULL AND NOT queen._is_needed(d);
+        WHERE (d.undone OR queen._stays_dead(d.outcome, d.stays_dead, d.parent_run))
+          AND d.partition_id IS NOT NULL AND NOT queen._is_needed(d);
         DELETE FROM queen.jobs j WHERE j.ctid = ANY (ARRAY(
             SELECT r.tid FROM unnest(v_jobs) d, queen._job_rows(v_queue, ARRAY[d.job_id]) r
             WHERE NOT queen._is_needed(d)));

@@ -48,7 +48,7 @@ BEGIN
         'givenUpBy', CASE WHEN v_stop = 'given_up' AND j.undone
                                AND (j.stopped_by IS NOT NULL OR j.parent_run IS NOT NULL)
                           THEN queen._given_up_by(j) END,
-        'staysDead', CASE WHEN p_state = 'dead' THEN queen._stays_dead(j) ELSE false END,
+        'staysDead', queen._stays_dead(j.outcome, j.stays_dead, j.parent_run),
         'waitsForPredecessor', j.follows IS NOT NULL AND v_open AND queen._waits_for_predecessor(j),
         'attempts', greatest(p_run.attempts, j.attempts) + coalesce(j.earlier_attempts, 0),
         'waitsFor', CASE WHEN p_state = 'scheduled' THEN j.waits_for END, 'failedStep', queen._failed_step(j),

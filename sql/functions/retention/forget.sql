@@ -16,7 +16,7 @@ BEGIN
                    OR j.outcome = 'dead' AND queen._dead_letter_of(j) IS NOT NULL
                    OR j.run_id IS NOT NULL AND j.outcome <> 'completed'
                       AND queen._is_hook_owed(j.queue_id, queen._ending_of(j))
-                   OR (j.undone OR j.stays_dead) AND j."offset" >= (
+                   OR (j.undone OR queen._stays_dead(j.outcome, j.stays_dead, j.parent_run)) AND j."offset" >= (
                        SELECT p.log_start FROM queen.log_partitions p WHERE p.id = j.partition_id)
                    OR j.parent_run IS NOT NULL AND j.errors IS NOT NULL AND queen._awaits_recount(j)) IS TRUE AS needed
            FROM queen.jobs j LEFT JOIN LATERAL (SELECT q FROM queen.queues q WHERE q.id = j.queue_id OFFSET 0) q ON true
