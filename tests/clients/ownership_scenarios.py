@@ -317,6 +317,36 @@ class LateBranches(LateParent):
         self.assertEqual(flow.result()[0], ["card", [[["charge#1"]]]])
 
 
+@also(plain=True)
+class LateMessages(LateParent):
+    def test_a_completed_child_wins_over_a_branch_that_handles_its_message(self) -> None:
+        work = [wait("go"), receive("event", "event"), step("apply")]
+        stop = [wait("go too", signals=["go"]), wait("stop")]  # so both next waits share a poll
+        flow = self.submit(first("race", work=work, card=[self.late()], stop=stop), nap())
+        flow.wait("held", name="card pays")
+        flow.suspended()
+        flow.call("send", "event", 1)
+        flow.signal("stop")
+        flow.signal("go")
+        self.child("card").reaches(state="cancelled", held=True)
+        flow.open("card pays")
+        self.assertEqual(self.replayed_result(flow)[0][0], "card")
+        self.assertEqual(flow.effects(), ["apply"])
+
+    def test_the_message_that_has_won_an_inner_race_is_handled(self) -> None:
+        inner = first("inner", card=[self.pay("card", step("charge", "deaf"), wait("never"))],
+                      event=[receive("event", "event")])
+        flow = self.submit(first("race", work=[inner, step("apply"), wait("never")], stop=STOP))
+        flow.wait("ran", name="charge")
+        flow.call("send", "event", 1)
+        self.child("card").reaches(state="cancelled", held=True)
+        flow.call("send", "stop", 1)
+        flow.wait("marked", name="stopped")
+        flow.open("charge#1")
+        self.assertEqual(flow.result()[0][0], "stop")
+        self.assertEqual(flow.effects(), ["charge", "apply"])
+
+
 class LateBranchesAndHooks(LateParent):
     captured = True
 

@@ -1,5 +1,5 @@
 """`job.race`, in an App that guesses no races."""
-from harness.flows import FlowScenario, also
+from harness.flows import Flow, FlowScenario, also
 from harness.programs import (
     DAY, attempt, bug, children, first, invoke, loop, nap, race, receive, sleep, step, wait,
 )
@@ -91,6 +91,29 @@ class StoredRivals(FlowScenario):
         flow.call("send", "stop", 1)
         flow.wake().result()
         self.assertEqual(flow.effects(), ["apply"])
+
+    def wake_with_message_and_signal(self, *program: object, messages: int = 1) -> Flow:
+        """Both waits of the program's race finish together, and the message is the earlier."""
+        flow = self.submit(nap(), *program)
+        for n in range(messages):
+            flow.call("send", "event", n)
+        flow.signal("stop", 1)
+        return flow.wake()
+
+    def test_a_branch_that_has_taken_a_message_runs_its_steps_and_wins(self) -> None:
+        work, stop = [receive("event", "event"), step("apply"), step("confirm")], [wait("stop")]
+        for race_ in first("race", work=work, stop=stop), first("race", stop=stop, work=work):
+            flow = self.wake_with_message_and_signal(race_, wait("later", signals=["stop"]))
+            self.assertEqual(flow.result()[1:], [["work", [["event", 0], "apply#1", "confirm#1"]],
+                                                 ["stop", 1]])
+
+    def test_each_message_of_a_stopped_loop_is_handled_or_unread(self) -> None:
+        work, stop = [loop(9, receive("event", "event"), step("apply"))], [wait("stop")]
+        for race_ in first("race", work=work, stop=stop), first("race", stop=stop, work=work):
+            flow = self.wake_with_message_and_signal(race_, messages=3)
+            self.assertEqual(flow.result()[1][0], "stop")
+            unread = [each["value"] for each in flow.call("unread")]
+            self.assertEqual(unread, [*range(len(flow.effects()), 3)])
 
     def test_a_sleep_that_is_over_does_not_keep_a_step_from_starting(self) -> None:
         flow = self.submit(first("race", work=[step("mail")], late=[sleep("deadline", 0)]))

@@ -299,6 +299,11 @@ export class StepDialect {
     return this.#hasWorkflows ? '/steps?version=2&sagas=true' : '/steps';
   }
 
+  /** Whether a wait can give back the signal or message that it has taken. */
+  get releasesWaits(): boolean {
+    return this.#ownsChildren;
+  }
+
   /** Why no workflow can run, if that is so. */
   get workflowError(): Error | undefined {
     return this.#hasWorkflows ? undefined : new QueenError(tooOldFor('workflows'));

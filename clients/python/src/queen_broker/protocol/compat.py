@@ -333,6 +333,11 @@ class StepDialect:
         """The bytes of a step's value."""
         return 2**20 if "workflows" in self._known else MAX_STORED
 
+    @property
+    def releases_waits(self) -> bool:
+        """Whether a wait can give back the signal or message that it has taken."""
+        return "ownedChildren" in self._known
+
     def learn(self, listing: Any) -> None:
         """The brokers may have changed since the worker asked."""
         others = self._known - {"workflows"}

@@ -1,4 +1,4 @@
-// Ends a race in which the owned child of a withdrawn branch has completed.
+// Ends a race in which a withdrawn branch has a completed owned child, or an unused message.
 //
 // Such a branch is late. The race saves that, and the handler runs again. The late branches then take turns, in which
 // they run steps but start no wait or child. One that ends in its turn wins. The branch that had ended first has the
@@ -11,14 +11,27 @@ import type { Branch } from './states.js';
 export interface Late {
   /** The late branches, and then the one that has ended first. */
   readonly turns: readonly string[];
-  /** Those with which that branch has ended. */
+  /** The late branches that cannot win, because another has a completed child and they do not. */
+  readonly losers: readonly string[];
+  /** Those with which the first branch has ended. */
   readonly waits: readonly string[];
   /** The joins whose children the race has stopped. Their timeouts are not real. */
   readonly stopped: readonly string[];
 }
 
+/** Call it when the children of the branches other than `first` have stopped. */
+export function findLate(first: Branch, others: readonly Branch[], stopped: readonly string[]): Late | undefined {
+  const completed = others.filter((each) => each.hasCompletedChild).map(({ name }) => name);
+  const takers = others.filter((each) => each.hasUnusedTake && !each.hasCompletedChild).map(({ name }) => name);
+  const late = first.hasCompletedChild ? takers : [...takers, ...completed];
+  if (late.length === 0) return undefined;
+  const losers = first.hasCompletedChild || completed.length > 0 ? takers : [];
+  return { turns: [...late, first.name], losers, waits: first.lastWaits, stopped };
+}
+
 export class Turns {
   readonly #order: Branch[];
+  readonly #losers: readonly string[];
   readonly #waits: readonly string[];
   readonly #decide: (winner: Branch) => void;
   readonly #ended = new Set<Branch>();
@@ -27,6 +40,7 @@ export class Turns {
   constructor(late: Late, branches: readonly Branch[], saved: unknown, decide: (winner: Branch) => void) {
     const order = late.turns.flatMap((name) => branches.filter((each) => each.name === name));
     this.#order = saved === undefined ? order : order.slice(0, order.findIndex(({ name }) => name === saved) + 1);
+    this.#losers = late.losers;
     this.#waits = late.waits;
     this.#decide = decide;
     for (const branch of branches) {
@@ -50,7 +64,7 @@ export class Turns {
   #begin(): void {
     const branch = this.#order[0]!;
     if (this.#ended.has(branch)) {
-      if (branch.isKnownLoser) return this.#pass();
+      if (branch.isKnownLoser || (this.#losers.includes(branch.name) && this.#order.length > 1)) return this.#pass();
       branch.free();
       return this.#decide(branch);
     }

@@ -2,11 +2,12 @@
 //
 // A replay runs the losers too, as far as their steps are saved, because they may have changed the handler's variables.
 import { isPostpone, StepError } from '../../base/errors.js';
+import type { StepDialect } from '../../protocol/compat.js';
 import { members } from '../../protocol/steps.js';
 import type { RaceBranches, Winner } from './api.js';
 import type { Functions } from './functions.js';
 import type { Journal } from './journal.js';
-import { Turns, type Late } from './late.js';
+import { findLate, Turns, type Late } from './late.js';
 import type { OwnedChildren } from './owned.js';
 import { lateRecord } from './race-names.js';
 import type { Replay } from './replay.js';
@@ -18,6 +19,7 @@ interface Surroundings {
   readonly replay: Replay;
   readonly journal: Journal;
   readonly owned: OwnedChildren;
+  readonly dialect: StepDialect;
   /** Runs a step with this value. */
   readonly save: (step: string, value: unknown) => Promise<unknown>;
   /** Passes a saved step without taking a turn. */
@@ -43,8 +45,9 @@ export async function runRace(around: Surroundings, race: string, given: RaceBra
   }
   const record = lateRecord(String(race), journal.forgotten.get(race) ?? 0);
   const late = journal.entries.get(record)?.value as Late | undefined;
-  if (late) around.reach(record);
   const { scope } = functions;
+  for (const outer of scope?.branch?.withOuter ?? []) outer.innerRecords.add(race).add(record);
+  if (late) around.reach(record);
   const branches = names.map((name) => new Branch(race, name, (saved ?? name) !== name, scope?.branch));
   const { winner, ending, goesOn } = await runBranches(around, branches, given, saved, late);
   const firstHasWon = winner.name === late?.turns.at(-1);
@@ -52,13 +55,12 @@ export async function runRace(around: Surroundings, race: string, given: RaceBra
     const losers = branches.filter((each) => each !== winner);
     const stopped = await owned.stopLosers(losers, scope);
     owned.endedRaces.push(race);
-    const completed = losers.filter(({ hasCompletedChild }) => hasCompletedChild);
+    const found = !late && around.dialect.releasesWaits && findLate(winner, losers, stopped);
     if (late) {
       // The branch that has ended first gives back what it has taken, if it loses after all.
       for (const name of firstHasWon ? [] : late.waits) await replay.send('write', members({ op: 'release', name }));
-    } else if (completed.length > 0 && !winner.hasCompletedChild) {
-      const turns = [...completed, winner].map(({ name }) => name);
-      await around.save(record, { turns, waits: winner.lastWaits, stopped } satisfies Late);
+    } else if (found) {
+      await around.save(record, found);
       return replay.runAgain(record, scope);
     }
   }

@@ -67,6 +67,10 @@ export class Branch {
   lastWaits: string[] = [];
   /** Its last finished wait has taken a signal or a message, and no child has ended since. */
   hasTaken = false;
+  /** It has neither begun a step nor reached a wait or a child since it took that. */
+  hasUnusedTake = false;
+  /** The steps in which its inner races are saved. They use no signal or message. */
+  readonly innerRecords = new Set<string>();
   /** In this attempt. */
   hasRunStep = false;
   /** In a late race, its other new operations are deferred. */
@@ -84,9 +88,19 @@ export class Branch {
     readonly outer?: Branch,
   ) {}
 
-  reach({ name, sort, isWait }: Operation): void {
+  reach({ name, sort, isWait }: Operation, isNew: boolean): void {
     this.hasCompletedChild &&= sort === 'step';
+    if (sort !== 'step' || !isNew) this.#useTake(name);
     this.lastWaits = isWait ? [...this.lastWaits, name] : [];
+  }
+
+  startStep(name: string): void {
+    this.hasRunStep = true;
+    this.#useTake(name);
+  }
+
+  #useTake(name: string): void {
+    this.hasUnusedTake &&= this.innerRecords.has(name);
   }
 
   defers({ name, sort, hasEntry }: Operation): boolean {

@@ -171,7 +171,7 @@ export class Steps {
       for (let attempts = pending?.attempts ?? 0, restMs = pending?.remainingMs; ;) {
         if (restMs !== undefined) await this.replay.pause(step, 'resting', restMs);
         await this.#admit(step);
-        for (const branch of step.branches) branch.hasRunStep = true;
+        for (const branch of step.branches) branch.startStep(name);
         let value: unknown;
         try {
           value = await this.functions.call(step, run, timeoutMs, attempts < retries);
@@ -244,7 +244,11 @@ export class Steps {
       this.#journal.ahead.delete(step);
       if (operation) replay.close(operation);
     };
-    return runRace({ functions, replay, journal: this.#journal, owned: this.#owned, save, reach }, name, branches);
+    return runRace(
+      { functions, replay, journal: this.#journal, owned: this.#owned, dialect: this.#job.dialect, save, reach },
+      name,
+      branches,
+    );
   }
 
   async sleep(name: string, durationMs: number): Promise<void> {
@@ -393,7 +397,9 @@ export class Steps {
       const turn = replay.finish(operation, failure?.after === undefined ? seq : failure.after + seq / 1e6, !stored);
       if (turn) await turn;
       if (owns) this.#owned.finish(operation, entry);
-      if (sort !== 'step') for (const branch of operation.branches) branch.hasTaken = TAKEN.includes(entry.kind);
+      for (const branch of sort === 'step' ? [] : operation.branches) {
+        branch.hasTaken = branch.hasUnusedTake = TAKEN.includes(entry.kind);
+      }
       this.#seen = Math.max(this.#seen, failure?.after ?? seq);
       if (!failure) return entry;
       const error = this.#rebuild(failure);
@@ -438,7 +444,7 @@ export class Steps {
     if (sort !== 'step' || this.#journal.pending.has(name)) this.#journal.ahead.delete(name);
     if (sort === 'step' || sort === 'list of children') this.#endedAt = undefined;
     if (sort !== 'step') this.#failureBeforeWait = this.#branches.last;
-    for (const branch of operation.branches) branch.reach(operation);
+    for (const branch of operation.branches) branch.reach(operation, !this.#journal.hasStored(name));
     return operation;
   }
 

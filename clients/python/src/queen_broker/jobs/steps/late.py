@@ -1,4 +1,4 @@
-"""Ends a race in which the owned child of a withdrawn branch has completed.
+"""Ends a race in which a withdrawn branch has a completed owned child, or an unused message.
 
 Such a branch is late. The race saves that, and the handler runs again. The late branches then take
 turns, in which they run steps but start no wait or child. One that ends in its turn wins. The
@@ -17,8 +17,10 @@ class Late(TypedDict):
 
     turns: list[str]
     """The late branches, and then the one that has ended first."""
+    losers: list[str]
+    """The late branches that cannot win, because another has a completed child and they do not."""
     waits: list[str]
-    """Those with which that branch has ended."""
+    """Those with which the first branch has ended."""
     stopped: list[str]
     """The joins whose children the race has stopped. Their timeouts are not real."""
 
@@ -29,6 +31,7 @@ class Turns:
         """`decide` receives the winner, when that has ended."""
         names = [each for each in late["turns"] if each in branches]
         self._order = [branches[each] for each in names[:names.index(saved) + 1 if saved else None]]
+        self._losers = {branches[each] for each in late["losers"] if each in branches}
         self._waits = set(late["waits"])
         self._decide = decide
         self._ended: set[Branch] = set()
@@ -50,7 +53,8 @@ class Turns:
 
     def _begin(self) -> None:
         branch = self._order[0]
-        if branch in self._ended and branch.is_known_loser:
+        must_lose = branch.is_known_loser or branch in self._losers and len(self._order) > 1
+        if branch in self._ended and must_lose:
             return self._pass()
         if branch in self._ended:
             branch.free()

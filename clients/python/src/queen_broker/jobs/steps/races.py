@@ -51,6 +51,9 @@ class Races:
         if saved not in (None, *functions):
             raise StepError(f"the race {name} no longer has its saved winner {saved}")
         record = late_record(name, journal.times_forgotten(name))
+        outer = self._replay.branch_in(self._replay.enclosing())
+        for branch in outer.with_outer() if outer else ():
+            branch.inner_records |= {name, record}
         late: Late | None = journal.unreached.get(record, {}).get("value")
         if late:
             self._reach(record)
@@ -63,7 +66,7 @@ class Races:
             if late and not first_has_won:  # the branch that has ended first has lost after all
                 for wait in late["waits"]:
                     await journal.request("write", to_json({"op": "release", "name": wait}))
-            elif not late and (late := race.find_late(stopped)):
+            elif not late and (late := race.find_late(stopped, journal.dialect.releases_waits)):
                 await self._save(record, late)
                 await self._replay.run_again(record)
         # An error saves no winner, so that its step can be retried. A late race that the first
@@ -111,13 +114,17 @@ class Race:
     def losers(self) -> list[Branch]:
         return [each for each in self.branches.values() if each.is_withdrawn]
 
-    def find_late(self, stopped: list[str]) -> Late | None:
+    def find_late(self, stopped: list[str], may_release: bool) -> Late | None:
         """Call it when the losers' children have stopped."""
-        late = [name for name, each in self.branches.items() if each.has_completed_child]
-        if not late or (first := self.winner) is None or first in late:
+        if (first := self.winner) is None or not may_release:
             return None
-        return {"turns": [*late, first], "waits": self.branches[first].last_waits,
-                "stopped": stopped}
+        completed = [name for name, each in self.branches.items() if each.has_completed_child]
+        takers = [name for name, each in self.branches.items()
+                  if each.has_unused_take and name not in (first, *completed)]
+        if not (late := takers if first in completed else takers + completed):
+            return None
+        return {"turns": [*late, first], "losers": takers if completed else [],
+                "waits": self.branches[first].last_waits, "stopped": stopped}
 
     def result(self) -> Winner:
         """Returns the winner, or raises its error."""

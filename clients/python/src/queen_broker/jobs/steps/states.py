@@ -147,6 +147,10 @@ class Branch:
     """The waits that it has reached since its last step or child."""
     has_taken: bool = False
     """Its last finished wait has taken a signal or a message, and no child has ended since."""
+    has_unused_take: bool = False
+    """It has neither begun a step nor reached a wait or a child since it took that."""
+    inner_records: set[str] = field(default_factory=set)
+    """The steps in which its inner races are saved. They use no signal or message."""
     has_run_step: bool = False
     """In this attempt."""
     may_start: tuple[Sort, ...] = SORTS
@@ -156,10 +160,19 @@ class Branch:
     on_stuck: Callable[[], None] | None = None
     """Is called when all of its operations are deferred."""
 
-    def reach(self, operation: "Operation") -> None:
+    def reach(self, operation: "Operation", is_new: bool) -> None:
         self.has_completed_child &= operation.sort == "step"
+        if operation.sort != "step" or not is_new:
+            self._use_take(operation)
         is_wait = operation.sort in ("wait", "receive")
         self.last_waits = [*self.last_waits, operation.name] if is_wait else []
+
+    def start_step(self, step: "Operation") -> None:
+        self.has_run_step = True
+        self._use_take(step)
+
+    def _use_take(self, operation: "Operation") -> None:
+        self.has_unused_take &= operation.name in self.inner_records
 
     def defers(self, operation: "Operation") -> bool:
         if operation.entry:

@@ -283,7 +283,7 @@ class Steps:
         if entry and entry["kind"] == "abandoned":
             operation.due = monotonic() + entry["value"]["elapsedMs"] / 1000 + _MARGIN
         for branch in operation.branches:
-            branch.reach(operation)
+            branch.reach(operation, is_new=not entry and name not in journal.pending)
         if sort in ("step", "fan-out") and not self._attempt.ended:
             branches.ended_at = None
         return operation
@@ -338,7 +338,7 @@ class Steps:
         rest = record.get("remainingMs") if attempts else None
         await self._start(step)
         for branch in step.branches:
-            branch.has_run_step = True
+            branch.start_step(step)
         while True:
             if rest is not None:
                 step.due = monotonic() + rest / 1000
@@ -533,7 +533,7 @@ class Steps:
         if operation.name in self._owned.joins:
             self._owned.finish(operation, entry)
         for branch in operation.branches if operation.sort != "step" else ():
-            branch.has_taken = entry["kind"] in ("signal", "message")
+            branch.has_taken = branch.has_unused_take = entry["kind"] in ("signal", "message")
         if entry["kind"] == "failure":
             operation.error = operation.error or rebuild(entry["value"])
             self.branches.failed.append(operation)
