@@ -39,6 +39,11 @@ protected:
         database_.complete("dlq_find");
         return replay;
     }
+    /// @param columns the result, the partition, the offset and the required encryption
+    void answer_move(Uuid id, const std::string& columns) {
+        database_.substitute("dlq_move", "select '" + to_string(id) + "'::uuid, " + columns +
+                                             ", 0, null::text, null::text, null::text");
+    }
     std::string list() {
         DeadLetterFilter filter;
         filter.queue = queue_;
@@ -78,10 +83,7 @@ TEST_F(DeadLetters, OfTwoConcurrentReplaysOneStoresAndAnnouncesTheMessage) {
 TEST_F(DeadLetters, ADuplicateIsNotAnnounced) {
     const Uuid id = add();
     const auto replay = start(id);
-    database_.substitute(
-        "dlq_move",
-        "select '" + to_string(id) +
-            "'::uuid, 'duplicate', gen_random_uuid(), 3, false, 0, null::text, null::text");
+    answer_move(id, "'duplicate', gen_random_uuid(), 3, false");
     EXPECT_EQ(replay.result().status, Status::duplicate);
     EXPECT_FALSE(replay.result().message_id.known());
     EXPECT_THAT(source_->marks, IsEmpty());
@@ -129,9 +131,8 @@ TEST_F(DeadLetters, AQueueThatKeepsChangingItsEncryptionFailsTheReplay) {
     const Uuid id = add();
     const auto replay = start(id);
     for (int i = 0; i < 10 && !replay.done(); ++i) {
-        database_.substitute("dlq_move",
-                             "select '" + to_string(id) + "'::uuid, 'refused', null::uuid, -1, " +
-                                 (i % 2 == 0 ? "true" : "false") + ", 0, null::text, null::text");
+        answer_move(id,
+                    std::string("'refused', null::uuid, -1, ") + (i % 2 == 0 ? "true" : "false"));
     }
     EXPECT_EQ(finish(replay).status, Status::failed);
 }
