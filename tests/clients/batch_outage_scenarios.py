@@ -91,6 +91,32 @@ class Outages(BatchScenario):
         self.events.wait("end", n="other")
         self.assertLess(len(self.calls()), 60)
 
+    def test_jobs_do_not_expire_while_they_wait_for_probes(self):
+        self.create_queue()
+        self.enqueue(*[("many", {"n": n, "failUntil": "up"}) for n in range(8)])
+        worker = self.worker(tasks=[self.queue], declare={"many": self.task(8, **AT_ONCE)})
+        self.wait_for_probes(8)
+        deadline = time.time() + 8
+        self.broker.push(self.queue, [
+            {"task": "many", "args": {"n": n, "failUntil": "up"}, "expiresAt": 1000 * deadline}
+            for n in range(100, 132)])
+        eventually(lambda: time.time() > deadline)
+        worker.open("up")
+        self.wait_until_finished()
+        self.assertEqual(self.dead(), {})
+
+    def test_a_cancellation_makes_its_batch_leave_the_worker(self):
+        """The queue's maximum age would otherwise keep the batch there."""
+        proxy = self.proxy()
+        self.create_queue(ttl=3600, retentionEnabled=True)
+        self.enqueue(*[("many", {"n": n, "failUntil": "up"}) for n in range(200)])
+        self.worker(via=proxy, declare={"many": self.task(200, **AT_ONCE)})
+        self.wait_for_probes(8)
+        self.broker.call(f"jobs/{self.escaped_queue}/100", method="DELETE")
+        calls = len(self.calls())
+        eventually(lambda: any(ack["offset"] == 100 for ack in self.acks(proxy, "postponed")))
+        self.assertLess(len(self.calls()), calls + 10)
+
     def test_a_drain_waits_for_postponed_jobs_and_for_the_retries_of_an_outage(self):
         proxy = self.proxy()
         self.create_queue(maxRunning=5)

@@ -1,10 +1,12 @@
 // The calls in which the jobs of one batch run: one if it succeeds, and otherwise its halves.
 import { now } from '../base/time.js';
 import type { Attempt } from '../jobs/attempt.js';
-import type { Handler } from '../jobs/job.js';
+import type { Handler, Subscription } from '../jobs/job.js';
 import { RELEASED, type Outcome } from '../jobs/outcome.js';
+import type { Envelope } from '../jobs/task-queue.js';
 import type { Probe } from './batch-breaker.js';
 import type { Admission } from './execution.js';
+import { expiryOf } from './expiry.js';
 import type { Delivery, KeeperClient, Sequence } from './keeper/client.js';
 
 export interface Call {
@@ -28,6 +30,7 @@ export class Plan {
   readonly createdAt = now();
   readonly #keeper: KeeperClient;
   readonly #isOrdered: boolean;
+  #mayExpire = true;
 
   /** `tails` are the further jobs of the batch's ordered partitions, which run after it. */
   constructor(
@@ -47,6 +50,21 @@ export class Plan {
     const deliveries = this.parts.flat();
     if (!this.#isOrdered) return deliveries;
     return [...new Map(deliveries.reverse().map((each) => [each.message.partitionId, each])).values()];
+  }
+
+  /** Whether one of those has been cancelled, or has lost its lease. */
+  get hasRevokedHead(): boolean {
+    return this.heads.some((each) => !this.#keeper.hold(each));
+  }
+
+  /** The jobs count as started, because only a breaker keeps them from their call. */
+  suspendExpiry(subscription: Subscription): void {
+    if (!this.#mayExpire) return;
+    this.#mayExpire = false;
+    for (const { message } of this.parts.flat()) {
+      const envelope = subscription.taskOf ? (message.data as Envelope) : {};
+      if (!expiryOf(message, envelope, this.handler.policy.expiresMs)) message.interrupted = true;
+    }
   }
 
   /** Passes the jobs of the next part that must not run to `refuse`, and returns the others. */

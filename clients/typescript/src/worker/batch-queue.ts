@@ -1,6 +1,6 @@
 // The batches that wait for their next call, which an open breaker may put off for long.
 import { now } from '../base/time.js';
-import type { Handler } from '../jobs/job.js';
+import type { Handler, Subscription } from '../jobs/job.js';
 import type { Outcome } from '../jobs/outcome.js';
 import { ackFields } from '../protocol/compat.js';
 import { Breaker, byRecency, hasFailed, newestOf, type Slots } from './batch-breaker.js';
@@ -20,11 +20,15 @@ const MS_PER_JOB = 10;
 /** For a pop to bring them. */
 const SLACK_MS = 2000;
 
+export interface Owner extends Queue, Slots {
+  readonly subscription: Subscription;
+}
+
 type OnPostponed = (plan: Plan, delivery: Delivery, outcome: Outcome) => void;
 
 export class PlanQueue {
   waiting: Plan[] = [];
-  readonly #owner: Queue & Slots;
+  readonly #owner: Owner;
   readonly #onPostponed: OnPostponed;
   readonly #breakers = new Map<Handler, Breaker>();
   /** Of the last postponed job, if its ack has taken no time. */
@@ -33,7 +37,7 @@ export class PlanQueue {
   #longestDelayMs = 0;
   #expectedUntil = 0;
 
-  constructor(owner: Queue & Slots, onPostponed: OnPostponed) {
+  constructor(owner: Owner, onPostponed: OnPostponed) {
     this.#owner = owner;
     this.#onPostponed = onPostponed;
   }
@@ -64,7 +68,8 @@ export class PlanQueue {
     for (const [handler, breaker] of this.#breakers) {
       if (breaker.callsAt <= time) continue;
       const own = this.#plansOf(handler);
-      const staying = this.#blocksLimit(breaker) ? [] : own.filter(({ createdAt }) => time - createdAt <= MAX_HOLD_MS);
+      for (const plan of own) plan.suspendExpiry(this.#owner.subscription);
+      const staying = this.#blocksLimit(breaker) ? [] : own.filter((each) => !this.#mustLeave(each));
       const leaving = [...own.filter((each) => !staying.includes(each)), ...this.#surplus(staying, breaker)];
       this.waiting = this.waiting.filter((each) => !leaving.includes(each));
       for (const plan of leaving) this.#postpone(plan);
@@ -134,6 +139,12 @@ export class PlanQueue {
     return older.slice(0, plans.length - room).map(({ plan }) => plan);
   }
 
+  /** A queue with a maximum age could remove the jobs, and a cancellation needs their acks. */
+  #mustLeave({ createdAt, hasRevokedHead }: Plan): boolean {
+    const { maxAgeMs = Infinity } = this.#owner.settings;
+    return hasRevokedHead || (now() - createdAt > MAX_HOLD_MS && maxAgeMs === Infinity);
+  }
+
   /** Waiting jobs count against the queue's limits, so they keep all others from running. */
   #blocksLimit({ isOpen, failingSince }: Breaker): boolean {
     return this.#owner.limited && isOpen && now() - failingSince > MAX_WAIT_MS;
@@ -150,7 +161,8 @@ export class PlanQueue {
     const outcomes = new Map<Delivery, Outcome>();
     for (const delivery of heads) {
       // A job that has started must not expire afterwards.
-      const hasStarted = reportsInterruptions && delivery.times[2 * delivery.index]! > 0;
+      const { message, times, index } = delivery;
+      const hasStarted = reportsInterruptions && (message.interrupted || times[2 * index]! > 0);
       const outcome: Outcome = { status: 'postponed', delayMs, ...(hasStarted && { interrupted: true }) };
       outcomes.set(delivery, outcome);
       this.#onPostponed(plan, delivery, outcome);

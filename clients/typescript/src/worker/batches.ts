@@ -1,13 +1,12 @@
 // Collects the jobs of a pool's batch handlers, and decides when each batch is due.
 import { now } from '../base/time.js';
-import type { BatchLimits, Handler, Subscription } from '../jobs/job.js';
+import type { BatchLimits, Handler } from '../jobs/job.js';
 import type { Outcome } from '../jobs/outcome.js';
 import type { Envelope } from '../jobs/task-queue.js';
-import type { Slots } from './batch-breaker.js';
 import { Pacing } from './batch-pacing.js';
 import { Plan, type Call } from './batch-plan.js';
-import { PlanQueue } from './batch-queue.js';
-import { Suspects, type Queue } from './batch-suspects.js';
+import { PlanQueue, type Owner } from './batch-queue.js';
+import { Suspects } from './batch-suspects.js';
 import { lifetimeMs } from './expiry.js';
 import type { Delivery, KeeperClient, Sequence } from './keeper/client.js';
 import { MAX_POP, MAX_WAIT_MS } from './prefetch.js';
@@ -18,10 +17,6 @@ const FIRST_POP = 32;
 const MAX_PARTITIONS = 10_000;
 /** Absorbs the rounding errors in a sum of fractions. */
 const EPSILON = 1e-6;
-
-interface Owner extends Queue, Slots {
-  readonly subscription: Subscription;
-}
 
 /** The jobs of one handler that wait for their batch. */
 class Collector {

@@ -63,8 +63,9 @@ class PlanQueue:
         now = monotonic()
         for handler in {each.handler for each in self.waiting if self._calls_at(each) > now}:
             own = self._plans_of(handler)
-            leaving = [each for each in own
-                       if self._blocks_limit(each) or now - each.created_at > _MAX_HOLD]
+            for plan in own:
+                plan.suspend_expiry()
+            leaving = list(filter(self._must_leave, own))
             for plan in leaving + self._surplus([each for each in own if each not in leaving]):
                 self.waiting.remove(plan)
                 self._postpone(plan)
@@ -118,6 +119,13 @@ class PlanQueue:
 
         older = sorted(unfailed, key=promise)[:-(room // 2)]
         return sorted(older, key=lambda plan: len(unfailed[plan]))[:len(plans) - room]
+
+    def _must_leave(self, plan: Plan) -> bool:
+        """A queue with a maximum age could remove the jobs, and a cancellation needs their acks."""
+        is_overdue = monotonic() - plan.created_at > _MAX_HOLD
+        return self._blocks_limit(plan) or any(
+            not job.may_start or (is_overdue and job._settings.max_age == math.inf)
+            for job in plan.heads())
 
     def _blocks_limit(self, plan: Plan) -> bool:
         """Waiting jobs count against the queue's limits, so they keep all others from running."""

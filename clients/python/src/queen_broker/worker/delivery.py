@@ -36,7 +36,7 @@ class Delivery(Job):
         self.run_fields = unstarted_fields(settings.features)
         """The fields of the ack that say whether and how long the job ran, each after a comma."""
         self.has_started: bool = message.get("interrupted", False)
-        """Whether its handler has run in this delivery, or until a worker gave the job up."""
+        """Whether its handler has run or was due to, here or until a worker gave the job up."""
 
     @property
     def fence(self) -> str:
