@@ -88,6 +88,9 @@ describe('jobs in the console', () => {
     await tab.button('Refresh').click();
     await tab.sees('Dead', tab.fact('State'));
     await tab.sees('RangeError: no such month', tab.card('Errors').getByRole('listitem').first());
+    await tab.act('Cancel job');
+    await tab.sees('Cancelled the job. It stays dead.');
+    await tab.sees('Only a retry of this one job runs it again', tab.fact('Cancelled'));
     assert.ok(await tab.button('Cancel job').isDisabled());
     await tab.act('Retry now');
 

@@ -146,7 +146,7 @@ describe('the console', () => {
     await tab.act('Seek', { 'A point in time': true, 'Local time': '2001-01-01T00:00' });
     await tab.sees('3', tab.tile('Pending'));
     await tab.act('Delete group');
-    await tab.sees('Deleted readers from history.');
+    await tab.sees('Deleted readers from history. It had not finished 3 messages.');
     assert.equal((await api.request('GET', 'consumer-groups/readers')).status, 404);
   });
 
@@ -161,7 +161,7 @@ describe('the console', () => {
     await tab.act('Replay selected');
     await tab.sees('102 dead letters');
     await tab.act('Replay all');
-    await tab.sees('Replayed 102 dead letters.');
+    await tab.sees(/^Replayed 102 dead letters\.( Warning: the group g has no consumer.*)?$/); // pops are recorded late
     assert.deepEqual(payloads(await api.consume(queue, { status: 'dlq' })), ['chosen', ...range(102)]);
 
     await tab.button('Refresh').click();
@@ -325,7 +325,7 @@ describe('the console', () => {
     await tab.open('dead-letters', { queue });
     await tab.sees('crashes the worker');
     await tab.act('Replay all', { 'Deliver to': { label: 'Only the group that failed' } });
-    await tab.sees('Replayed 1 dead letter.');
+    await tab.sees(/^Replayed 1 dead letter\.( Warning: the group mail has no consumer.*)?$/);
     assert.deepEqual(await api.consume(queue, { partition: 'b', consumerGroup: 'billing' }), []);
     assert.deepEqual(payloads(await api.consume(queue, { partition: 'b', consumerGroup: 'mail' })), [1]);
   });
