@@ -295,7 +295,7 @@ class History:
         return self.has_survived(seen[-1]), bool(starts)
 
     def check_repairs(self):
-        """If no step was saved after a fatal timeout, the wait takes its signal after a retry."""
+        """If no step or child follows a fatal timeout, the wait takes its signal after a retry."""
         for retried in self.find("retried"):
             if not (name := retried["repairs"]):
                 continue
@@ -305,6 +305,10 @@ class History:
                      and not self.find("saw", None, timeout, name=each["name"])]
             unseen = [run for run in self.find("ran", None, retried)
                       if not self.find("saw", run, timeout, name=run["name"])]
+            unseen += [each for each in self.find("reached", None, retried, at=timeout["at"])
+                       if self.entries[each["name"]]["op"] in ("children", "invoke")
+                       and not any(self.find(event, None, timeout, name=each["name"])
+                                   for event in ("row", "saw"))]
             others = {each["name"] for each in self.find("saw", error="StepTimeoutError")}
             if not later and not unseen and others == {name}:
                 again = self.first("saw", retried, name=name)
