@@ -31,6 +31,8 @@ def fork() -> None:
     """Both processes go on."""
     if pid := os.fork():
         children.append(pid)
+    else:
+        gevent.reinit()  # as gunicorn does; a hub that both share loses wake-ups
 
 
 def enqueue() -> None:
