@@ -13,7 +13,6 @@ namespace {
 constexpr std::size_t kMaxWarnings = 8;
 constexpr std::size_t kMaxNameBytes = 48;
 
-/// A client's text in a form that is safe in a header and in the log.
 /// Enters the containers that the schema describes, and skips the others.
 class BodyScan final : public BodyEvents {
 public:

@@ -37,7 +37,7 @@ public:
 
     /// @param text printable ASCII
     void warn(std::string text);
-    /// A client's name for something, in a form that a warning may contain.
+    /// A client's name for something, in a form that is safe in a header and in the log.
     static std::string escaped(std::string_view name);
 
     const RequestSchema& schema() const noexcept { return schema_; }
