@@ -1,4 +1,4 @@
-"""An interrupted async handler counts as running until its threads have ended."""
+"""The interrupted async handler of a tracked job counts as running until its threads have ended."""
 from typing import Any
 
 from harness.forking import ForkedPython
@@ -51,6 +51,13 @@ class Threads(WorkerCase):
         self.events.wait("hook")
         self.assertEqual(self.errors(), ["the job timed out after 0.2 s"])
 
+    def test_an_untracked_job_is_retried_beside_its_thread(self) -> None:
+        self.work("--grace", 600, task={"timeout": 0.2, "retries": 1, "backoff": [0, 0]})
+        self.enqueue("card", way="to_thread")
+        self.events.wait("paying", 2)
+        self.events.wait("hook")
+        self.assertEqual(self.events.find("paid"), [])
+
     @slow  # a step has 3 s to stop
     def test_a_step_that_has_timed_out_is_retried_only_after_its_thread(self) -> None:
         self.work("--grace", 600)
@@ -63,8 +70,8 @@ class Threads(WorkerCase):
 
     def test_threads_that_outlast_the_grace_period_do_not_stop_the_worker(self) -> None:
         worker = self.work("--concurrency", 1, "--grace", 0.1, task={"timeout": 0.2, "retries": 0})
-        for _ in range(2):
-            self.enqueue("card", way="to_thread")
+        for job_id in "ab":
+            self.enqueue("card", job_id=job_id, way="to_thread")
         self.events.wait("hook", 2)
         self.open("pay")
         self.events.wait("paid", 2)
@@ -79,7 +86,7 @@ class Threads(WorkerCase):
 
     def test_a_handler_that_is_not_interrupted_may_leave_a_thread_behind(self) -> None:
         self.work(task={"retries": 0})
-        self.enqueue("card", way="abandons")
+        self.enqueue("card", job_id="card", way="abandons")
         self.events.wait("hook")
 
     def test_a_process_pool_receives_the_function_itself(self) -> None:

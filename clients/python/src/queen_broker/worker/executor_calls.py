@@ -1,7 +1,8 @@
 """Knows which calls the jobs have running in executors, since cancelling a task does not end them.
 
 asyncio has no way to ask for these. `to_thread` and `sync_to_async` use `run_in_executor` too, so
-that method of the handlers' loop is wrapped.
+that method of the handlers' loop is wrapped. Only tracked jobs count, because no other can have
+steps or a parent.
 """
 import asyncio
 from collections.abc import Callable
@@ -33,7 +34,8 @@ class ExecutorCalls:
     def __call__(
         self, executor: Executor | None, func: Callable[..., Any], *args: Any
     ) -> asyncio.Future[Any]:
-        if (job := CURRENT_JOB.get(None)) is None:
+        job = CURRENT_JOB.get(None)
+        if job is None or not any(each.job_id for each in job.batch or [job]):
             return self._original(executor, func, *args)
         if executor is not None:  # it may pickle the function, which therefore stays as it is
             return self._original(_Reporting(executor, partial(self._add, job)), func, *args)
