@@ -181,6 +181,30 @@ print_times() {
     say "time: ${list}total $(minutes "$SECONDS")"
 }
 
+# run_stage FOLDER/NAME.log COMMAND... : runs the command, also into the log, and records its result.
+QUEEN_STAGES=()
+run_stage() {
+    local log=$1 name begin=$SECONDS result=passed
+    name=$(basename "$log" .log)
+    shift
+    say "=== $name"
+    mkdir -p "$(dirname "$log")"
+    "$@" 2>&1 | tee "$log" || result=FAILED
+    QUEEN_STAGES+=("$(printf '%-8s  %s  %6s' "$name" "$result" "$(minutes $((SECONDS - begin)))")")
+}
+
+# Prints a row for each stage that has run, and fails if one of them has failed.
+print_stages() {
+    printf '%s\n' "${QUEEN_STAGES[@]}"
+    [[ ${QUEEN_STAGES[*]} != *FAILED* ]]
+}
+
+require_clean_checkout() {
+    local changes
+    changes=$(git -C "$QUEEN_ROOT" status --porcelain)
+    [[ -z $changes ]] || die "commit or remove these changes first:"$'\n'"$changes"
+}
+
 # exclusively PRESET COMMAND... : runs the command when no other script is building in build/PRESET.
 # The first ./run leaves a build in the background.
 exclusively() {

@@ -38,13 +38,13 @@ set_tests_properties(project.broken_copies_follow_the_code PROPERTIES LABELS uni
 
 add_test(NAME project.python_types
   COMMAND /usr/bin/python3 -m mypy --strict --scripts-are-modules --cache-dir "${CMAKE_CURRENT_BINARY_DIR}/mypy"
-          .ci/first-failures tools tools/check-release tools/lint tools/update-reference tools/version tests/docs/generated_test.py
+          .ci/first-failures tools tools/check-skips tools/lint tools/update-reference tools/version tests/docs/generated_test.py
           tests/support tests/project/lint_test.py tests/released/run tools/reference/python
           tests/project/stale_test.py tests/docs/site_test.py tests/released/releases.py
           tests/clients/harness/forking.py tests/clients/harness/fork_server.py
   WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
 set_tests_properties(project.python_types PROPERTIES LABELS unit TIMEOUT 300)
-foreach(name IN ITEMS check_release first_start library_layers lint released_repeats sql_layers sql_locks stale version)
+foreach(name IN ITEMS check_release first_start library_layers lint skips sql_layers sql_locks stale version)
   queen_python_test(project.${name} ${name}_test LABELS unit)
 endforeach()
 queen_python_test(project.labels labels_test LABELS unit ENVIRONMENT "QUEEN_BUILD_DIR=${PROJECT_BINARY_DIR}")
