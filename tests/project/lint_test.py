@@ -1,11 +1,13 @@
 """Runs tools/tidy and tools/lint on small checkouts, and compares the files that they report."""
 
+import os
 import re
 import shutil
 import subprocess
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 ROOT = Path(__file__).resolve().parents[2]
 PROJECT = f"""
@@ -15,7 +17,7 @@ include("{ROOT}/cmake/QueenUnity.cmake")
 include_directories(core core/include)
 add_library(small core/first.cpp core/second.cpp core/own_flags.cpp tests/user.cpp tests/exempt.cpp)
 set_source_files_properties(core/own_flags.cpp PROPERTIES COMPILE_DEFINITIONS OWN)
-queen_main_unit(small)
+queen_make_units(small)
 """
 SOURCES = {
     "core/alone.hpp": "",
@@ -68,7 +70,10 @@ class Tidy(Checkout):
     def setUp(self) -> None:
         super().setUp()
         self.copy(".clang-tidy", "CMakePresets.json", ".ci/run", ".ci/first-failures",
-                  "tools/lib.sh", "tools/tidy", "tools/tidy_files.py", "tools/tidy_units.py")
+                  "tools/lib.sh", "tools/tidy", "tools/tidy_cache.py", "tools/tidy_files.py",
+                  "tools/tidy_run.py", "tools/tidy_units.py")
+        cache = self.enterContext(tempfile.TemporaryDirectory())
+        self.enterContext(mock.patch.dict(os.environ, XDG_CACHE_HOME=cache))
         self.append("tools/lib.sh", "offers_package() { false; }\n")  # install nothing
         self.append("tools/tidy-exempt.txt", "tests/exempt.cpp\n")
         self.append("CMakeLists.txt", PROJECT)
@@ -92,6 +97,34 @@ class Tidy(Checkout):
         names = set(SOURCES) - {"tests/exempt.cpp"}
         self.assertIn("7 files, in 7 runs", self.assert_reports("tools/tidy", names))
         self.assertIn("7 files, in 5 runs", self.assert_reports("tools/tidy --units", names))
+
+    def assert_reuses(self, runs: int, names: set[str]) -> None:
+        self.assertIn(f"{runs} of these runs", self.assert_reports("tools/tidy --units", names))
+
+    def test_another_checkout_parses_only_what_differs(self) -> None:
+        self.assert_reuses(0, set())
+        other = self.enterContext(tempfile.TemporaryDirectory())
+        self.git("clone", ".", other)
+        self.folder = Path(other)
+        self.assert_reuses(5, set())
+        self.add_finding("core/include/queen/inner.hpp")
+        for _ in range(2):
+            self.assert_reuses(4, {"core/include/queen/inner.hpp"})
+
+    def test_a_result_depends_on_the_checks_the_flags_and_the_exemptions(self) -> None:
+        self.append("core/second.cpp", "#ifdef LATER\n")
+        self.add_finding("core/second.cpp")
+        self.append("core/second.cpp", "#endif\n")
+        self.add_finding("tests/included.hpp")
+        self.append("tools/tidy-exempt.txt", "tests/included.hpp\n")
+        self.assert_reuses(0, set())
+        (self.folder / "tools/tidy-exempt.txt").write_text("tests/exempt.cpp\n")
+        self.assert_reuses(4, {"tests/included.hpp"})
+        self.append(".clang-tidy", "UseColor: false\n")
+        self.append("tools/tidy-exempt.txt", "tests/included.hpp\n")
+        self.assert_reuses(0, set())
+        self.append("CMakeLists.txt", "target_compile_definitions(small PRIVATE LATER)\n")
+        self.assert_reuses(0, {"core/second.cpp"})
 
     def test_a_changed_header_selects_the_files_that_include_it(self) -> None:
         self.add_finding("core/include/queen/inner.hpp")
