@@ -8,19 +8,12 @@ function(queen_label_program name)
   endforeach()
 endfunction()
 
-# queen_test_program(<name> [PATHS] [SOURCES ...] [DEPENDS ...])
-# A GoogleTest program. PATHS defines QUEEN_SOURCE_DIR, QUEEN_BIN_DIR, QUEEN_PLUGIN_DIR and
-# QUEEN_TEST_FIXTURE_DIR; the compiler cache then cannot share its objects between checkouts.
+# queen_test_program(<name> [SOURCES ...] [DEPENDS ...]): a GoogleTest program.
 function(queen_test_program name)
-  cmake_parse_arguments(ARG "PATHS" "" "SOURCES;DEPENDS" ${ARGN})
+  cmake_parse_arguments(ARG "" "" "SOURCES;DEPENDS" ${ARGN})
   add_executable(${name} ${ARG_SOURCES})
   target_link_libraries(${name} PRIVATE queen_warnings ${ARG_DEPENDS} queen_test_main GTest::gmock)
   target_include_directories(${name} PRIVATE "${PROJECT_SOURCE_DIR}/tests" "${PROJECT_SOURCE_DIR}/bench")
-  if(ARG_PATHS)
-    target_compile_definitions(${name} PRIVATE
-      QUEEN_SOURCE_DIR="${PROJECT_SOURCE_DIR}" QUEEN_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}"
-      QUEEN_PLUGIN_DIR="${QUEEN_PLUGIN_OUTPUT_DIRECTORY}" QUEEN_TEST_FIXTURE_DIR="${CMAKE_BINARY_DIR}/fixtures")
-  endif()
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/tests")
 endfunction()
 
@@ -88,17 +81,13 @@ function(queen_suite name)
   endforeach()
 endfunction()
 
-# queen_test(<name> LABELS ... SOURCES ... DEPENDS ... [WHOLE] [PATHS] [TIMEOUT s] [ENVIRONMENT ...]
-#            [SLOW <filter>])
+# queen_test(<name> LABELS ... SOURCES ... DEPENDS ... [WHOLE] [TIMEOUT s] [ENVIRONMENT ...] [SLOW <filter>])
 # A program with a ctest entry for each test or, with WHOLE, one suite. Under AddressSanitizer, a
 # program takes longer to start than most unit tests take to run, so those are always one suite.
 # SLOW is that of queen_suite, and applies only to a suite.
 function(queen_test name)
-  cmake_parse_arguments(ARG "WHOLE;PATHS" "TIMEOUT;SLOW" "LABELS;SOURCES;DEPENDS;ENVIRONMENT" ${ARGN})
-  if(ARG_PATHS)
-    set(paths PATHS)
-  endif()
-  queen_test_program(${name} ${paths} SOURCES ${ARG_SOURCES} DEPENDS ${ARG_DEPENDS})
+  cmake_parse_arguments(ARG "WHOLE" "TIMEOUT;SLOW" "LABELS;SOURCES;DEPENDS;ENVIRONMENT" ${ARGN})
+  queen_test_program(${name} SOURCES ${ARG_SOURCES} DEPENDS ${ARG_DEPENDS})
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 300)
   endif()

@@ -24,7 +24,9 @@ if(QUEEN_CCACHE)
       CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime ${QUEEN_CCACHE})
   set(CMAKE_C_COMPILER_LAUNCHER ${CMAKE_CXX_COMPILER_LAUNCHER})
 endif()
-add_compile_options(-ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
+# ccache passes paths relative to the build folder. Either way, __FILE__ is relative to the root.
+cmake_path(RELATIVE_PATH CMAKE_SOURCE_DIR BASE_DIRECTORY "${CMAKE_BINARY_DIR}" OUTPUT_VARIABLE queen_relative_root)
+add_compile_options(-ffile-prefix-map=${CMAKE_SOURCE_DIR}/= -ffile-prefix-map=${queen_relative_root}/=)
 
 find_program(QUEEN_LLD ld.lld)
 if(QUEEN_LLD)
@@ -51,7 +53,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   endif()
   if(QUEEN_SANITIZE MATCHES "address")
     add_compile_options(-g1 -D__SANITIZE_ADDRESS__) # GCC defines the macro itself
-    add_compile_options(-fsanitize-ignorelist=${PROJECT_SOURCE_DIR}/tests/fuzz/sanitizer_ignorelist.txt)
+    # ccache hashes the file only under the option's older name, and does not make its path relative.
+    add_compile_options(-fsanitize-blacklist=${queen_relative_root}/tests/fuzz/sanitizer_ignorelist.txt)
   endif()
   return()
 endif()

@@ -1,5 +1,10 @@
 # Unity builds. With CMAKE_UNITY_BUILD, the files of a target are compiled as one unit, so that the
 # templates they share are instantiated once. Files in one unit need distinct file-local names.
+#
+# CMake's own unity files include their sources by absolute path, so two checkouts would share no
+# object in the compiler cache. This module writes the units instead.
+set(QUEEN_UNITY_BUILD ${CMAKE_UNITY_BUILD})
+set(CMAKE_UNITY_BUILD OFF)
 
 # queen_unit(<target> <unit> <file or folder>...)
 # Moves sources of the target into a unit of their own: to keep a name apart, or to keep the units
@@ -17,23 +22,45 @@ function(queen_unit target unit)
   endforeach()
 endfunction()
 
-# Puts the remaining C++ sources of the target into its main unit. units.txt lists the target and the
-# unit of every source for `tools/tidy --units`.
+# Puts the remaining C++ sources of the target into its main unit, and replaces the sources with their
+# units. A generated file, or one with definitions of its own, stays apart. units.txt lists the target
+# and the unit of every source for `tools/tidy --units`.
 file(WRITE "${CMAKE_BINARY_DIR}/units.txt" "")
-function(queen_main_unit target)
-  set_target_properties(${target} PROPERTIES UNITY_BUILD_MODE GROUP)
-  queen_cpp_sources(${target} sources)
-  list(TRANSFORM sources PREPEND "${PROJECT_SOURCE_DIR}/")
+function(queen_make_units target)
+  get_target_property(sources ${target} SOURCES)
+  get_target_property(folder ${target} SOURCE_DIR)
+  set(apart "")
+  set(units "")
   set(lines "")
   foreach(source IN LISTS sources)
-    get_source_file_property(unit "${source}" TARGET_DIRECTORY ${target} UNITY_GROUP)
+    cmake_path(ABSOLUTE_PATH source BASE_DIRECTORY "${folder}" NORMALIZE OUTPUT_VARIABLE path)
+    cmake_path(IS_PREFIX CMAKE_BINARY_DIR "${path}" generated)
+    get_source_file_property(definitions "${path}" TARGET_DIRECTORY ${target} COMPILE_DEFINITIONS)
+    if(NOT source MATCHES "\\.cpp$" OR generated OR NOT EXISTS "${path}" OR definitions)
+      list(APPEND apart "${source}")
+      continue()
+    endif()
+    get_source_file_property(unit "${path}" TARGET_DIRECTORY ${target} UNITY_GROUP)
     if(NOT unit)
       set(unit main)
-      set_source_files_properties("${source}" TARGET_DIRECTORY ${target} PROPERTIES UNITY_GROUP main)
     endif()
-    string(APPEND lines "${target}.${unit} ${source}\n")
+    list(APPEND units ${unit})
+    string(APPEND lines "${target}.${unit} ${path}\n")
+    cmake_path(RELATIVE_PATH path BASE_DIRECTORY "${PROJECT_SOURCE_DIR}")
+    string(APPEND text_of_${unit} "#include \"${path}\"\n")
   endforeach()
   file(APPEND "${CMAKE_BINARY_DIR}/units.txt" "${lines}")
+  if(NOT QUEEN_UNITY_BUILD)
+    return()
+  endif()
+  list(REMOVE_DUPLICATES units)
+  foreach(unit IN LISTS units)
+    set(file "${CMAKE_BINARY_DIR}/units/${target}.${unit}.cxx")
+    file(CONFIGURE OUTPUT "${file}" CONTENT "${text_of_${unit}}" @ONLY)
+    list(APPEND apart "${file}")
+  endforeach()
+  set_target_properties(${target} PROPERTIES SOURCES "${apart}")
+  target_compile_options(${target} PRIVATE "-iquote${PROJECT_SOURCE_DIR}")
 endfunction()
 
 # The C++ sources of the target, relative to the root of the project.

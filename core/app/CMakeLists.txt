@@ -56,7 +56,6 @@ add_custom_command(OUTPUT commit.cpp
   DEPENDS commit.cmake ${history} COMMENT "Reading the commit" VERBATIM)
 queen_library(version SOURCES version.cpp "${CMAKE_CURRENT_BINARY_DIR}/commit.cpp" PRIVATE_DEPENDS queen::store)
 target_compile_definitions(queen_version PRIVATE QUEEN_VERSION="${PROJECT_VERSION}")
-set_target_properties(queen_version PROPERTIES UNITY_BUILD OFF)
 
 add_executable(queend main.cpp)
 target_link_libraries(queend PRIVATE queen_warnings queen::app queen::version Poco::Util)

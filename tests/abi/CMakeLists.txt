@@ -37,7 +37,6 @@ target_link_libraries(fixture_bad_dependency PRIVATE fixture_absent)
 set_target_properties(fixture_bad_dependency PROPERTIES SKIP_BUILD_RPATH ON)
 
 queen_test(plugin_abi_test
-  PATHS
   LABELS plugin
   SOURCES refusal_test.cpp fault_test.cpp option_places_test.cpp released_source_test.cpp
     $<TARGET_OBJECTS:queen_adapter_tests>
@@ -48,7 +47,6 @@ add_dependencies(plugin_abi_test ${QUEEN_FIXTURES} sqlscan)
 add_library(queen_adapter_tests OBJECT mesh_fault_test.cpp timers_fault_test.cpp)
 target_link_libraries(queen_adapter_tests PRIVATE queen_warnings queen::pluginhost GTest::gmock)
 target_include_directories(queen_adapter_tests PRIVATE "${PROJECT_SOURCE_DIR}/tests")
-target_compile_definitions(queen_adapter_tests PRIVATE QUEEN_TEST_FIXTURE_DIR="${CMAKE_BINARY_DIR}/fixtures")
 
 function(broken_adapter name source from to fails)
   queen_broken_copy(${name} TEST_OBJECTS queen_adapter_tests SOURCE pluginhost/${source}
@@ -116,9 +114,8 @@ endforeach()
 # its tests, load its plugin. With the tree's compiler, and with clang when the tree's is g++: nothing
 # of a compiler crosses the border. (Not under sanitizers: a plugin must have its host's.)
 add_executable(plugin_vendor_test vendor_test.cpp)
-target_link_libraries(plugin_vendor_test PRIVATE queen_warnings queen::pluginhost GTest::gmock GTest::gtest_main)
+target_link_libraries(plugin_vendor_test PRIVATE queen_warnings queen::pluginhost queen_test_main)
 target_include_directories(plugin_vendor_test PRIVATE "${PROJECT_SOURCE_DIR}/tests")
-target_compile_definitions(plugin_vendor_test PRIVATE QUEEN_TEST_FIXTURE_DIR="${CMAKE_BINARY_DIR}/fixtures")
 set_target_properties(plugin_vendor_test PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/tests")
 
 function(add_vendor_test name label compiler flags)

@@ -1,5 +1,6 @@
 // A loaded plugin that misbehaves: each fault is counted and turned into the safe answer.
 #include "abi/host_fixture.hpp"
+#include "support/paths.hpp"
 
 #include <queen/plugin/testing.hpp>
 
@@ -331,7 +332,7 @@ TEST_F(PluginFault, AFaultInEveryCallIsLoggedEverLessOften) {
 }
 
 TEST_F(PluginFault, SqlscanAsksTheHostToWakeThePopsOfAReleasedPartition) {
-    ASSERT_TRUE(host().load({named("sqlscan", QUEEN_PLUGIN_DIR "/sqlscan.so")}).empty());
+    ASSERT_TRUE(host().load({named("sqlscan", build_path("plugins/sqlscan.so"))}).empty());
     const auto source = host().source("sqlscan");
     const plugin::Mark mark{"p1", {}, 1};
     source->mark(kOrders, "", plugin::Origin::push, {&mark, 1});

@@ -3,6 +3,7 @@
 #pragma once
 #include "pluginhost/plugin_host.hpp"
 #include "support/manual_clock.hpp"
+#include "support/paths.hpp"
 
 #include <queen/plugin/testing.hpp>
 
@@ -16,7 +17,7 @@
 namespace queen::pluginhost {
 
 inline std::string fixture_path(const std::string& name) {
-    return std::string(QUEEN_TEST_FIXTURE_DIR) + "/" + name + ".so";
+    return build_path("fixtures/") + name + ".so";
 }
 
 /// As settings would read it from line `line` of queen.yaml.

@@ -1,6 +1,7 @@
 // What does not fit is refused in one sentence that names both sides, before a line of it runs
 // (K38).
 #include "abi/host_fixture.hpp"
+#include "support/paths.hpp"
 
 #include <elf.h>
 #include <fcntl.h>
@@ -363,10 +364,10 @@ TEST_F(Refusal, TablesOfOlderAndNewerMinorsLoad) {
 }
 
 TEST_F(Refusal, ARelativePathIsFoundInTheFirstFolderThatHasIt) {
-    config_.folders = {"/nowhere", QUEEN_TEST_FIXTURE_DIR, QUEEN_PLUGIN_DIR};
+    config_.folders = {"/nowhere", build_path("fixtures"), build_path("plugins")};
     EXPECT_TRUE(host().load({named("one", "good.so"), named("two", "sqlscan.so")}).empty());
     EXPECT_EQ(host().status()[0].path, fixture_path("good"));
-    EXPECT_EQ(host().status()[1].path, std::string(QUEEN_PLUGIN_DIR) + "/sqlscan.so");
+    EXPECT_EQ(host().status()[1].path, build_path("plugins/sqlscan.so"));
 }
 
 TEST_F(Refusal, TwoFilesAreNotTakenForOneAnother) {
@@ -493,7 +494,7 @@ std::string exported_symbols(const std::string& path) {
 }
 
 TEST_F(Refusal, APluginExportsTheEntryAndTheStampAlone) {
-    EXPECT_EQ(exported_symbols(std::string(QUEEN_PLUGIN_DIR) + "/sqlscan.so"),
+    EXPECT_EQ(exported_symbols(build_path("plugins/sqlscan.so")),
               "queen_plugin queen_plugin_stamp ");
     EXPECT_EQ(exported_symbols(fixture_path("plain_c")), "queen_plugin queen_plugin_stamp ");
     EXPECT_EQ(exported_symbols(fixture_path("bad_throws")), "queen_plugin queen_plugin_stamp ");
@@ -511,7 +512,7 @@ TEST_F(Refusal, AFileThatWasModifiedAfterItWasMappedIsRejected) {
 }
 
 TEST_F(Refusal, StripKeepsTheStamp) {
-    const TempFile copy(slurp(std::string(QUEEN_PLUGIN_DIR) + "/sqlscan.so"));
+    const TempFile copy(slurp(build_path("plugins/sqlscan.so")));
     ASSERT_EQ(std::system(("strip " + copy.path()).c_str()), 0);
     const auto library = Library::open(copy.path(), this_build());
     ASSERT_TRUE(library.has_value()) << library.error().message;

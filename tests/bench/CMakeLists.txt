@@ -5,7 +5,7 @@ queen_test(bench_test WHOLE LABELS unit
 queen_python_test(bench.soak_ledger soak_ledger_test LABELS unit PATH clients/bench)
 
 # Short runs against real brokers. They check counts and verification, never speed.
-queen_test_program(bench_commands_test PATHS DEPENDS queen_ab_report queen_sweep queen_test_support)
+queen_test_program(bench_commands_test DEPENDS queen_ab_report queen_sweep queen_test_support)
 add_dependencies(bench_commands_test queen-bench package-history)
 queen_suite(bench_run_test PROGRAM bench_commands_test LABELS slow SOURCES run_test.cpp)
 queen_suite(bench_ab_test PROGRAM bench_commands_test LABELS slow SOURCES ab_test.cpp replay_test.cpp)

@@ -3,6 +3,7 @@
 #include "ab/report.hpp"
 #include "bench/program.hpp"
 #include "harness/temp_directory.hpp"
+#include "support/paths.hpp"
 
 #include <gmock/gmock.h>
 #include <sys/wait.h>
@@ -167,7 +168,7 @@ protected:
 
 TEST_F(AbProgram, ComparesAShippedSourceWithALibrary) {
     const std::string library = directory.path() + "/my source.so";
-    std::filesystem::copy_file(QUEEN_PLUGIN_DIR "/sqlscan.so", library);
+    std::filesystem::copy_file(build_path("plugins/sqlscan.so"), library);
     const auto result =
         run({"--b", library, "--b-options", "hints: 1", "--partitions=500", "--grace=1m",
              "--set=noisy_partitions=10,statistics.interval=1h", "--charts", directory.path()});

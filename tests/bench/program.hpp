@@ -1,6 +1,7 @@
 #pragma once
 #include "app/embedded/child_process.hpp"
 #include "base/json/json.hpp"
+#include "support/paths.hpp"
 
 #include <unistd.h>
 
@@ -11,7 +12,7 @@ namespace queen::bench {
 
 /// @param errors receives the standard error; by default, it is part of the output
 inline app::Finished run_bench(std::vector<std::string> arguments, int errors = -1) {
-    arguments.insert(arguments.begin(), QUEEN_BIN_DIR "/queen-bench");
+    arguments.insert(arguments.begin(), build_path("bin/queen-bench"));
     app::Command command{.arguments = std::move(arguments), .errors = errors};
     for (char** variable = environ; *variable != nullptr; ++variable) {
         command.environment.emplace_back(*variable);

@@ -4,6 +4,7 @@
 #include "harness/temp_directory.hpp"
 #include "replay/player.hpp"
 #include "replay/recorder.hpp"
+#include "support/paths.hpp"
 #include "support/postgres.hpp"
 
 #include <gmock/gmock.h>
@@ -170,7 +171,7 @@ TEST_F(Replay, ThePackageHistoryReplaysWithTheSameMessagesPerPartition) {
         ++lines[package];
     }
     log.close();
-    const std::string example = QUEEN_BIN_DIR "/package-history";
+    const std::string example = build_path("bin/package-history");
     const auto finished =
         app::run({.arguments = {example, "--url", url(), "--file", path("dpkg.log")}});
     ASSERT_TRUE(finished.value().succeeded()) << finished->output;

@@ -5,6 +5,7 @@
 #include "harness/broker_process.hpp"
 #include "harness/small_disk.hpp"
 #include "harness/sql_session.hpp"
+#include "support/paths.hpp"
 #include "support/postgres.hpp"
 
 #include <gmock/gmock.h>
@@ -225,7 +226,7 @@ TEST_F(SmallVolume, CompactReturnsTheSpaceOfDeletedQueues) {
     api_->remove("last");
     const auto compact = [&](std::vector<std::string> arguments) {
         arguments.insert(arguments.begin(),
-                         {QUEEN_BIN_DIR "/queenctl", "compact", "--data", data_});
+                         {build_path("bin/queenctl"), "compact", "--data", data_});
         const auto finished = app::run({.arguments = std::move(arguments)}).value();
         EXPECT_TRUE(finished.succeeded()) << finished.output;
         EXPECT_THAT(finished.output, HasSubstr("queen.log_segments"));

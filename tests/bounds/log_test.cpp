@@ -1,6 +1,7 @@
 // A broker whose standard error accepts nothing.
 #include "bounds/support.hpp"
 #include "harness/broker_process.hpp"
+#include "support/paths.hpp"
 #include "support/postgres.hpp"
 
 #include <fcntl.h>
@@ -20,7 +21,7 @@ protected:
     BrokerOptions options(const std::string& redirect) {
         const std::string script = directory_.path() + "/broker";
         std::ofstream(script) << "#!/bin/sh\n"
-                              << redirect << "\nexec " QUEEN_BIN_DIR "/queend \"$@\"\n";
+                              << redirect << "\nexec " + build_path("bin/queend") + " \"$@\"\n";
         std::filesystem::permissions(script, std::filesystem::perms::owner_all);
         return {.config = "database: " +
                           json::quoted(server_.conninfo(server_.create_installed_database())),

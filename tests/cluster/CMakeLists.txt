@@ -1,6 +1,6 @@
 # One program for the tests with several brokers, or with PostgreSQL as it is deployed.
 # tests/kv, tests/postgresql, tests/packaging and tests/crash add suites to it.
-queen_test_program(cluster_test PATHS
+queen_test_program(cluster_test
   SOURCES cluster.cpp tcp_proxy.cpp ../postgresql/deployment.cpp
   DEPENDS queen_test_support queen_test_tokens)
 add_dependencies(cluster_test queend queenctl shipped_plugins)

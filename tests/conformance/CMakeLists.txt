@@ -26,7 +26,6 @@ endforeach()
 
 add_fixture(faulty faulty.cpp)
 queen_test(plugin_kit_test
-  PATHS
   LABELS plugin
   SOURCES plugin_kit_test.cpp
   DEPENDS queen_test_support)

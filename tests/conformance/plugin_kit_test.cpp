@@ -2,6 +2,7 @@
 #include "app/embedded/child_process.hpp"
 #include "harness/api.hpp"
 #include "harness/broker_process.hpp"
+#include "support/paths.hpp"
 #include "support/postgres.hpp"
 
 #include <gmock/gmock.h>
@@ -18,8 +19,8 @@ protected:
     std::string shell(const std::string& command, int status = 0) const {
         const auto finished =
             app::run({.arguments = {"/bin/sh", "-ec", "cd \"$0\"; PATH=\"$1:$PATH\"; " + command,
-                                    directory_.path(), QUEEN_BIN_DIR},
-                      .environment = {"FIXTURES=" QUEEN_TEST_FIXTURE_DIR}})
+                                    directory_.path(), build_path("bin")},
+                      .environment = {"FIXTURES=" + build_path("fixtures")}})
                 .value();
         EXPECT_EQ(finished.status, W_EXITCODE(status, 0)) << command << "\n" << finished.output;
         return finished.output;
@@ -93,7 +94,7 @@ TEST_F(PluginKit, TheBrokerServesAndCountsWhatAStalledSourceNeverOffers) {
                    "}\n"
                    "pop: {starvation_limit: 200ms}\ncandidates: {default: faulty}\n"
                    "plugins: [{name: faulty, options: {then: stall, after: 0s}, path: " +
-                   json::quoted(QUEEN_TEST_FIXTURE_DIR "/faulty.so") + "}]\n",
+                   json::quoted(build_path("fixtures/faulty.so")) + "}]\n",
          .data_directory = directory_.path() + "/data"});
     test::Api api(broker.port());
     api.pop("q", "wait=false"); // a group's first pop would fall back to a scan

@@ -4,6 +4,7 @@
 #include "harness/broker_process.hpp"
 #include "harness/sql_session.hpp"
 #include "harness/temp_directory.hpp"
+#include "support/paths.hpp"
 #include "support/postgres.hpp"
 
 #include <Poco/String.h>
@@ -28,7 +29,7 @@ protected:
     app::Finished shell(const std::string& script) const {
         return app::run({.arguments = {"/bin/bash", "-euo", "pipefail", "-c",
                                        "cd \"$0\"\nPATH=\"$1:$PATH\"\n" + script, directory_.path(),
-                                       QUEEN_BIN_DIR}})
+                                       build_path("bin")}})
             .value();
     }
 
@@ -62,7 +63,7 @@ TEST_F(ManualExamples, ReadmeCommandsPrintTheOutputShown) {
 
 TEST_F(ManualExamples, TutorialWorksBeforeAndAfterSwappingTheStrategy) {
     const std::string& tutorial = pages().at("docs/tutorial.md");
-    ASSERT_TRUE(shell("ln -s " QUEEN_SOURCE_DIR "/clients").succeeded());
+    ASSERT_TRUE(shell("ln -s " + source_path("clients")).succeeded());
     follow(tutorial, "");
     SCOPED_TRACE("after the restart");
     follow(tutorial, code_blocks(tutorial, "yaml").at(0));
@@ -71,7 +72,7 @@ TEST_F(ManualExamples, TutorialWorksBeforeAndAfterSwappingTheStrategy) {
 TEST_F(ManualExamples, WorkersPageRunsItsExamplesAndQuotesThemExactly) {
     const std::string& page = pages().at("docs/workers/README.md");
     const auto sources =
-        shell("ln -s " QUEEN_SOURCE_DIR "/examples; cat examples/workers/*.{py,mjs}");
+        shell("ln -s " + source_path("examples") + "; cat examples/workers/*.{py,mjs}");
     for (const std::string language : {"python", "js"}) {
         for (const std::string& code : code_blocks(page, language)) {
             EXPECT_THAT(sources.output, HasSubstr(code));
@@ -88,9 +89,8 @@ TEST_F(ManualExamples, SignUpEnqueuesOnlyIfItsTransactionCommits) {
          .data_directory = data_directory()});
     server.execute(database, "CREATE TABLE users (email text PRIMARY KEY)");
     // psycopg is installed for Debian's Python.
-    const std::string sign_up = "/usr/bin/python3 " QUEEN_SOURCE_DIR
-                                "/examples/workers/sign_up.py \"" +
-                                server.conninfo(database) + "\" ada@example.com";
+    const std::string sign_up = "/usr/bin/python3 " + source_path("examples/workers/sign_up.py") +
+                                " \"" + server.conninfo(database) + "\" ada@example.com";
     EXPECT_TRUE(shell(sign_up).succeeded());
     EXPECT_THAT(shell(sign_up).output, HasSubstr("UniqueViolation"));
     test::SqlSession(server.conninfo(database))

@@ -41,9 +41,7 @@ class GeneratedPages(unittest.TestCase):
     def test_an_undocumented_change_fails_the_check(self) -> None:
         root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         for folder in ("core", "docs/reference", "plugins", "sql/functions", "tools"):
-            # If tools/check-release runs this test, its temporary file can vanish during the copy.
-            shutil.copytree(ROOT / folder, root / folder,
-                            ignore=shutil.ignore_patterns("record.new"))
+            shutil.copytree(ROOT / folder, root / folder)
         for page, name, line, complaint in CHANGES:
             with self.subTest(complaint):
                 (root / name).write_text(f"{(ROOT / name).read_text()}{line}\n")

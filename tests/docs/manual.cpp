@@ -1,12 +1,13 @@
 #include "docs/manual.hpp"
 
 #include "project/tree.hpp"
+#include "support/paths.hpp"
 
 namespace queen::docs {
 
 const std::map<std::string, std::string>& pages() {
     static const auto all = [] {
-        auto tree = project::read_tree(QUEEN_SOURCE_DIR);
+        auto tree = project::read_tree(source_path());
         std::erase_if(tree, [](const auto& file) { return !file.first.ends_with(".md"); });
         return tree;
     }();

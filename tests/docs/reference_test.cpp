@@ -5,6 +5,7 @@
 #include "model/queue_options.hpp"
 #include "pluginhost/library.hpp"
 #include "settings/table.hpp"
+#include "support/paths.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -76,7 +77,8 @@ TEST(ManualReference, ListsEveryQueueOptionWithItsDefault) {
 
 TEST(ManualReference, ListsEveryCandidateSourceOptionWithItsDefault) {
     Defaults actual;
-    for (const char* file : {QUEEN_PLUGIN_DIR "/hotlist.so", QUEEN_PLUGIN_DIR "/sqlscan.so"}) {
+    for (const std::string& file :
+         {build_path("plugins/hotlist.so"), build_path("plugins/sqlscan.so")}) {
         for (const auto& option : pluginhost::inspect(file).options) {
             actual.emplace(option.name, option.fallback.value_or("required"));
         }
@@ -101,7 +103,7 @@ TEST(ManualReference, LinksResolve) {
             const fs::path source(path);
             const fs::path target =
                 link[1].empty() ? source : (source.parent_path() / link[1]).lexically_normal();
-            ASSERT_TRUE(fs::exists(QUEEN_SOURCE_DIR / target));
+            ASSERT_TRUE(fs::exists(fs::path(source_path()) / target));
             if (!link[2].empty()) {
                 EXPECT_THAT(anchors(pages().at(target)), testing::Contains(link[2]));
             }
@@ -113,8 +115,7 @@ TEST(ManualReference, SourcePathsExist) {
     const std::string quoted_path = R"(`((?:core|plugins|sql|tests|tools|bench|config)/[\w./-]+)`)";
     for (const auto& [path, page] : pages()) {
         for (const Match& file : matches(page, quoted_path)) {
-            EXPECT_TRUE(fs::exists(fs::path(QUEEN_SOURCE_DIR) / file[1]))
-                << path << ": " << file[1];
+            EXPECT_TRUE(fs::exists(fs::path(source_path()) / file[1])) << path << ": " << file[1];
         }
     }
 }

@@ -1,6 +1,7 @@
 // The shipped example against a shipped broker, as a user runs them: from an install tree.
 #include "harness/broker_process.hpp"
 #include "harness/temp_directory.hpp"
+#include "support/paths.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -51,7 +52,7 @@ Run run(const std::string& command) {
 TEST(PackageHistory, EachGroupSeesEachLineOnceAndInOrder) {
     const TempDirectory directory;
     const auto prefix = directory.path() + "/prefix";
-    const auto installed = run("cmake --install '" QUEEN_BUILD_DIR "' --prefix '" + prefix + "'");
+    const auto installed = run("cmake --install '" + build_path() + "' --prefix '" + prefix + "'");
     ASSERT_EQ(installed.status, 0) << installed.output;
 
     const auto log = directory.path() + "/dpkg.log";
@@ -62,7 +63,7 @@ TEST(PackageHistory, EachGroupSeesEachLineOnceAndInOrder) {
                                 .program = prefix + "/bin/queend"});
     const auto url = "http://127.0.0.1:" + std::to_string(broker.port());
     const auto history =
-        run(QUEEN_BUILD_DIR "/bin/package-history --url " + url + " --file '" + log + "'");
+        run(build_path("bin/package-history") + " --url " + url + " --file '" + log + "'");
     EXPECT_EQ(history.status, 0) << history.output;
     EXPECT_THAT(history.output, HasSubstr("pushed       1300 lines"));
     EXPECT_THAT(history.output, HasSubstr("every line once per group, in order per package"));
@@ -76,9 +77,8 @@ TEST(PackageHistory, CompareShowsOneLogThroughBothSourcesSideBySide) {
     const TempDirectory directory;
     const auto log = directory.path() + "/dpkg.log";
     write_log(log, 20);
-    const auto compared = run("QUEEN_BIN='" QUEEN_BUILD_DIR "/bin' '" QUEEN_SOURCE_DIR
-                              "/examples/package-history/compare' '" +
-                              log + "'");
+    const auto compared = run("QUEEN_BIN='" + build_path("bin") + "' '" +
+                              source_path("examples/package-history/compare") + "' '" + log + "'");
     EXPECT_EQ(compared.status, 0) << compared.output;
     EXPECT_THAT(compared.output, ContainsRegex("\n +hotlist +sqlscan\n"));
     for (const char* group : {"audit", "report"}) {

@@ -6,6 +6,7 @@
 #include "metrics/families.hpp"
 #include "project/pattern.hpp"
 #include "support/exposition.hpp"
+#include "support/paths.hpp"
 #include "support/postgres.hpp"
 
 #include <gmock/gmock.h>
@@ -20,7 +21,7 @@ using namespace ::testing;
 using project::Match;
 using project::matches;
 
-const std::string kPackaging = QUEEN_SOURCE_DIR "/packaging/";
+const std::string kPackaging = source_path("packaging/");
 
 const metrics::Family* family_of(const std::string& series) {
     for (const metrics::Family* family : metrics::all_families()) {
@@ -95,7 +96,7 @@ TEST(Monitoring, EveryDurationIsAlsoServedInSeconds) {
 std::string shell(const std::string& script, const std::string& argument = "") {
     return app::run({.arguments = {"/bin/bash", "-c", "PATH=$BIN:$PATH; cd \"$0\"; " + script,
                                    kPackaging, argument},
-                     .environment = {"BIN=" QUEEN_BIN_DIR}})
+                     .environment = {"BIN=" + build_path("bin")}})
         .value()
         .output;
 }

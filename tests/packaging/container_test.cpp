@@ -1,5 +1,6 @@
 // The broker as Kubernetes runs it: as process 1, under an unknown uid, on a volume that root owns.
 #include "postgresql/deployment.hpp"
+#include "support/paths.hpp"
 
 #include <unistd.h>
 
@@ -44,10 +45,10 @@ protected:
             GTEST_SKIP() << "needs root and permission to create namespaces";
         }
         // The unknown user may not be able to enter the build directory.
-        const auto copied = shell(
-            "cd " + root +
-            " && mkdir bin volume && cp " QUEEN_BIN_DIR "/queend " QUEEN_BIN_DIR
-            "/queenctl bin && cp -r " QUEEN_PLUGIN_DIR " plugins && chmod -R a+rX bin plugins");
+        const auto copied =
+            shell("cd " + root + " && mkdir bin volume && cp " + build_path("bin/queend") + " " +
+                  build_path("bin/queenctl") + " bin && cp -r " + build_path("plugins") +
+                  " plugins && chmod -R a+rX bin plugins");
         ASSERT_TRUE(copied.succeeded()) << copied.output;
         std::ofstream(root + "/run")
             << "#!/bin/sh\nexec setpriv --pdeathsig KILL unshare --pid --fork --mount-proc "

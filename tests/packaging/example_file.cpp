@@ -1,13 +1,14 @@
 #include "packaging/example_file.hpp"
 
 #include "base/text/text_input.hpp"
+#include "support/paths.hpp"
 
 #include <stdexcept>
 
 namespace queen::test {
 
 std::string example_file(const std::string& name, const Replacements& replacements) {
-    std::string text = read_input(QUEEN_SOURCE_DIR "/packaging/" + name, 1U << 20U).value();
+    std::string text = read_input(source_path("packaging/") + name, 1U << 20U).value();
     for (const auto& [from, to] : replacements) {
         std::size_t at = text.find(from);
         if (at == std::string::npos) {

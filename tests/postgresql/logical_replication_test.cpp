@@ -1,6 +1,7 @@
 // Moves a broker's data to another server with the SQL of docs/postgresql.md.
 #include "base/text/text_input.hpp"
 #include "postgresql/deployment.hpp"
+#include "support/paths.hpp"
 
 namespace queen::test {
 namespace {
@@ -9,7 +10,7 @@ using testing::ElementsAre;
 
 /// A SQL block of the section "Logical replication", counted from 0.
 std::string documented_sql(int number) {
-    const std::string page = read_input(QUEEN_SOURCE_DIR "/docs/postgresql.md", 1U << 20U).value();
+    const std::string page = read_input(source_path("docs/postgresql.md"), 1U << 20U).value();
     const std::string fence = "```sql\n";
     std::size_t at = page.find("## Logical replication");
     for (int i = 0; i <= number; ++i) {

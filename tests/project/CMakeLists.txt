@@ -11,7 +11,7 @@ if(QUEEN_SANITIZE) # the rest checks files and scripts, and does not run the pro
   return()
 endif()
 
-queen_test(project_test PATHS LABELS unit
+queen_test(project_test LABELS unit
   SOURCES checks.cpp checks_test.cpp project_test.cpp
   DEPENDS queen_source_tree)
 

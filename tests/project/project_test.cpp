@@ -1,5 +1,6 @@
 // The checks on this very tree. checks_test.cpp shows that each of them can fail.
 #include "project/checks.hpp"
+#include "support/paths.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -11,7 +12,7 @@ using testing::IsEmpty;
 
 class ProjectTest : public testing::Test {
 protected:
-    const Tree tree_ = read_tree(QUEEN_SOURCE_DIR);
+    const Tree tree_ = read_tree(source_path());
 };
 
 TEST_F(ProjectTest, TheTreeIsReadWhole) {

@@ -2,7 +2,7 @@ queen_test(routing_test WHOLE LABELS unit
   SOURCES canary_history_test.cpp experiment_test.cpp routing_test.cpp
   DEPENDS queen::broker queen::settings)
 
-queen_test(reload_test WHOLE PATHS LABELS plugin SLOW *.TheMeshIsSwapped*
+queen_test(reload_test WHOLE LABELS plugin SLOW *.TheMeshIsSwapped*
   SOURCES reload_test.cpp
   DEPENDS queen_test_support queen::model)
 add_dependencies(reload_test queend queenctl hotlist fairshare sqlscan ranked timers mesh meshpg

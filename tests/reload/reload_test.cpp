@@ -7,6 +7,7 @@
 #include "harness/sql_session.hpp"
 #include "reload/verified_load.hpp"
 #include "support/exposition.hpp"
+#include "support/paths.hpp"
 #include "support/postgres.hpp"
 
 #include <fcntl.h>
@@ -24,9 +25,9 @@ using testing::ContainsRegex;
 using testing::ElementsAre;
 using testing::HasSubstr;
 
-constexpr const char* kPlainSource = QUEEN_TEST_FIXTURE_DIR "/plain_c.so";
+const std::string kPlainSource = build_path("fixtures/plain_c.so");
 
-std::string variable(const char* name, const char* fallback) {
+std::string variable(const char* name, const std::string& fallback) {
     const char* value = std::getenv(name);
     return value != nullptr ? value : fallback;
 }
@@ -42,7 +43,7 @@ std::string extra(const std::string& name, const std::string& path,
 }
 
 app::Finished queenctl(std::vector<std::string> words) {
-    words.insert(words.begin(), QUEEN_BIN_DIR "/queenctl");
+    words.insert(words.begin(), build_path("bin/queenctl"));
     return app::run({.arguments = std::move(words)}).value();
 }
 
@@ -61,7 +62,7 @@ protected:
     }
     /// For a file that is expected to be rejected.
     app::Finished start_another() const {
-        const std::string program = QUEEN_BIN_DIR "/queend";
+        const std::string program = build_path("bin/queend");
         return app::run({.arguments = {program, "--config", file_, "--port", "0", "--data",
                                        directory_.path() + "/other"}})
             .value();
@@ -216,7 +217,8 @@ TEST_F(Reload, AnInvalidFileChangesNothingAndFailsConfigCheckAndStartupToo) {
         {"spool: {directory: /dev/null}\n", "/dev/null"},
         {extra("hotlist", "hotlist.so", "shards: 0"), "plugin 'hotlist': shards"},
         {"extra_plugins: [{name: sqlscan, path: sqlscan.so, options: {hints: 2}},"
-         "{name: x, path: " QUEEN_TEST_FIXTURE_DIR "/bad_create.so}]\n",
+         "{name: x, path: " +
+             build_path("fixtures/bad_create.so") + "}]\n",
          "plugin 'x'"}};
     for (const auto& [yaml, message] : cases) {
         write(yaml);
@@ -349,7 +351,7 @@ TEST_F(Reload, TheMeshIsSwappedWhileMessagesFlow) {
 
 TEST_F(Reload, AMeshThatFailsToStartIsReportedAndTriedAgain) {
     start(extra("peers", "meshpg.so"));
-    const auto broken = extra("peers", QUEEN_TEST_FIXTURE_DIR "/mesh_bad_start.so");
+    const auto broken = extra("peers", build_path("fixtures/mesh_bad_start.so"));
     for (int attempt = 0; attempt < 2; ++attempt) {
         EXPECT_THAT(reload(broken).body, HasSubstr("runs without it until the next reload"));
         EXPECT_THAT(command("mesh").output, HasSubstr("no mesh plugin"));
@@ -368,7 +370,7 @@ TEST_F(Reload, AReplacedLibraryFileIsLoaded) {
     start(yaml);
     for (const char* id : {"1", "2"}) { // the second build has the plugin id of the first
         std::filesystem::remove(library);
-        std::filesystem::copy(QUEEN_PLUGIN_DIR "/sqlscan.so", library);
+        std::filesystem::copy(build_path("plugins/sqlscan.so"), library);
         EXPECT_THAT(reload(yaml).body, HasSubstr(R"("applied":[{"option":"plugins.mine.build")"));
         EXPECT_EQ(report().root()["sources"].at(0)["id"].string(), "queen.sqlscan");
         deliver(id);
@@ -382,8 +384,8 @@ TEST_F(Reload, ClosingTheTerminalStopsTheBroker) {
         ASSERT_EQ(unlockpt(terminal.get()), 0);
         // The child is a session leader, so opening the terminal makes it the controlling one.
         const auto script = directory_.path() + "/in-terminal";
-        std::ofstream(script) << "#!/bin/sh\nexec env --default-signal=HUP '" QUEEN_BIN_DIR
-                                 "/queend' \"$@\" <"
+        std::ofstream(script) << "#!/bin/sh\nexec env --default-signal=HUP '" +
+                                     build_path("bin/queend") + "' \"$@\" <"
                               << ptsname(terminal.get());
         std::filesystem::permissions(script, std::filesystem::perms::owner_all);
         start("", script);

@@ -2,7 +2,7 @@ queen_add_plugin(process_mesh process_mesh.cpp)
 target_link_libraries(process_mesh PRIVATE queen_warnings)
 set_target_properties(process_mesh PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/fixtures")
 
-queen_test_program(simulation_test PATHS
+queen_test_program(simulation_test
   SOURCES fairness_test.cpp simulated_cluster.cpp simulated_queue.cpp simulated_workers.cpp wakeup_scenario.cpp
     wakeups_test.cpp library_workers.cpp placement_test.cpp slots_test.cpp
   DEPENDS queen_test_support queen::app queen::http_front queen_conformance)

@@ -1,5 +1,7 @@
 #include "simulation/simulated_cluster.hpp"
 
+#include "support/paths.hpp"
+
 #include <algorithm>
 #include <filesystem>
 #include <optional>
@@ -105,7 +107,7 @@ std::string SimulatedCluster::configuration(const Options& options, std::size_t 
     yaml += "data: " + (std::filesystem::path(folder_.path()) / name).string() + "\n";
     yaml += "database: {url: \"" + conninfo_ + "\", sessions: 6}\n";
     yaml += "enqueue: {poll_interval: 0s}\nanalytics: {enabled: false}\n";
-    yaml += "plugin_folders: [" QUEEN_PLUGIN_DIR ", " QUEEN_TEST_FIXTURE_DIR "]\n";
+    yaml += "plugin_folders: [" + build_path("plugins") + ", " + build_path("fixtures") + "]\n";
     std::string plugins;
     if (options.topology == Topology::two_with_mesh) {
         plugins += "{name: mesh, path: process_mesh.so}, ";

@@ -5,8 +5,6 @@ add_library(queen_sql_test_support STATIC
 target_link_libraries(queen_sql_test_support
   PUBLIC queen_test_support GTest::gtest
   PRIVATE queen::base queen::model PostgreSQL::PostgreSQL queen_warnings)
-target_compile_definitions(queen_sql_test_support PRIVATE
-  QUEEN_SQL_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
 
 # The dumps of the released schemas.
 set(dumps "${CMAKE_CURRENT_BINARY_DIR}/dumps")
@@ -75,8 +73,6 @@ queen_test_program(sql_test
     transaction_race_test.cpp
     transaction_test.cpp
   DEPENDS queen_sql_test_support queen::model)
-target_compile_definitions(sql_test PRIVATE
-  QUEEN_LOOP_ORACLE="${CMAKE_CURRENT_SOURCE_DIR}/loop_oracle.sql")
 queen_unit(sql_test second ack_test.cpp conflation_property_test.cpp dlq_test.cpp)
 queen_unit(sql_test third groups_property_test.cpp resources_property_test.cpp)
 
@@ -93,15 +89,13 @@ if(QUEEN_BUILD_MUTATIONS)
   set_tests_properties(broken_copy.sql_test PROPERTIES LABELS mutation TIMEOUT 1500)
 endif()
 
-queen_test_program(sql_schema_test PATHS SOURCES schema/schema_test.cpp DEPENDS queen_sql_test_support)
+queen_test_program(sql_schema_test SOURCES schema/schema_test.cpp DEPENDS queen_sql_test_support)
 queen_suite(sql_schema_test PROGRAM sql_schema_test LABELS sql FILTER -*.PlpgsqlCheck*)
 queen_suite(sql_plpgsql_check PROGRAM sql_schema_test LABELS sql FILTER *.PlpgsqlCheck*)
 queen_quick(sql_schema_test sql_plpgsql_check)
 
 queen_test(sql_scaling_test WHOLE LABELS slow TIMEOUT 300
   SOURCES scaling_test.cpp DEPENDS queen_sql_test_support)
-target_compile_definitions(sql_scaling_test PRIVATE
-  QUEEN_SCALING_SQL="${CMAKE_CURRENT_SOURCE_DIR}/scaling.sql")
 
 # broken_sql(<what> RC_PARAMS <text> [FILTER <of the properties>] BREAKS <name>...)
 # sql_<what>_property_test over procedures with one of its breaks at a time: it has to be falsified.
@@ -170,10 +164,9 @@ broken_sql(timers RC_PARAMS "seed=1 max_success=2000 max_size=80"
     in_hand budget)
 
 # The database of the first release under this version, and under several brokers of it at once.
-queen_test(upgrade_test WHOLE PATHS LABELS sql TIMEOUT 900
+queen_test(upgrade_test WHOLE LABELS sql TIMEOUT 900
   SOURCES upgrade/schema_5_test.cpp upgrade/schema_6_test.cpp upgrade/schema_7_test.cpp
     upgrade/schema_8_test.cpp upgrade/schema_9_test.cpp upgrade/schema_10_test.cpp
     upgrade/schema_11_test.cpp upgrade/upgrade_test.cpp
   DEPENDS queen_sql_test_support queen::store queen::model)
-target_compile_definitions(upgrade_test PRIVATE QUEEN_DUMP_DIR="${dumps}")
 add_dependencies(upgrade_test queend hotlist fairshare timers sqlscan)

@@ -2,6 +2,7 @@
 // frozen clock: the same answer and the same rows afterwards (CL-11). The broken claims below are
 // made from the source by replacing text, and each has to be caught at every run.
 #include "sql/sql_fixture.hpp"
+#include "support/paths.hpp"
 
 #include <algorithm>
 #include <fstream>
@@ -150,7 +151,7 @@ Case make_case(unsigned seed) {
 class PopProperty : public SqlTest {
 protected:
     PopProperty() : SqlTest(Database::own), other(connect()) {
-        std::ifstream file(QUEEN_LOOP_ORACLE);
+        std::ifstream file(source_path("tests/sql/loop_oracle.sql"));
         std::stringstream text;
         text << file.rdbuf();
         sql.script(text.str());

@@ -1,5 +1,6 @@
 // Runs each administrative operation of scaling.sql at two data sizes and compares the work done.
 #include "sql/sql_fixture.hpp"
+#include "support/paths.hpp"
 
 #include <fstream>
 #include <sstream>
@@ -11,7 +12,7 @@ class Scaling : public SqlTest {
 protected:
     Scaling() : SqlTest(Database::own) {
         std::stringstream text;
-        text << std::ifstream(QUEEN_SCALING_SQL).rdbuf();
+        text << std::ifstream(source_path("tests/sql/scaling.sql")).rdbuf();
         sql.script(text.str());
         sql.script("call grow(2)");
     }

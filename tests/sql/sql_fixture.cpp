@@ -2,6 +2,7 @@
 
 #include "base/text/text.hpp"
 #include "model/hash.hpp"
+#include "support/paths.hpp"
 #include "support/postgres.hpp"
 #include "support/sql_files.hpp"
 
@@ -89,7 +90,7 @@ std::string claim(SqlSession& session, const std::string& column, const std::str
 
 void install_short_calls(SqlSession& session) {
     std::ostringstream text;
-    text << std::ifstream(QUEEN_SQL_TEST_DIR "/short_calls.sql").rdbuf();
+    text << std::ifstream(source_path("tests/sql/short_calls.sql")).rdbuf();
     session.script(text.str());
 }
 

@@ -6,6 +6,7 @@
 #include "model/hash.hpp"
 #include "store/schema/embedded_sql.hpp"
 #include "store/schema/installer.hpp"
+#include "support/paths.hpp"
 
 #include <libpq-fe.h>
 #include <unistd.h>
@@ -84,7 +85,7 @@ void make_cluster(const std::string& data) {
     const std::string prefix =
         "test-cluster-" + std::to_string(server.major) + "-" + std::to_string(account.uid) + "-";
     const std::string name = prefix + sql_checksum();
-    const std::string cached = QUEEN_BIN_DIR "/../" + name;
+    const std::string cached = build_path(name);
     const std::string cluster = data + "/postgres";
     make_directory(data, account);
     if (fs::exists(cached)) {
@@ -94,11 +95,11 @@ void make_cluster(const std::string& data) {
     make_directory(cluster, account);
     checked(app::run_initdb(server.bin, cluster, account, false));
     add_template(data);
-    if (access(QUEEN_BIN_DIR "/..", W_OK) != 0) {
+    if (access(build_path().c_str(), W_OK) != 0) {
         return;
     }
     std::error_code ignored; // another program may be doing the same
-    for (const auto& entry : fs::directory_iterator(QUEEN_BIN_DIR "/..")) {
+    for (const auto& entry : fs::directory_iterator(build_path())) {
         if (const std::string other = entry.path().filename();
             other.starts_with(prefix) && !other.starts_with(name)) {
             fs::remove_all(entry, ignored);

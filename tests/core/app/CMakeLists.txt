@@ -28,7 +28,7 @@ target_link_libraries(fixture_reseeding PRIVATE queen_warnings)
 set_target_properties(fixture_reseeding PROPERTIES
   OUTPUT_NAME reseeding LIBRARY_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/fixtures")
 
-queen_test(plugin_services_test PATHS LABELS plugin
+queen_test(plugin_services_test LABELS plugin
   SOURCES plugin_services_test.cpp
   DEPENDS queen::app)
 add_dependencies(plugin_services_test fixture_reseeding)

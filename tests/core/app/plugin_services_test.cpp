@@ -2,6 +2,7 @@
 #include "support/manual_clock.hpp"
 #include "support/manual_ticker.hpp"
 #include "support/manual_workers.hpp"
+#include "support/paths.hpp"
 #include "support/reseed_pages.hpp"
 
 #include <gtest/gtest.h>
@@ -28,7 +29,7 @@ protected:
         };
         settings::PluginSettings settings;
         settings.name = "ring";
-        settings.path = std::string(QUEEN_TEST_FIXTURE_DIR) + "/reseeding.so";
+        settings.path = build_path("fixtures/reseeding.so");
         EXPECT_EQ(host_.load({settings}), settings::Problems{});
         source_ = host_.source("ring");
     }
@@ -129,7 +130,7 @@ TEST_F(PluginServicesTest, APageMayTakeTheLongerTheMoreItNames) {
     pluginhost::PluginHost host({}, services);
     settings::PluginSettings settings;
     settings.name = "ring";
-    settings.path = std::string(QUEEN_TEST_FIXTURE_DIR) + "/reseeding.so";
+    settings.path = build_path("fixtures/reseeding.so");
     ASSERT_EQ(host.load({settings}), settings::Problems{});
     const auto source = host.source("ring");
     const std::vector<plugin::ReseedRow> rows(1'001, {"p", {}});

@@ -1,5 +1,5 @@
 # The page's checker knows nothing of ours, so it is compiled in rather than linked.
-queen_test(metrics_test PATHS LABELS unit
+queen_test(metrics_test LABELS unit
   SOURCES
     delivery_log_test.cpp
     exposition_test.cpp

@@ -1,5 +1,4 @@
 queen_test(settings_test
-  PATHS
   LABELS unit
   SLOW Load.AnyText*:Load.EveryCut*
   SOURCES

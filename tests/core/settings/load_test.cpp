@@ -1,4 +1,5 @@
 #include "load_support.hpp"
+#include "support/paths.hpp"
 
 #include <gmock/gmock.h>
 #include <unistd.h>
@@ -327,7 +328,7 @@ TEST(Load, FilesThatCannotBeReadAreNamed) {
 }
 
 TEST(Load, TheShippedFileChangesNothing) {
-    const auto shipped = load(QUEEN_SOURCE_DIR "/config/queen.yaml", quiet(), {});
+    const auto shipped = load(source_path("config/queen.yaml"), quiet(), {});
     ASSERT_TRUE(shipped.has_value()) << shipped.error().front();
     const Loaded plain = accepted("");
     ASSERT_EQ(shipped->effective.size(), plain.effective.size());
@@ -377,7 +378,7 @@ TEST(Load, AnyTextIsAcceptedOrRefusedButNeverThrown) {
 }
 
 TEST(Load, EveryCutOfTheShippedFileIsAcceptedOrRefused) {
-    std::ifstream in(QUEEN_SOURCE_DIR "/config/queen.yaml");
+    std::ifstream in(source_path("config/queen.yaml"));
     const std::string whole{std::istreambuf_iterator<char>(in), {}};
     ASSERT_GT(whole.size(), 1000u);
     for (std::size_t cut = 0; cut < whole.size(); cut += 7) {

@@ -2,6 +2,7 @@
 #include "settings/layers.hpp"
 #include "settings/table.hpp"
 #include "settings/values.hpp"
+#include "support/paths.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -13,7 +14,7 @@ namespace queen::settings {
 namespace {
 
 std::string shipped() {
-    std::ifstream in(QUEEN_SOURCE_DIR "/config/queen.yaml");
+    std::ifstream in(source_path("config/queen.yaml"));
     return {std::istreambuf_iterator<char>(in), {}};
 }
 

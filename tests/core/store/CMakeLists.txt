@@ -1,5 +1,4 @@
 queen_test(store_test
-  PATHS
   LABELS unit
   SOURCES
     pool/conninfo_test.cpp

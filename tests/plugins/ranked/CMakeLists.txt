@@ -16,5 +16,4 @@ queen_test(fairshare_test
   SOURCES fairshare_test.cpp
   DEPENDS queen_conformance)
 target_include_directories(fairshare_test PRIVATE "${PROJECT_SOURCE_DIR}/tools")
-target_compile_definitions(fairshare_test PRIVATE "QUEEN_FAIRSHARE=\"$<TARGET_FILE:fairshare>\"")
 add_dependencies(fairshare_test fairshare)

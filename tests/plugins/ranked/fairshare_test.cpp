@@ -1,5 +1,6 @@
 // The shares and the affinity of fairshare.so, in the simulation that `queen-bench what-if` uses.
 #include "ideal_scheduler.hpp"
+#include "support/paths.hpp"
 
 #include <gtest/gtest.h>
 
@@ -22,7 +23,7 @@ Nanoseconds nanoseconds(double seconds) {
 class FairShare : public testing::Test {
 protected:
     FairShare() {
-        scenario.source.library = pluginhost::inspect(QUEEN_FAIRSHARE);
+        scenario.source.library = pluginhost::inspect(build_path("plugins/fairshare.so"));
         scenario.rules.keyed = true;
         scenario.workers.slots = 10;
     }

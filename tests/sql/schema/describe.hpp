@@ -1,5 +1,6 @@
 #pragma once
 #include "harness/sql_session.hpp"
+#include "support/paths.hpp"
 
 #include <fstream>
 #include <sstream>
@@ -16,8 +17,7 @@ inline std::string file_text(const std::string& path) {
 
 /// The text of sql/schema.sql for this database.
 inline std::string describe_schema(SqlSession& session, bool sort_columns) {
-    return session.one(file_text(QUEEN_SOURCE_DIR "/tests/sql/schema/describe.sql"),
-                       {sort_columns});
+    return session.one(file_text(source_path("tests/sql/schema/describe.sql")), {sort_columns});
 }
 
 } // namespace queen::test

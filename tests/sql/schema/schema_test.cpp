@@ -3,6 +3,7 @@
 #include "sql/schema/describe.hpp"
 #include "sql/sql_fixture.hpp"
 #include "store/schema/install_plan.hpp"
+#include "support/paths.hpp"
 
 #include <cstdlib>
 
@@ -16,7 +17,7 @@ protected:
 };
 
 TEST_F(Schema, TheGeneratedFileDescribesAFreshDatabase) {
-    const std::string path = QUEEN_SOURCE_DIR "/sql/schema.sql";
+    const std::string path = source_path("sql/schema.sql");
     const std::string described = describe_schema(sql, false);
     if (update) {
         std::ofstream(path) << described;
@@ -25,7 +26,7 @@ TEST_F(Schema, TheGeneratedFileDescribesAFreshDatabase) {
 }
 
 TEST_F(Schema, TheRevisionRisesWhenAFunctionChanges) {
-    const std::string path = QUEEN_SOURCE_DIR "/sql/revision";
+    const std::string path = source_path("sql/revision");
     const auto revision = store::function_revision(store::embedded_sql());
     const std::string ending = " " + revision.checksum + "\n";
     if (update && !file_text(path).ends_with(ending)) {

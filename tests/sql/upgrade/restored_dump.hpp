@@ -3,12 +3,13 @@
 #include "sql/schema/describe.hpp"
 #include "sql/sql_fixture.hpp"
 #include "store/schema/installer.hpp"
+#include "support/paths.hpp"
 #include "support/postgres.hpp"
 
 namespace queen::test {
 
 inline std::string text_of(const std::string& file) {
-    return file_text(QUEEN_SOURCE_DIR "/tests/sql/upgrade/" + file);
+    return file_text(source_path("tests/sql/upgrade/") + file);
 }
 
 /// Everything a broker relies on, but for what follows history: the order of columns, and the names
@@ -29,7 +30,7 @@ class RestoredDump : public testing::Test {
 protected:
     explicit RestoredDump(const std::string& dump)
         : database(server().create_database()), sql(server().conninfo(database)) {
-        sql.script(file_text(QUEEN_DUMP_DIR "/" + dump));
+        sql.script(file_text(build_path("tests/sql/dumps/") + dump));
         sql.script("reset all");
     }
     static TestPostgres& server() {

@@ -1,5 +1,4 @@
 queen_test(queenctl_unit_test
-  PATHS
   LABELS unit
   SOURCES
     arguments_test.cpp

@@ -1,6 +1,7 @@
 #include "base/json/json.hpp"
 #include "command_line.hpp"
 #include "harness/temp_directory.hpp"
+#include "support/paths.hpp"
 
 #include <gmock/gmock.h>
 
@@ -93,7 +94,7 @@ TEST_F(ConfigCommands, CheckValidatesTheDataDirectoryWithoutChangingIt) {
 }
 
 TEST_F(ConfigCommands, CheckJudgesThePluginsThatAreThere) {
-    const std::string folders = "plugin_folders: [" QUEEN_PLUGIN_DIR "]\n";
+    const std::string folders = "plugin_folders: [" + build_path("plugins") + "]\n";
     write(folders +
           "plugins:\n  - {name: sqlscan, path: sqlscan.so, options: {hints: 0, hitns: 1}}\n"
           "  - {name: text, path: " +
@@ -134,7 +135,7 @@ TEST_F(ConfigCommands, ShowPrintsValuesAndSourcesAndNoSecret) {
 
 TEST_F(ConfigCommands, SchemaIsJsonAndDefaultIsTheShippedFile) {
     EXPECT_TRUE(json::Document::parse(command_line({"config", "schema"}).out).has_value());
-    std::ifstream in(QUEEN_SOURCE_DIR "/config/queen.yaml");
+    std::ifstream in(source_path("config/queen.yaml"));
     const std::string shipped{std::istreambuf_iterator<char>(in), {}};
     EXPECT_EQ(command_line({"config", "default"}).out, shipped);
 }

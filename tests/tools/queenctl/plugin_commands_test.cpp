@@ -1,5 +1,6 @@
 #include "base/json/json.hpp"
 #include "command_line.hpp"
+#include "support/paths.hpp"
 
 #include <gmock/gmock.h>
 
@@ -12,7 +13,7 @@ namespace {
 using ::testing::HasSubstr;
 using ::testing::Not;
 
-const std::string kPlugin = QUEEN_PLUGIN_DIR "/sqlscan.so";
+const std::string kPlugin = build_path("plugins/sqlscan.so");
 
 TEST(PluginCommands, InspectShowsWhatAFileIsAndItsOptions) {
     const Outcome table = command_line({"plugin", "inspect", kPlugin});
@@ -39,7 +40,7 @@ TEST(PluginCommands, InspectRefusesWhatIsNoPlugin) {
 
 TEST(PluginCommands, ListChecksEachEntryAndItsOptions) {
     const std::string path = ::testing::TempDir() + "queenctl-plugin-list.yaml";
-    const std::string folders = "plugin_folders: [" QUEEN_PLUGIN_DIR "]\n";
+    const std::string folders = "plugin_folders: [" + build_path("plugins") + "]\n";
     const auto list = [&](const std::string& yaml) {
         std::ofstream(path) << folders << yaml;
         return command_line({"plugin", "list", path});

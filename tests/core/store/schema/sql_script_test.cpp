@@ -1,5 +1,6 @@
 #include "store/schema/embedded_sql.hpp"
 #include "store/schema/sql_script.hpp"
+#include "support/paths.hpp"
 
 #include <gmock/gmock.h>
 
@@ -48,7 +49,7 @@ TEST(SqlScript, TheEmbeddedFilesAreThoseOfTheTree) {
     ASSERT_FALSE(embedded_sql().empty());
     std::string last;
     for (const SqlFile& file : embedded_sql()) {
-        std::ifstream in(std::string(QUEEN_SOURCE_DIR "/sql/") + std::string(file.name));
+        std::ifstream in(source_path("sql/") + std::string(file.name));
         std::stringstream content;
         content << in.rdbuf();
         EXPECT_EQ(file.text, content.str()) << file.name;
