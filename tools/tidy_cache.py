@@ -43,7 +43,7 @@ class Cache:
 
     def add(self, key: str, read: list[Path]) -> None:
         root = Path.cwd()
-        names = [str(path.relative_to(root) if path.is_relative_to(root) else path) for path in read]
+        names = [str(path).removeprefix(f"{root}/") for path in read]
         with suppress(OSError):  # the cache only saves time
             text = json.dumps({name: self._state(name) for name in names})
             if all(path.stat().st_mtime < self._start for path in read):  # not edited meanwhile

@@ -51,7 +51,8 @@ class Tidy:
             original = str(Path(entry["directory"], words[output]))
             words[output] = str(self._folder / f"{len(builds)}.pch")
             if users := [each for each in needed if original in each["command"]]:
-                builds.append(subprocess.Popen([compiler, *words[1:], "-w"], cwd=entry["directory"]))
+                command = [compiler, *words[1:], "-w"]
+                builds.append(subprocess.Popen(command, cwd=entry["directory"]))
             for user in users:
                 user["command"] = user["command"].replace(original, words[output])
         if any([build.wait() for build in builds]):
@@ -71,7 +72,7 @@ class Tidy:
         if result.returncode == 0:
             directory = self._commands(source)[0]["directory"]
             read = {Path(directory, name).resolve()
-                    for name in (source, *listing.read_text().splitlines())}
+                    for name in (str(source), *listing.read_text().splitlines())}
             self._cache.add(key, sorted(each for each in read if each.parent != self._folder))
         return result.returncode == 0
 

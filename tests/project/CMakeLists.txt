@@ -37,7 +37,7 @@ add_test(NAME project.broken_copies_follow_the_code COMMAND "${CMAKE_COMMAND}" -
 set_tests_properties(project.broken_copies_follow_the_code PROPERTIES LABELS unit)
 
 add_test(NAME project.python_types
-  COMMAND /usr/bin/python3 -m mypy --strict --scripts-are-modules --cache-dir "${CMAKE_CURRENT_BINARY_DIR}/mypy"
+  COMMAND /usr/bin/python3 -m mypy --config-file tests/project/mypy.ini --cache-dir "${CMAKE_CURRENT_BINARY_DIR}/mypy"
           .ci/first-failures tools tools/check-skips tools/lint tools/update-reference tools/version tests/docs/generated_test.py
           tests/support tests/project/lint_test.py tests/released/run tools/reference/python
           tests/project/stale_test.py tests/docs/site_test.py tests/released/releases.py

@@ -6,8 +6,8 @@ import os
 from typing import Any
 from urllib.parse import urlsplit
 
-import boto3  # type: ignore[import]
-from botocore.config import Config  # type: ignore[import]
+import boto3
+from botocore.config import Config
 
 for inherited in [name for name in os.environ if name.startswith("AWS_")]:
     del os.environ[inherited]
