@@ -8,7 +8,7 @@ file(WRITE "${QUEEN_BROKEN_COPY_CHECKS}" "include([==[${CMAKE_CURRENT_LIST_DIR}/
 # Tests that a program of theirs and broken copies are linked with.
 function(queen_test_objects name)
   cmake_parse_arguments(PARSE_ARGV 1 ARG "" "" "SOURCES;DEPENDS")
-  add_library(${name} OBJECT ${ARG_SOURCES})
+  add_library(${name} OBJECT EXCLUDE_FROM_ALL ${ARG_SOURCES})
   target_link_libraries(${name} PRIVATE queen_warnings ${ARG_DEPENDS} GTest::gmock)
   target_include_directories(${name} PRIVATE "${PROJECT_SOURCE_DIR}/tests")
 endfunction()

@@ -1,4 +1,5 @@
-queen_test_program(crash_test DEPENDS queen::ctl queen_test_support)
+# tests/bounds, tests/operations and tests/reload add suites to this program.
+queen_test_program(crash_test DEPENDS queen::ctl queen_source_tree queen_test_support yaml-cpp Poco::Foundation)
 add_dependencies(crash_test queend queenctl shipped_plugins fixture_good_options)
 queen_suite(queend_crash_test PROGRAM crash_test FIRST_START LABELS crash SOURCES queend_test.cpp)
 queen_suite(checker_crash_test PROGRAM crash_test LABELS crash SOURCES checker_test.cpp SLOW */sqlscan)

@@ -24,7 +24,7 @@ namespace queen::test {
 namespace {
 
 using namespace std::chrono_literals;
-using Clock = std::chrono::steady_clock;
+using Steady = std::chrono::steady_clock;
 
 /// What clients were told. Locks: mutex_ is a leaf.
 class Ledger {
@@ -33,7 +33,7 @@ public:
         const std::lock_guard lock(mutex_);
         queued_.insert(id);
     }
-    void delivered(const std::string& group, Clock::time_point asked, const Message& message) {
+    void delivered(const std::string& group, Steady::time_point asked, const Message& message) {
         const std::lock_guard lock(mutex_);
         auto& of = groups_[group];
         const auto acked = of.acked.find(message.transaction_id);
@@ -53,7 +53,7 @@ public:
     }
     void acked(const std::string& group, const std::string& id) {
         const std::lock_guard lock(mutex_);
-        groups_[group].acked.try_emplace(id, Clock::now());
+        groups_[group].acked.try_emplace(id, Steady::now());
     }
     /// Waits until that many more messages came to a group for the first time.
     bool progress(std::size_t more) {
@@ -79,7 +79,7 @@ public:
 private:
     struct Group {
         std::set<std::string> seen;
-        std::map<std::string, Clock::time_point> acked;
+        std::map<std::string, Steady::time_point> acked;
         std::map<std::string, std::int64_t> last; ///< offset of the last first delivery
     };
     static constexpr auto kPatience = 60s;
@@ -144,7 +144,7 @@ protected:
     }
     void consume(const std::string& group, std::size_t number) {
         with_brokers(number, [&](Api& api) {
-            const auto asked = Clock::now();
+            const auto asked = Steady::now();
             const auto popped = api.pop("q", "batch=20&partitions=2&leaseSeconds=1&wait=true&"
                                              "timeout=500&consumerGroup=" +
                                                  group);

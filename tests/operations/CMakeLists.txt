@@ -1,8 +1,5 @@
 # Backup, restore, doctor, shell completion and the monitoring files.
-queen_test(operations_test WHOLE LABELS cluster
-  SOURCES backup_test.cpp doctor_test.cpp packaging_test.cpp
-  DEPENDS queen::ctl queen_source_tree queen_test_support yaml-cpp Poco::Foundation)
-add_dependencies(operations_test queend queenctl shipped_plugins)
+queen_suite(operations_test PROGRAM crash_test LABELS cluster SOURCES backup_test.cpp doctor_test.cpp packaging_test.cpp)
 
 add_test(NAME operations.alerts COMMAND promtool test rules alerts_test.yaml broker_alerts_test.yaml
   WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")

@@ -97,15 +97,18 @@ queen_quick(sql_schema_test sql_plpgsql_check)
 queen_test(sql_scaling_test WHOLE LABELS slow TIMEOUT 300
   SOURCES scaling_test.cpp DEPENDS queen_sql_test_support)
 
+find_package(rapidcheck REQUIRED)
+queen_test_program(sql_property_test DEPENDS queen_sql_test_support queen::broker rapidcheck)
+
 # broken_sql(<what> RC_PARAMS <text> [FILTER <of the properties>] BREAKS <name>...)
 # sql_<what>_property_test over procedures with one of its breaks at a time: it has to be falsified.
 function(broken_sql what)
   if(NOT QUEEN_BUILD_MUTATIONS)
     return()
   endif()
-  queen_label_program(sql_${what}_property_test mutation)
+  queen_label_program(sql_property_test mutation)
   cmake_parse_arguments(PARSE_ARGV 1 ARG "" "RC_PARAMS;FILTER" "BREAKS")
-  set(command sql_${what}_property_test --gtest_fail_fast)
+  set(command sql_property_test --sources=tests/sql/${what}_property_test.cpp --gtest_fail_fast)
   if(ARG_FILTER)
     list(APPEND command "--gtest_filter=${ARG_FILTER}")
   endif()
@@ -118,17 +121,12 @@ function(broken_sql what)
 endfunction()
 
 # Two brokers' caches over the procedures, as they are and with each condition of a vouch left out.
-find_package(rapidcheck REQUIRED)
-queen_test(sql_dedup_property_test WHOLE LABELS sql TIMEOUT 300
-  SOURCES dedup_property_test.cpp
-  DEPENDS queen_sql_test_support queen::broker rapidcheck
+queen_suite(sql_dedup_property_test PROGRAM sql_property_test LABELS sql SOURCES dedup_property_test.cpp
   ENVIRONMENT "RC_PARAMS=seed=1 max_success=200 max_size=150")
 broken_sql(dedup RC_PARAMS "seed=1 max_success=4000 max_size=200" BREAKS from end stamp suspects index)
 
 # The ack procedures against a model, as they are and with something wrong.
-queen_test(sql_ack_property_test WHOLE LABELS sql TIMEOUT 300
-  SOURCES ack_property_test.cpp
-  DEPENDS queen_sql_test_support queen::model rapidcheck
+queen_suite(sql_ack_property_test PROGRAM sql_property_test LABELS sql SOURCES ack_property_test.cpp
   ENVIRONMENT "RC_PARAMS=seed=1 max_success=100 max_size=40")
 broken_sql(ack RC_PARAMS "seed=1 max_success=2000 max_size=40" FILTER AckSql.AcksWhileARetryIsDelayed
   BREAKS delay undelayed)
@@ -139,25 +137,19 @@ broken_sql(ack RC_PARAMS "seed=1 max_success=2000 max_size=40" FILTER AckSql.ARu
   BREAKS run_begun run_expired run_implied)
 
 # What a step of retention may and must remove, and copies of the procedures without a condition.
-queen_test(sql_retention_property_test WHOLE LABELS sql TIMEOUT 300
-  SOURCES retention_property_test.cpp
-  DEPENDS queen_sql_test_support queen::model rapidcheck
+queen_suite(sql_retention_property_test PROGRAM sql_property_test LABELS sql SOURCES retention_property_test.cpp
   ENVIRONMENT "RC_PARAMS=seed=1 max_success=150 max_size=120")
 broken_sql(retention RC_PARAMS "seed=1 max_success=2000 max_size=150"
   BREAKS registered slowest whole younger completed_younger bound more oldest hashes first_push first_short_push books)
 
 # Transactions against a model, as they are and with something wrong.
-queen_test(sql_transaction_property_test WHOLE LABELS sql TIMEOUT 300
-  SOURCES transaction_property_test.cpp
-  DEPENDS queen_sql_test_support queen::model rapidcheck
+queen_suite(sql_transaction_property_test PROGRAM sql_property_test LABELS sql SOURCES transaction_property_test.cpp
   ENVIRONMENT "RC_PARAMS=seed=1 max_success=40 max_size=40")
 broken_sql(transaction RC_PARAMS "seed=1 max_success=10000 max_size=40"
   BREAKS batch_acks batch_partly batch_segments duplicate grouped guard holder implied letters once own_leases refused undelivered)
 
 # Timers against a model, as they are and with something wrong.
-queen_test(sql_timers_property_test WHOLE LABELS sql TIMEOUT 300
-  SOURCES timers_property_test.cpp
-  DEPENDS queen_sql_test_support queen::model rapidcheck
+queen_suite(sql_timers_property_test PROGRAM sql_property_test LABELS sql SOURCES timers_property_test.cpp
   ENVIRONMENT "RC_PARAMS=seed=1 max_success=60 max_size=80")
 broken_sql(timers RC_PARAMS "seed=1 max_success=2000 max_size=80"
   BREAKS guard guard_time guard_token reset token whole released deleted now lease counted handed

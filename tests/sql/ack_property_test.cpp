@@ -19,7 +19,7 @@
 #include <variant>
 #include <vector>
 
-namespace queen::test {
+namespace queen::test::ack_property {
 namespace {
 
 const Breaks kBreaks{
@@ -388,4 +388,4 @@ RC_GTEST_PROP(AckSql, F36_AVectorOfStatusesOverABatchIsSettledInOrder, ()) {
 }
 
 } // namespace
-} // namespace queen::test
+} // namespace queen::test::ack_property

@@ -6,7 +6,7 @@
 
 #include <sstream>
 
-namespace queen::test {
+namespace queen::test::dedup_property {
 namespace {
 
 using broker::AppendMode;
@@ -152,4 +152,4 @@ RC_GTEST_PROP(DedupSql, OrdinaryTrafficNeverInvalidatesARange, ()) {
 }
 
 } // namespace
-} // namespace queen::test
+} // namespace queen::test::dedup_property

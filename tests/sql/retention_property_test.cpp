@@ -13,7 +13,7 @@
 #include <optional>
 #include <vector>
 
-namespace queen::test {
+namespace queen::test::retention_property {
 namespace {
 
 const Breaks kBreaks{
@@ -277,4 +277,4 @@ RC_GTEST_PROP(RetentionProperty, AStepRemovesWhatItMayAndMustAndKeepsTheBooks, (
 }
 
 } // namespace
-} // namespace queen::test
+} // namespace queen::test::retention_property

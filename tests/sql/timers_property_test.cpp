@@ -10,7 +10,7 @@
 #include <map>
 #include <optional>
 
-namespace queen::test {
+namespace queen::test::timers_property {
 namespace {
 
 const Breaks kBreaks{
@@ -311,4 +311,4 @@ RC_GTEST_PROP(TimersSql, EveryTimerEndsOnceAsItsAnswersSaid, ()) {
 }
 
 } // namespace
-} // namespace queen::test
+} // namespace queen::test::timers_property

@@ -12,7 +12,7 @@
 #include <optional>
 #include <set>
 
-namespace queen::test {
+namespace queen::test::transaction_property {
 namespace {
 
 const Breaks kBreaks{
@@ -522,4 +522,4 @@ RC_GTEST_PROP(TransactionSql, AllOrNothingAsTheModelSays, ()) {
 }
 
 } // namespace
-} // namespace queen::test
+} // namespace queen::test::transaction_property

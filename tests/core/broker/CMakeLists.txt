@@ -19,7 +19,7 @@ queen_test(broker_test LABELS unit
 queen_test(broker_memory_test LABELS unit SOURCES push/dedup_memory_test.cpp DEPENDS queen::broker)
 
 # Tests on a real database. Each subject adds a suite.
-queen_test_program(engine_test DEPENDS queen::broker queen_test_support)
+queen_test_program(engine_test DEPENDS queen::broker queen_test_support timers_class)
 
 file(GLOB subjects CONFIGURE_DEPENDS */CMakeLists.txt)
 foreach(subject IN LISTS subjects)

@@ -1,8 +1,6 @@
-queen_test_objects(queen_admin_tests
-  SOURCES announce_test.cpp cursor_watcher_test.cpp dead_letters_test.cpp message_browser_test.cpp
-  DEPENDS queen::broker queen_test_support)
-queen_test(admin_test WHOLE LABELS unit SOURCES $<TARGET_OBJECTS:queen_admin_tests>
-  DEPENDS queen::broker queen_test_support)
+set(sources announce_test.cpp cursor_watcher_test.cpp dead_letters_test.cpp message_browser_test.cpp)
+queen_suite(admin_test PROGRAM engine_test LABELS unit SOURCES ${sources})
+queen_test_objects(queen_admin_tests SOURCES ${sources} DEPENDS queen::broker queen_test_support)
 
 function(broken_admin name source from to fails)
   queen_broken_copy(${name} TEST_OBJECTS queen_admin_tests SOURCE broker/${source}

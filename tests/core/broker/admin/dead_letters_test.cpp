@@ -12,9 +12,9 @@ namespace {
 using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
-using Status = Replay::Status;
+using ReplayStatus = Replay::Status;
 
-const Error kDeadlock{Errc::transient, "deadlock", "40P01"};
+const Error kReplayDeadlock{Errc::transient, "deadlock", "40P01"};
 
 std::shared_ptr<const Cipher> key_of(char digit) {
     return std::make_shared<const Cipher>(Cipher::from_hex(std::string(64, digit)).value());
@@ -64,8 +64,8 @@ TEST_F(DeadLetters, OfTwoConcurrentReplaysOneStoresAndAnnouncesTheMessage) {
     const Uuid id = add(R"({"n":1.0})");
     const auto first = start(id);
     const auto second = start(id);
-    EXPECT_EQ(finish(first).status, Status::moved);
-    EXPECT_EQ(second.result().status, Status::gone);
+    EXPECT_EQ(finish(first).status, ReplayStatus::moved);
+    EXPECT_EQ(second.result().status, ReplayStatus::gone);
     EXPECT_THAT(source_->marks, ElementsAre(queue_ + "/p*1"));
 
     const auto blob = from_hex(database_.sql("select encode(blob, 'hex') from queen.log_segments "
@@ -84,7 +84,7 @@ TEST_F(DeadLetters, ADuplicateIsNotAnnounced) {
     const Uuid id = add();
     const auto replay = start(id);
     answer_move(id, "'duplicate', gen_random_uuid(), 3, false");
-    EXPECT_EQ(replay.result().status, Status::duplicate);
+    EXPECT_EQ(replay.result().status, ReplayStatus::duplicate);
     EXPECT_FALSE(replay.result().message_id.known());
     EXPECT_THAT(source_->marks, IsEmpty());
 }
@@ -94,9 +94,10 @@ TEST_F(DeadLetters, ADeadlockIsRetriedTwice) {
     for (const int failures : {3, 2}) {
         const auto replay = start(id);
         for (int i = 0; i < failures; ++i) {
-            database_.fail("dlq_move", kDeadlock);
+            database_.fail("dlq_move", kReplayDeadlock);
         }
-        EXPECT_EQ(finish(replay).status, failures == 3 ? Status::failed : Status::moved);
+        EXPECT_EQ(finish(replay).status,
+                  failures == 3 ? ReplayStatus::failed : ReplayStatus::moved);
     }
 }
 
@@ -106,23 +107,23 @@ TEST_F(DeadLetters, ALostResponseLeavesTheOutcomeUnknown) {
                                      Error{Errc::timeout, "cancelled", "57014"}}) {
         const auto replay = start(id);
         database_.fail("dlq_move", rolled_back);
-        EXPECT_EQ(replay.result().status, Status::failed);
+        EXPECT_EQ(replay.result().status, ReplayStatus::failed);
     }
     const auto replay = start(id);
     database_.commit("dlq_move");
     database_.fail("dlq_move", {Errc::transient, "the connection broke", {}});
-    EXPECT_EQ(replay.result().status, Status::unknown);
-    EXPECT_EQ(finish(start(id)).status, Status::gone);
+    EXPECT_EQ(replay.result().status, ReplayStatus::unknown);
+    EXPECT_EQ(finish(start(id)).status, ReplayStatus::gone);
 }
 
 TEST_F(DeadLetters, APayloadThatCannotBeConvertedStays) {
-    EXPECT_EQ(finish(start(add(key_of('2')->seal("1"), true))).status, Status::rejected);
+    EXPECT_EQ(finish(start(add(key_of('2')->seal("1"), true))).status, ReplayStatus::rejected);
 
     database_.sql("select queen.configure_queue_v1('" + queue_ +
                   R"(', '{"encryptionEnabled": true}'))");
     Encryption no_key;
     Replayer without_key(database_, announcer_, no_key, kDefaultZstdLevel);
-    EXPECT_EQ(run(without_key.replay(kDefaultTenant, add(), {})).status, Status::rejected);
+    EXPECT_EQ(run(without_key.replay(kDefaultTenant, add(), {})).status, ReplayStatus::rejected);
     EXPECT_EQ(ids(list()), "t t");
     EXPECT_THAT(source_->marks, IsEmpty());
 }
@@ -134,7 +135,7 @@ TEST_F(DeadLetters, AQueueThatKeepsChangingItsEncryptionFailsTheReplay) {
         answer_move(id,
                     std::string("'refused', null::uuid, -1, ") + (i % 2 == 0 ? "true" : "false"));
     }
-    EXPECT_EQ(finish(replay).status, Status::failed);
+    EXPECT_EQ(finish(replay).status, ReplayStatus::failed);
 }
 
 TEST_F(DeadLetters, ABulkReplayStoresASegmentForEachBatchAndStopsAtAFailure) {

@@ -1,10 +1,8 @@
-queen_test_objects(queen_system_tests
-  SOURCES cluster_metrics_test.cpp cluster_shares_test.cpp counting_test.cpp missed_hints_test.cpp peer_hints_test.cpp
-          recorder_test.cpp retention_test.cpp scheduler_test.cpp statistics_test.cpp
-          switches_test.cpp
-  DEPENDS queen::broker queen_test_support)
-queen_test(broker_system_test WHOLE LABELS unit SOURCES $<TARGET_OBJECTS:queen_system_tests>
-  DEPENDS queen::broker queen_test_support)
+set(sources cluster_metrics_test.cpp cluster_shares_test.cpp counting_test.cpp missed_hints_test.cpp peer_hints_test.cpp
+  recorder_test.cpp retention_test.cpp scheduler_test.cpp statistics_test.cpp
+  switches_test.cpp)
+queen_suite(broker_system_test PROGRAM engine_test LABELS unit SOURCES ${sources})
+queen_test_objects(queen_system_tests SOURCES ${sources} DEPENDS queen::broker queen_test_support)
 
 function(broken_system name source from to fails)
   queen_broken_copy(${name} TEST_OBJECTS queen_system_tests SOURCE broker/${source}

@@ -4,6 +4,5 @@ queen_broken_copy(timer_fired_in_silence TEST_OBJECTS queen_timer_firing_tests S
   FAILS TimerFiringTest.FiredSegmentsAreAnnouncedBeforeTheAnswerAndStaleOnesAreNot
   DEPENDS queen::broker queen_test_support)
 
-queen_test(broker_timers_test WHOLE LABELS unit
-  SOURCES $<TARGET_OBJECTS:queen_timer_firing_tests> cron_test.cpp recurrence_test.cpp sweeper_test.cpp timers_test.cpp
-  DEPENDS queen::broker queen_test_support timers_class)
+queen_suite(broker_timers_test PROGRAM engine_test LABELS unit
+  SOURCES cron_test.cpp recurrence_test.cpp sweeper_test.cpp timer_firing_test.cpp timers_test.cpp)
