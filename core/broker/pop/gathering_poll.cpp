@@ -9,9 +9,10 @@ GatheringPoll::GatheringPoll(Poll& poll) : poll_(poll) {
 }
 
 std::optional<PollOutcome> GatheringPoll::hold(std::optional<std::uint64_t> ready,
-                                               bool may_gather) {
+                                               std::uint64_t ready_partitions, bool may_gather) {
     PopState& pop = poll_.pop;
     ready_ = ready.value_or(0);
+    ready_partitions_ = ready_partitions;
     const Nanoseconds of_queue = pop.context.configs.min_pop_wait(pop.key);
     // The messages that this pop was held for have gone to another, whose claim it need not join.
     if (of_queue == Nanoseconds::zero() && !ready && has_caught_up() && pop.fill.waits()) {
@@ -46,11 +47,13 @@ void GatheringPoll::finish(std::shared_ptr<plugin::CandidateSource> ordered_sour
         messages += partition.messages();
         drained = drained && partition.drained;
     }
-    pop.info.gathers =
-        pop.gathering->note_claim(view_, {.messages = messages,
-                                          .took_all = drained && messages >= ready_,
-                                          .gather = pop.request.gather,
-                                          .ordered_source = std::move(ordered_source)});
+    // A source may count only one message for each partition of a backlog.
+    const bool left_partitions = poll_.batch_is_full() && pop.partitions.size() < ready_partitions_;
+    pop.info.gathers = pop.gathering->note_claim(
+        view_, {.messages = messages,
+                .took_all = drained && messages >= ready_ && !left_partitions,
+                .gather = pop.request.gather,
+                .ordered_source = std::move(ordered_source)});
 }
 
 } // namespace queen::broker

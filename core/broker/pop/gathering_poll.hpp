@@ -13,7 +13,8 @@ public:
     /// The outcome of the poll, if it should wait for more messages.
     /// @param ready their number, if the source counts them
     /// @param may_gather false if only the queue's minPopWaitTime can hold this poll
-    std::optional<PollOutcome> hold(std::optional<std::uint64_t> ready, bool may_gather);
+    std::optional<PollOutcome> hold(std::optional<std::uint64_t> ready,
+                                    std::uint64_t ready_partitions, bool may_gather);
     /// Reports what the poll has added to the pop's batch.
     /// @param ordered_source see GatheringGroup::Claim
     void finish(std::shared_ptr<plugin::CandidateSource> ordered_source) const;
@@ -21,7 +22,7 @@ public:
 private:
     Poll& poll_;
     GatheringGroup::View view_;
-    std::uint64_t ready_ = 0;
+    std::uint64_t ready_ = 0, ready_partitions_ = 0;
 };
 
 } // namespace queen::broker

@@ -82,7 +82,8 @@ public:
             }
         }
         if (ready.state != ReadyState::cold && !known_pending_) {
-            if (const auto hold = gathering_.hold(messages_in(ready), may_gather(ready))) {
+            if (const auto hold =
+                    gathering_.hold(messages_in(ready), ready.partitions, may_gather(ready))) {
                 co_return *hold;
             }
         }

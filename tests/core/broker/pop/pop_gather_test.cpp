@@ -111,6 +111,17 @@ TEST_F(GatheringPops, TheRestOfABacklogIsNotHeld) {
     EXPECT_EQ(results_, (Names{"p*10", "p*2"}));
 }
 
+TEST_F(GatheringPops, ABacklogWhoseMessagesTheSourceHasNotCountedIsNotHeld) {
+    load(5);
+    push("p", 10);
+    source_->readiness = {plugin::ReadyState::ready, 2, 2};
+    open_pop();
+    pass(25ms);
+    ASSERT_EQ(results_, Names{"p*10"});
+    EXPECT_FALSE(deliveries_.back().info().gathers);
+    EXPECT_FALSE(holds_the_next_message());
+}
+
 TEST_F(GatheringPops, AQueueWithALimitHoldsNothing) {
     configure(R"({"ordering":"none","maxRunning":1000})");
     load(5);
