@@ -125,7 +125,8 @@ void announce_release(Announcer& announcer, AckRegistry* registry, const LeasedC
 }
 
 void AckTally::add(AckStatus status, bool accepted) {
-    if (status == AckStatus::extend || (status == AckStatus::postponed && accepted)) {
+    if (status == AckStatus::extend || status == AckStatus::postponed) {
+        rejected_releases += status == AckStatus::postponed && !accepted ? 1U : 0U;
         return;
     }
     const auto counter = accepted ? counter_of(status) : metrics::AckResult::refused;
@@ -165,8 +166,9 @@ void AckTally::record(metrics::Activity& activity, std::string_view tenant,
                       std::string_view queue) const {
     for (std::size_t i = 0; i < metrics::kAckResults; ++i) {
         const bool rejected = i == static_cast<std::size_t>(metrics::AckResult::refused);
-        (rejected ? activity.ack.refused : activity.ack.messages).add(messages.acks.at(i));
-        activity.ack.by_result.at(i).add(messages.acks.at(i));
+        const std::uint64_t count = messages.acks.at(i) + (rejected ? rejected_releases : 0);
+        (rejected ? activity.ack.refused : activity.ack.messages).add(count);
+        activity.ack.by_result.at(i).add(count);
     }
     activity.ack.dead_letters.add(requests.dead_letters);
     activity.ack.dropped.add(dropped);

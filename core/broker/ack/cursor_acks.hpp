@@ -92,6 +92,8 @@ struct AckTally {
     metrics::QueueFigures messages;
     metrics::RequestCounts requests;
     std::uint64_t dropped = 0;
+    /// Not among the queue's failures: a nack ends the lease of the ordered messages behind it.
+    std::uint64_t rejected_releases = 0;
     std::set<std::string_view> unknown_tasks;
     metrics::TaskBatch tasks;
 

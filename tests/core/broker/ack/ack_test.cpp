@@ -1,5 +1,8 @@
+#include "broker/ack/cursor_acks.hpp"
 #include "broker/ack/failed_messages.hpp"
 #include "core/broker/ack/consumer_fixture.hpp"
+
+#include <numeric>
 
 namespace queen::broker {
 namespace {
@@ -47,6 +50,16 @@ TEST_F(AcksTest, NacksShareStatementsAndALostLeaseFailsOnlyItsOwnAck) {
     }
     EXPECT_LE(database_.submitted("ack_by_hash"), 3U);
     EXPECT_EQ(registry_.stats().entries, 1U);
+    EXPECT_EQ(activity_.ack.refused.value(), 2U);
+}
+
+TEST_F(AcksTest, TheRejectedReleasesBehindANackAreNotFailuresOfTheQueue) {
+    AckTally tally;
+    tally.add(AckStatus::failed, true);
+    tally.add(AckStatus::postponed, false);
+    tally.add(AckStatus::postponed, false);
+    tally.record(activity_, kDefaultTenant, "q");
+    EXPECT_EQ(std::reduce(tally.messages.acks.begin(), tally.messages.acks.end()), 1U);
     EXPECT_EQ(activity_.ack.refused.value(), 2U);
 }
 
