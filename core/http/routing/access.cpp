@@ -96,6 +96,11 @@ Admission Access::admit(const Request& request, const std::vector<std::string>& 
     if (!tenant) {
         return {std::move(caller), std::move(tenant.error())};
     }
+    if (needs_token || verifier_ == nullptr) { // a token that was not read may name that tenant
+        const auto named = only_header(request, "x-queen-tenant");
+        caller.names_other_tenant =
+            !tenants_ && caller.identity.tenant.empty() && named != "" && named != kDefaultTenant;
+    }
     return {std::move(caller)};
 }
 

@@ -15,8 +15,9 @@ namespace queen::http {
 
 /// Whose request it is.
 struct Admitted {
-    auth::Identity identity; ///< nobody when no token was asked for
-    std::string tenant;      ///< uuid text, lower case
+    auth::Identity identity;         ///< nobody when no token was asked for
+    std::string tenant;              ///< uuid text, lower case
+    bool names_other_tenant = false; ///< in a header that the broker ignores
 };
 
 /// The result of the access checks. A caller that is rejected may still be known.
