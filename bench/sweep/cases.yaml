@@ -174,6 +174,9 @@ cases:
   - request: POST /api/v1/jobs/small/j/retry
     before: [*jobs, 'POST /api/v1/push {"items":[{"queue":"small","jobId":"j","delayMs":86400000,"payload":1}]}']
     after: [*drop]
+  - request: 'POST /api/v1/jobs/small/j/reschedule {"delayMs":3600000}'
+    before: [*jobs, 'POST /api/v1/push {"items":[{"queue":"small","jobId":"j","delayMs":86400000,"payload":1}]}']
+    after: [*drop]
   - {request: GET /api/v1/jobs/small, before: [*jobs, *job], after: [*drop]}
   - {request: 'POST /api/v1/jobs/small {"action":"cancel"}', before: [*jobs, *job], after: [*drop]}
   - {request: GET /api/v1/jobs/small/j/steps, before: [*jobs, *job], after: [*drop]}

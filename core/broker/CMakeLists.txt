@@ -102,6 +102,7 @@ queen_library(broker
     jobs/children.cpp
     jobs/find_jobs.cpp
     jobs/many_jobs.cpp
+    jobs/payload_reader.cpp
     jobs/payload_scan.cpp
     jobs/notices.cpp
     jobs/repair.cpp

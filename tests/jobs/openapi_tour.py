@@ -109,6 +109,7 @@ def workflows(broker: Broker) -> None:
     queue.conditions()
     broker.ack(queue.start("dead"), "dlq", error="no", errorType="Error")
     broker.post(queue.job_path("dead") + "/retry")
+    broker.post(queue.job_path("dead") + "/reschedule", delayMs=0)
     broker.get(f"/jobs/{queue.name}", count="true")
     broker.post(f"/jobs/{queue.name}", action="cancel", state="waiting")
 

@@ -68,6 +68,7 @@ OPERATIONS = {
     "Redrive": redrive,
     "Cancel": lambda q, m: q.cancel(),
     "Retry now": lambda q, m: broker.call("POST", q.job_path() + "/retry"),
+    "Reschedule": lambda q, m: broker.call("POST", q.job_path() + "/reschedule", {"delayMs": 2 * HOUR}),
     "Replay dead letters": lambda q, m: q.replay(),
     "Signal": lambda q, m: q.signal("go"),
     "Push the id": lambda q, m: q.push(transactionId="new"),

@@ -129,6 +129,26 @@ TEST_P(Wakeups, ARetryAtAnyBrokerEndsALongDelayOfAnOrderedKey) {
     EXPECT_LE(cluster.now() - retried_at, WakeupScenario::kLimit);
 }
 
+TEST_P(Wakeups, ARescheduledJobStartsAtItsNewTime) {
+    SimulatedCluster cluster(without_safety_nets());
+    SimulatedQueue queue("moved");
+    cluster.call(queue.configure(0, R"("ackMode":"individual")"));
+    cluster.call(queue.push(0, "a", 1, R"(,"jobId":"j","delayMs":60000)"));
+    for (const char* state : {"scheduled", "retrying"}) {
+        const auto due_at = cluster.now() + 9s;
+        cluster.after(6s, [&] {
+            cluster.send(
+                {cluster.brokers() - 1, "POST", "/jobs/moved/j/reschedule", R"({"delayMs":3000})"},
+                [](const http::Reply& reply) { EXPECT_EQ(reply.status, 200); });
+        });
+        const auto jobs = pop_one(cluster, queue);
+        ASSERT_EQ(jobs.size(), 1U) << state;
+        EXPECT_GE(cluster.now(), due_at) << state;
+        EXPECT_LE(cluster.now() - due_at, WakeupScenario::kLimit) << state;
+        cluster.call(SimulatedQueue::ack(0, jobs, "failed", R"(,"delayMs":60000)"));
+    }
+}
+
 TEST_P(Wakeups, ManyPartitionsThatAnotherBrokerHasDrainedDelayNoJob) {
     constexpr int kDrained = 1'500;
     SimulatedCluster cluster(without_safety_nets());

@@ -1,25 +1,19 @@
 #include "broker/jobs/all_jobs.hpp"
 
 #include "base/json/json.hpp"
+#include "broker/jobs/payload_reader.hpp"
 #include "broker/push/encryption.hpp"
 #include "model/argument_filter.hpp"
-#include "model/encryption.hpp"
-#include "model/headers.hpp"
 #include "model/job_fields.hpp"
-#include "model/segment.hpp"
 #include "store/database.hpp"
 
 namespace queen::broker {
 namespace {
 
-/// A page ends when it has decompressed this much. A guess.
-constexpr std::size_t kMaxListedBytes = std::size_t{16} << 20;
-
 /// See queen.list_all_jobs_v1.
 struct ListedJobRow {
-    std::optional<std::string> next, job, task, stored;
-    std::optional<bool> encrypted, compressed;
-    std::optional<std::int32_t> segment, frame;
+    std::optional<std::string> next, job, task;
+    PayloadRow payload;
 };
 
 const store::Query<std::vector<ListedJobRow>(store::Tenant, store::Text queue, JobSelection,
@@ -29,56 +23,6 @@ const store::Query<std::vector<ListedJobRow>(store::Tenant, store::Text queue, J
                  store::kRead};
 const store::Query<std::optional<std::string>(store::Tenant, store::Text queue)> kCountAllJobs{
     "count_all_jobs", "select queen.count_all_jobs_v1($1, $2)", store::kRead};
-
-/// Reads the payloads of a page. It must be given every row, in order.
-class ListedPayloads {
-public:
-    explicit ListedPayloads(const Cipher* cipher) : cipher_(cipher) {}
-
-    /// @return nullopt if the payload is gone, corrupt or undecryptable. Valid until the next call.
-    std::optional<Content> read(const ListedJobRow& row) {
-        transaction_id_ = {};
-        if (row.segment && row.frame) {
-            if (row.stored) {
-                const Decoded& added = segments_.emplace_back(decode_segment(*row.stored));
-                bytes_ += added ? (*added)->bytes.size() : 0;
-            }
-            const Decoded& segment = segments_.at(static_cast<std::size_t>(*row.segment));
-            const Frame* frame =
-                segment ? (*segment)->at(static_cast<std::size_t>(*row.frame)) : nullptr;
-            transaction_id_ = frame != nullptr ? frame->transaction_id : "";
-            return frame != nullptr ? open(frame->payload, frame->encrypted) : std::nullopt;
-        }
-        if (!row.stored) {
-            return std::nullopt;
-        }
-        if (row.compressed != true) {
-            return open(*row.stored, row.encrypted == true);
-        }
-        unpacked_ = decompress_segment(*row.stored, kMaxListedBytes).value_or("");
-        bytes_ += unpacked_.size();
-        return open(unpacked_, row.encrypted == true);
-    }
-
-    /// Of the last row, if its payload is in a segment.
-    std::string_view transaction_id() const noexcept { return transaction_id_; }
-    bool is_full() const noexcept { return bytes_ >= kMaxListedBytes; }
-
-private:
-    std::optional<Content> open(std::string_view stored, bool encrypted) {
-        const auto clear = decrypt(stored, encrypted, cipher_, decrypted_);
-        if (stored.empty() || !clear || !json::check(*clear)) {
-            return std::nullopt;
-        }
-        return detach_headers(*clear);
-    }
-
-    const Cipher* cipher_;
-    std::vector<Decoded> segments_;
-    std::string unpacked_, decrypted_;
-    std::string_view transaction_id_;
-    std::size_t bytes_ = 0;
-};
 
 /// A producer need not name the task outside the payload.
 std::string task_of(const Content& content) {
@@ -99,7 +43,7 @@ std::string write_listed_jobs(const std::vector<ListedJobRow>& rows, const JobPa
     std::string body;
     json::Writer out(body);
     out.begin_object().key("jobs").begin_array();
-    ListedPayloads payloads(cipher);
+    PayloadReader payloads(cipher);
     std::optional<std::string> next;
     std::int32_t listed = 0;
     for (const ListedJobRow& row : rows) {
@@ -107,7 +51,7 @@ std::string write_listed_jobs(const std::vector<ListedJobRow>& rows, const JobPa
         if (!row.job) {
             break;
         }
-        const auto content = payloads.read(row);
+        const auto content = payloads.read(row.payload);
         const std::string task = row.task.value_or(content ? task_of(*content) : "");
         if (page.selection.task.value_or(task) == task) {
             out.raw(with_message(

@@ -3,6 +3,7 @@
 #include "base/await.hpp"
 #include "broker/cluster/announce.hpp"
 #include "broker/dead_letters/replay.hpp"
+#include "broker/jobs/payload_reader.hpp"
 #include "broker/jobs/stored_value.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/timers/timers.hpp"
@@ -27,6 +28,7 @@ struct JobRow {
     bool finished;
     std::string json;
     StoredValue result, progress;
+    PayloadRow payload;
 };
 /// The partition in which queue mode may have a message again.
 struct FreedPartition {
@@ -38,11 +40,17 @@ struct RetriedJob {
     FreedPartition partition;
     Uuid dead_letter;
 };
+struct RescheduledJob {
+    std::optional<std::string> obstacle;
+    std::int64_t due_in_ms;
+    FreedPartition partition;
+};
 
-const Query<std::optional<JobRow>(Tenant, Text queue, Text id, bool polls)> kReadJob{
-    "job_read",
-    "select * from queen.job_v2($1, $2, $3, $4)",
-    {.lane = Lane::pop, .repeat = Repeat::once}};
+const Query<std::optional<JobRow>(Tenant, Text queue, Text id, bool polls, bool with_payload)>
+    kReadJob{"job_read",
+             "select * from queen.job_v2($1, $2, $3, $4) j left join queen.job_payload_v1("
+             "$1, $2, case when $5 and (j.finished or not $4) then j.job end) p on true",
+             {.lane = Lane::pop, .repeat = Repeat::once}};
 const Query<std::optional<FreedPartition>(Tenant, Text queue, Text id)> kCancelJob{
     "job_cancel",
     "select c.* from (select) one left join queen.cancel_job_v1($1, $2, $3) c on "
@@ -52,13 +60,17 @@ const Query<std::optional<RetriedJob>(Tenant, Text queue, Text id)> kRetryJob{
     "job_retry",
     "select * from queen.retry_job_v1($1, $2, $3)" QUEEN_REPLICATED,
     {.lane = Lane::ack}};
+const Query<std::optional<RescheduledJob>(Tenant, Text queue, Text id, DueTime)> kRescheduleJob{
+    "job_reschedule",
+    "select * from queen.reschedule_job_v1($1, $2, $3, $4, $5)" QUEEN_REPLICATED,
+    {.lane = Lane::ack}};
 const Query<std::vector<CancelledJob>(Tenant, std::span<const std::string> leases)> kCancelledJobs{
     "cancelled_jobs",
     "select * from queen.cancelled_jobs_v1($1, $2)",
     {.lane = Lane::pop, .repeat = Repeat::once}};
 const Query<bool()> kForgetStep{"forget_step", "select queen.forget_step_v1()"};
 
-/// A client would take a missing result for null, so only the progress may be left out.
+/// A client would take a missing result for null, so only the other values may be left out.
 Result<std::string> with_values(Engine& engine, JobName job, JobRow row) {
     const auto add = [&row](std::string_view name, const std::string& value) {
         row.json.insert(row.json.size() - 1, ", \"" + std::string(name) + "\": " + value);
@@ -72,6 +84,10 @@ Result<std::string> with_values(Engine& engine, JobName job, JobRow row) {
     if (auto& [bytes, encrypted] = row.progress;
         bytes && decrypt_value(engine, job, *bytes, encrypted)) {
         add("progress", *bytes);
+    }
+    PayloadReader payloads(engine.encryption.cipher());
+    if (const auto content = payloads.read(row.payload)) {
+        add("data", std::string(content->payload));
     }
     return std::move(row.json);
 }
@@ -95,13 +111,14 @@ Task<Result<void>> replay_job(Engine& engine, JobName job, Uuid dead_letter) {
 
 } // namespace
 
-Task<Result<std::string>> read_job(Engine& engine, JobName job, std::chrono::milliseconds wait,
+Task<Result<std::string>> read_job(Engine& engine, JobName job, JobRead read,
                                    std::stop_token stop) {
     const SteadyTime start = engine.clock.now();
-    for (bool waits = wait.count() > 0;;) {
-        QUEEN_TRY(auto row,
-                  engine.database.run(
-                      kReadJob(job.tenant, job.queue, job.id, waits).owned_by(job.tenant)));
+    const SteadyTime end = start + read.wait;
+    for (bool waits = read.wait.count() > 0;;) {
+        QUEEN_TRY(auto row, engine.database.run(
+                                kReadJob(job.tenant, job.queue, job.id, waits, read.with_payload)
+                                    .owned_by(job.tenant)));
         if (!row) {
             co_return no_such_job();
         }
@@ -111,9 +128,9 @@ Task<Result<std::string>> read_job(Engine& engine, JobName job, std::chrono::mil
         const SteadyTime now = engine.clock.now();
         const auto pause =
             std::clamp<Nanoseconds>((now - start) / 4, kFirstJobPause, kLongestJobPause);
-        QUEEN_AWAIT(waits, sleep_until(engine.ticker, engine.workers,
-                                       std::min(now + pause, start + wait), stop));
-        waits = waits && now + pause < start + wait && !engine.stopping.stop_requested();
+        QUEEN_AWAIT(waits,
+                    sleep_until(engine.ticker, engine.workers, std::min(now + pause, end), stop));
+        waits = waits && now + pause < end && !engine.stopping.stop_requested();
     }
 }
 
@@ -138,6 +155,22 @@ Task<Result<std::string>> retry_job(Engine& engine, JobName job) {
         co_return fail(Errc::conflict, "a job that is " + retried->state + " cannot be retried");
     }
     announce_freed(engine, job, retried->partition);
+    QUEEN_RETURN(read_job(engine, job));
+}
+
+Task<Result<std::string>> reschedule_job(Engine& engine, JobName job, DueTime due) {
+    QUEEN_TRY(const auto moved,
+              engine.database.run(
+                  kRescheduleJob(job.tenant, job.queue, job.id, due).owned_by(job.tenant)));
+    if (!moved) {
+        co_return no_such_job();
+    }
+    if (moved->obstacle) {
+        co_return fail(Errc::conflict,
+                       "a job that is " + *moved->obstacle + " cannot be rescheduled");
+    }
+    engine.timers.notify_driver_in(std::chrono::milliseconds(moved->due_in_ms));
+    announce_freed(engine, job, moved->partition);
     QUEEN_RETURN(read_job(engine, job));
 }
 

@@ -1,5 +1,6 @@
 // Single tracked jobs. sql/functions/jobs has the rules.
 #pragma once
+#include "base/clock.hpp"
 #include "base/task.hpp"
 #include "broker/engine.hpp"
 
@@ -22,15 +23,28 @@ inline tl::unexpected<Error> no_such_job() {
     return fail(Errc::not_found, "Job not found");
 }
 
-// These three return the job as a JSON object, and fail with not_found if there is none.
+struct JobRead {
+    /// For the job to finish. After that time, its current state is returned.
+    std::chrono::milliseconds wait{};
+    bool with_payload = false;
+};
 
-/// @param wait for the job to finish; after that time, its current state is returned
-Task<Result<std::string>> read_job(Engine& engine, JobName job, std::chrono::milliseconds wait = {},
+/// `at` if it is set, and otherwise `delay` from now.
+struct DueTime {
+    std::chrono::milliseconds delay{};
+    std::optional<WallTime> at{};
+};
+
+// These four return the job as a JSON object, and fail with not_found if there is none.
+
+Task<Result<std::string>> read_job(Engine& engine, JobName job, JobRead read = {},
                                    std::stop_token stop = {});
 /// A finished job stays as it is.
 Task<Result<std::string>> cancel_job(Engine& engine, JobName job);
 /// Runs a scheduled, retrying or dead-lettered job now. @errors conflict
 Task<Result<std::string>> retry_job(Engine& engine, JobName job);
+/// Gives a job that waits for a time another one. @errors conflict, invalid_argument
+Task<Result<std::string>> reschedule_job(Engine& engine, JobName job, DueTime due);
 
 struct CancelledJob {
     std::size_t lease; ///< its position, from 1

@@ -14,6 +14,11 @@ const store::Query<std::vector<DeclaredRow>(store::Tenant, TimerDeclaration)> kD
     "timers_declare",
     "select * from queen.declare_timers_v2($1, $2, $3, $4, $5, $6, $7, $8, $9)",
     {.repeat = store::Repeat::once}};
+const store::Query<std::vector<ContestedSchedule>(store::Tenant, store::Text owner,
+                                                  std::vector<TimerVersion>)>
+    kContestedSchedules{"schedules_contested",
+                        "select * from queen.contested_schedules_v1($1, $2, $3)",
+                        {.repeat = store::Repeat::once}};
 
 struct ChangedSchedule {
     std::string schedule;
@@ -51,8 +56,12 @@ const store::Query<std::optional<ChangedSchedule>(store::Tenant, store::Text que
 Task<Result<DeclaredTimers>> declare_timers(Engine& engine, std::string_view tenant,
                                             const TimerDeclaration& declaration,
                                             std::function<bool(std::string_view)> may_change) {
-    QUEEN_TRY(const auto rows, engine.database.run(kDeclareTimers(tenant, declaration)));
     DeclaredTimers declared;
+    if (declaration.retention && !declaration.owner.empty() && !declaration.timers.empty()) {
+        QUEEN_TRY(declared.contested, engine.database.run(kContestedSchedules(
+                                          tenant, declaration.owner, declaration.timers)));
+    }
+    QUEEN_TRY(const auto rows, engine.database.run(kDeclareTimers(tenant, declaration)));
     std::vector<TimerOp> cancellations;
     for (const auto& [kind, queue, key] : rows) {
         if (kind == "foreign") {

@@ -39,7 +39,14 @@ struct TimerDeclaration {
     Declarer worker;
 };
 
+/// A schedule that another owner declares in another version.
+struct ContestedSchedule {
+    TimerName timer;
+    std::string other_owner;
+};
+
 struct DeclaredTimers {
+    std::vector<ContestedSchedule> contested;
     std::vector<TimerName> missing, removed, unowned, waiting;
     std::vector<std::string> stale_queues; ///< whose options the owner no longer declares
 };

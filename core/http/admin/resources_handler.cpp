@@ -333,7 +333,7 @@ constexpr Route kResourceRoutes[] = {
      post_remove_waiting},
     {"GET", "/api/v1/resources/queues/:queue/counts", Level::read_only, get_job_counts},
     {"GET", "/api/v1/resources/queues/:queue/options", Level::follow, get_options},
-    {"GET", "/api/v1/resources/queues/:queue/depth", Level::read_only, get_depth, "depth failed"},
+    {"GET", "/api/v1/resources/queues/:queue/depth", Level::follow, get_depth, "depth failed"},
     {"GET", "/api/v1/resources/queues/:queue/conditions", Level::read_only, get_conditions},
     {"GET", "/api/v1/resources/queues/:queue/sizes", Level::read_only, get_sizes, "sizes failed"},
     {"GET", "/api/v1/resources/conditions", Level::read_only, get_all_conditions},

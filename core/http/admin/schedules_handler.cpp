@@ -60,6 +60,18 @@ void write_timer_names(json::Writer& out, std::span<const TimerName> timers) {
     out.end_array();
 }
 
+void warn_of_contested(RequestCheck& check, std::span<const broker::ContestedSchedule> schedules) {
+    constexpr std::size_t kMaxNamed = 4; // with escaped names, more could exceed a proxy's buffer
+    constexpr std::string_view kPrefix = "schedule:";
+    for (const auto& [timer, owner] : schedules.first(std::min(schedules.size(), kMaxNamed))) {
+        const std::string name =
+            timer.key.substr(timer.key.starts_with(kPrefix) ? kPrefix.size() : 0);
+        check.warn("App " + RequestCheck::escaped(owner) + " has declared another schedule named " +
+                   RequestCheck::escaped(name) + " in queue " + RequestCheck::escaped(timer.queue) +
+                   "; only the newer one runs unless you give them different names");
+    }
+}
+
 Response post_declare_timers(Call& call) {
     QUEEN_TRY(auto declaration, bad_body(read_timer_declaration(call.request().body)));
     declaration.may_take = call.may(Level::consume);
@@ -74,6 +86,7 @@ Response post_declare_timers(Call& call) {
     };
     QUEEN_TRY(const auto declared,
               broker::declare_timers(call.engine(), call.tenant(), declaration, may_change));
+    warn_of_contested(call.check(), declared.contested);
     Reply reply;
     json::Writer out(reply.body);
     write_timer_names(out.begin_object().key("missing"), declared.missing);

@@ -1,6 +1,7 @@
 // Single tracked jobs.
 #include "broker/jobs/jobs.hpp"
 #include "broker/jobs/repair.hpp"
+#include "http/messaging/job_options.hpp"
 #include "http/messaging/job_reader.hpp"
 #include "http/parsing/page_reader.hpp"
 #include "http/routing/call.hpp"
@@ -14,12 +15,14 @@ Response get_job(Call& call) {
     QUEEN_TRY(const auto job, job_in_path(call));
     QUEEN_TRY(const auto wait, call.query().boolean("wait"));
     QUEEN_TRY(const auto timeout, read_number(call.query(), "timeout", 30'000, 0, 60'000));
+    QUEEN_TRY(const auto with_data, call.query().boolean("withData"));
     const std::stop_source gone;
     if (wait == true) {
         call.exchange().watch([gone] { gone.request_stop(); });
     }
-    const std::chrono::milliseconds longest(wait == true ? timeout : 0);
-    QUEEN_TRY(auto body, broker::read_job(call.engine(), job, longest, gone.get_token()));
+    const broker::JobRead read{std::chrono::milliseconds(wait == true ? timeout : 0),
+                               with_data == true};
+    QUEEN_TRY(auto body, broker::read_job(call.engine(), job, read, gone.get_token()));
     co_return json_reply(std::move(body));
 }
 
@@ -68,10 +71,33 @@ Response post_retry(Call& call) {
     co_return json_reply(std::move(body));
 }
 
+Result<broker::DueTime> read_due_time(std::string_view body, std::chrono::milliseconds horizon) {
+    JobOptionReader options(nullptr);
+    BodyObject fields(BodyValue::parse(body), {}, options.collector());
+    broker::PushItem item;
+    fields.check(options.read(item));
+    if (options["delayMs"].empty() && !item.at) {
+        fields.reject("delayMs or deliverAt is required");
+    } else if (item.at ? *item.at - SystemClock::wall() > horizon : item.delay > horizon) {
+        fields.reject("the time must not be more than " + std::to_string(horizon.count()) +
+                      " ms from now");
+    }
+    return fields.finish(broker::DueTime{item.delay, item.at});
+}
+
+Response post_reschedule(Call& call) {
+    QUEEN_TRY(const auto job, job_in_path(call));
+    const auto horizon = call.services().settings.timers.max_horizon;
+    QUEEN_TRY(const auto due, bad_body(read_due_time(call.request().body, horizon)));
+    QUEEN_TRY(auto body, broker::reschedule_job(call.engine(), job, due));
+    co_return json_reply(std::move(body));
+}
+
 constexpr Route kJobRoutes[] = {
     {"GET", "/api/v1/jobs/:queue/:jobId", Level::follow, get_job},
     {"DELETE", "/api/v1/jobs/:queue/:jobId", Level::consume, delete_job},
     {"POST", "/api/v1/jobs/:queue/:jobId/retry", Level::consume, post_retry},
+    {"POST", "/api/v1/jobs/:queue/:jobId/reschedule", Level::consume, post_reschedule},
 };
 
 } // namespace

@@ -37,6 +37,7 @@ constexpr RoutePolicy kPolicies[] = {
     {"GET", "/api/v1/jobs/:queue/:jobId", path_queue},
     {"DELETE", "/api/v1/jobs/:queue/:jobId", path_queue},
     {"POST", "/api/v1/jobs/:queue/:jobId/retry", path_queue},
+    {"POST", "/api/v1/jobs/:queue/:jobId/reschedule", path_queue},
     {"GET", "/api/v1/jobs/:queue/:jobId/steps", path_queue},
     {"GET", "/api/v1/jobs/:queue/:jobId/children", path_queue},
     {"POST", "/api/v1/jobs/:queue/:jobId/signals/:name", path_queue},

@@ -140,6 +140,19 @@ BEGIN
     LIMIT 1000;
 END $$;
 
+-- Those of an App's schedules that another App has declared last, while another version of them counts.
+CREATE OR REPLACE FUNCTION queen.contested_schedules_v1(p_tenant uuid, p_owner text, p_timers queen.timer_version[])
+RETURNS TABLE (queue text, key text, owner text)
+LANGUAGE sql STABLE SET enable_seqscan = off AS $$
+    SELECT n.queue, n.key, t.owner FROM unnest(p_timers) n, LATERAL (
+        SELECT t.owner FROM queen.log_timers t
+        WHERE t.tenant_id = p_tenant AND t.queue = n.queue AND t.timer_key = n.key OFFSET 0) t
+    WHERE t.owner <> p_owner AND EXISTS (
+        SELECT FROM queen.declared_versions v
+        WHERE (v.tenant_id, v.queue, v.kind, v.subject) = (p_tenant, n.queue, 'schedule', n.key)
+          AND v.owns IS NOT NULL AND v.digest <> n.version OFFSET 0)
+$$;
+
 -- Whether any of these writes would remove a schedule that has an owner, or change its times.
 CREATE OR REPLACE FUNCTION queen.changes_owned_timer_v1(p_tenant uuid, p_writes queen.timer_write[]) RETURNS boolean
 LANGUAGE sql STABLE SET enable_seqscan = off AS $$

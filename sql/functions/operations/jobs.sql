@@ -1,4 +1,4 @@
--- The commands that cancel, retry and delete tracked jobs. Each function for one job calls the one for many.
+-- The commands that cancel, retry, reschedule and delete tracked jobs. A function for one job calls the one for many.
 
 -- Cancels an unfinished or dead job. Returns its partition if that may have held other messages back.
 CREATE OR REPLACE FUNCTION queen.cancel_job_v1(p_tenant uuid, p_queue text, p_id text)
@@ -36,6 +36,44 @@ BEGIN
     IF (queen._hasten_jobs(v_queue, ARRAY[v_job])).o_count > 0 THEN
         SELECT k.name, k.id INTO partition, partition_id FROM queen.log_partition_keys k
         WHERE k.id = v_job.partition_id;
+    END IF;
+    RETURN NEXT;
+END $$;
+
+-- Makes a job that waits for a time due at p_at, or else after p_delay_ms. Of any other job, `obstacle` says what it is
+-- instead. There is no row for an unknown job.
+CREATE OR REPLACE FUNCTION queen.reschedule_job_v1(
+    p_tenant uuid, p_queue text, p_id text, p_delay_ms bigint, p_at timestamptz)
+RETURNS TABLE (obstacle text, due_in_ms bigint, partition text, partition_id uuid)
+LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
+DECLARE
+    v_queue  queen.queues := queen._queue(p_tenant, p_queue);
+    v_job    queen.jobs := (queen._lock_jobs(v_queue, ARRAY[p_id]))[1];
+    v_status record := queen._job_status(v_job);
+    v_state  text := queen._listed_state(v_job, v_status.state);
+    v_now    timestamptz := queen._clock();
+    v_at     timestamptz := greatest(coalesce(p_at, v_now + p_delay_ms * interval '1 ms'), v_now);
+BEGIN
+    IF v_job.job_id IS NULL THEN
+        RETURN;
+    END IF;
+    due_in_ms := ceil(extract(epoch FROM v_at - v_now) * 1000);
+    IF v_state = 'scheduled' THEN
+        UPDATE queen.log_timers t SET deliver_at = v_at, claimed_until = NULL, updated_at = v_now
+        WHERE t.claim_token IS NULL AND t.parked IS NULL AND t.ctid = ANY (queen._timer_rows(v_queue, ARRAY[v_job]));
+        obstacle := CASE WHEN NOT FOUND AND v_at > v_now THEN 'already due' END;
+    ELSIF v_state NOT IN ('waiting', 'retrying') THEN
+        obstacle := v_state;
+    ELSIF v_status.run_at IS NULL THEN
+        obstacle := CASE WHEN v_at > v_now THEN 'already due' END;
+    ELSIF v_at > v_now + interval '168 hours' THEN  -- the longest delay of an ack
+        RAISE EXCEPTION 'a job that has been delivered can wait for at most 7 days' USING ERRCODE = 'QARG0';
+    ELSE
+        PERFORM queen._hasten_jobs(v_queue, ARRAY[v_job]);
+        PERFORM queen._hide_messages(c, queen._span(v_job."offset", v_job."offset"), v_at, queen._clock())
+        FROM queen._locked_cursor(v_job.partition_id, queen._queue_mode()) c;
+        partition := queen._job_partition(v_queue, v_job);
+        partition_id := v_job.partition_id;
     END IF;
     RETURN NEXT;
 END $$;

@@ -21,6 +21,23 @@ BEGIN
     WHERE o.json IS NOT NULL;
 END $$;
 
+-- The payload of a job that job_v2 has returned in the same statement, in the columns of list_all_jobs_v1. There is no
+-- row if it is gone.
+CREATE OR REPLACE FUNCTION queen.job_payload_v1(p_tenant uuid, p_queue text, p_job jsonb)
+RETURNS TABLE (stored bytea, encrypted boolean, compressed boolean, segment integer, frame integer)
+LANGUAGE plpgsql STABLE STRICT SET enable_seqscan = off AS $$
+DECLARE
+    v_queue  queen.queues := queen._queue(p_tenant, p_queue);
+    v_offset bigint := p_job ->> 'offset';
+BEGIN
+    RETURN QUERY
+    SELECT r.*, NULL::integer, NULL::integer FROM queen._payload_in_row(v_queue, p_job) r WHERE r.payload IS NOT NULL
+    UNION ALL
+    SELECT g.blob, NULL, NULL, 0, (v_offset - g.base_offset)::integer
+    FROM queen.log_segment_at_v1((p_job ->> 'partitionId')::uuid, v_offset) g
+    LIMIT 1;
+END $$;
+
 -- A job as the API shows it, apart from its result. The other arguments come from _job_status. Null if the job has
 -- been finished for longer than it is kept.
 CREATE OR REPLACE FUNCTION queen._job_json(

@@ -37,6 +37,8 @@ inline const std::map<std::string, Probe>& probes() {
         {"GET /api/v1/jobs/:queue/:jobId", {.own = "sesame", .ack_mode = "individual"}},
         {"DELETE /api/v1/jobs/:queue/:jobId", {.own = "cancelled", .ack_mode = "individual"}},
         {"POST /api/v1/jobs/:queue/:jobId/retry", {.ack_mode = "individual"}},
+        {"POST /api/v1/jobs/:queue/:jobId/reschedule",
+         {.body = R"({"delayMs":0})", .ack_mode = "individual"}},
         {"GET /api/v1/resources/queues/:queue/retrying", {.ack_mode = "individual"}},
         {"POST /api/v1/resources/queues/:queue/retrying/run", {.ack_mode = "individual"}},
         {"GET /api/v1/resources/queues/:queue/failures", {.ack_mode = "individual"}},
