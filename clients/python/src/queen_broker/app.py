@@ -287,7 +287,8 @@ class App(_Parts):
                 is_workflow=is_workflow, decode=signature.arguments, retry_on=retried,
                 no_retry_on=fatal, saves_failures=save_failures, at_most_once=at_most_once,
                 interruptible=interruptible, mistakes=self._mistakes, find_job=self.job,
-                batch=batch, guesses_races=self._guess_races, resume_priority=resume_priority)
+                batch=batch, guesses_races=self._guess_races, resume_priority=resume_priority,
+                function=function)
             queues = [queue, *other_queues]
             task = Task(task_name, queues, function, signature, handler, key, self._registry,
                         self._producer, enqueued, delay)
@@ -362,10 +363,32 @@ class App(_Parts):
             handler = Handler(
                 _with_batch(function) if batch else function, inspect.iscoroutinefunction(function),
                 limit("timeout", timeout), retries=retries, backoff=backoff, group=group,
-                mistakes=self._mistakes, batch=batch, guesses_races=self._guess_races)
+                mistakes=self._mistakes, batch=batch, guesses_races=self._guess_races,
+                function=function)
             self._registry.warn_if_working(f"a consumer of queue {queue}")
             self._registry.consumers.append(
                 Subscription(queue, group, handler, start=position, has_batches=bool(batch)))
+            return function
+
+        return declare
+
+    def fallback(
+        self, queue: str, *, timeout: Duration | None = DEFAULT_TIMEOUT, retries: int | None = None,
+        backoff: Backoff | None = None, expires: Duration | None = None,
+    ) -> Callable[[OnJob], OnJob]:
+        """Declares a handler for every job of a task queue that no task of this App takes.
+
+        It receives the Job, with its `task` and `args`. A tracked job stores its return value.
+
+        timeout, retries, backoff, expires: As for a task.
+        """
+        def declare(function: OnJob) -> OnJob:
+            self._registry.add_fallback(queue, Handler(
+                function, inspect.iscoroutinefunction(function), limit("timeout", timeout),
+                stores_result=True, retries=retries, backoff=backoff,
+                expires=None if expires is None else limit("expires", expires),
+                mistakes=self._mistakes, find_job=self.job, guesses_races=self._guess_races,
+                function=function))
             return function
 
         return declare
@@ -439,7 +462,7 @@ class App(_Parts):
         health_host: str | None = None, log_jobs: bool | None = None,
         labels: Mapping[str, str] | None = None,
         slots: int | None = None, queue_order: Sequence[str] | None = None,
-        gather: Duration = DEFAULT_GATHER,
+        gather: Duration = DEFAULT_GATHER, ready_path: str | None = None,
     ) -> None:
         """Runs the declared tasks and consumers until SIGTERM or SIGINT. Raises if it fails.
 
@@ -455,13 +478,14 @@ class App(_Parts):
         health_file: Is touched every second while the worker is healthy.
         health_port: Responds to HTTP requests with 200 while the worker is healthy.
         health_host: The address of that port. The default is every address.
+        ready_path: This path of that port responds with 200 only while the worker takes jobs.
         log_jobs: Logs the start and end of each job. The default is to do so on a terminal.
         labels: Such as {"region": "eu"}. The broker's source may choose workers by them.
         """
         self._worker(WorkerOptions(
             concurrency_of(concurrency, slots), queues, grace, drain, health_file, health_port,
             health_host, log_jobs=log_jobs, labels=labels, slots=slots, queue_order=queue_order,
-            gather=gather,
+            gather=gather, ready_path=ready_path,
         )).run()
 
     async def work_async(

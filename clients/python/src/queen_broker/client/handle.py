@@ -14,7 +14,7 @@ from uuid import uuid4
 
 from ..base.arguments import to_json, to_stored
 from ..base.background import wait_for
-from ..base.durations import Duration, limit
+from ..base.durations import Duration, Time, limit, milliseconds, to_time
 from ..base.iso import parse_time
 from ..base.options import checked
 from ..errors import BrokerError, JobFailedError, JobNotFoundError, WaitTimeoutError
@@ -105,11 +105,15 @@ class JobStatus:
     """The queue and the id of the parent that has stopped this job and gone on, if known."""
     stays_dead: bool = False
     """Whether the job or an ancestor was cancelled while dead. Only its own `retry` runs it."""
+    args: Any = None
+    """As JSON. None without `with_args`, or if the broker can no longer read them."""
 
 
 def to_status(job: Any) -> JobStatus:
     parent, counts, get = job.get("parent"), job.get("children"), job.get
     stopper = get("givenUpBy")
+    is_task = isinstance(get("data"), dict) and isinstance(job["data"].get("task"), str)
+    payload = job["data"] if is_task else {}  # a producer need not name the task outside it
     created, due, started, finished = (
         get(key) and parse_time(job[key])
         for key in ("createdAt", "runAt", "startedAt", "finishedAt"))
@@ -119,9 +123,18 @@ def to_status(job: Any) -> JobStatus:
                      parent and (parent["queue"], parent["jobId"]),
                      compat.is_suspended(job), get("failedStep"),
                      counts and ChildCounts(*map(counts.get, ChildCounts._fields)),
-                     get("jobId"), get("taskName"), get("hookRan", False), get("compensation"),
-                     get("hookState"), stopper and (stopper["queue"], stopper["jobId"]),
-                     get("staysDead", False))
+                     get("jobId"), payload.get("task", get("taskName")), get("hookRan", False),
+                     get("compensation"), get("hookState"),
+                     stopper and (stopper["queue"], stopper["jobId"]),
+                     get("staysDead", False), payload.get("args"))
+
+
+def _due_time(delay: Duration | None, at: Time | None) -> dict[str, Any]:
+    if delay is not None and at is None:
+        return {"delayMs": milliseconds("delay", delay)}
+    if at is not None and delay is None:
+        return {"deliverAt": to_time("at", at).isoformat()}
+    raise TypeError("reschedule needs either delay or at")
 
 
 def _unread(listing: Any) -> list[UnreadMessage]:
@@ -166,12 +179,15 @@ class JobHandle(Generic[R]):
         handle._decode = lambda it: decode(it, "the result") if decode and it is not None else it
         return handle
 
-    def status(self) -> JobStatus:
-        """Returns the current state. It is "staged" until the job has reached its queue."""
-        return wait_for(self._status())
+    def status(self, *, with_args: bool = False) -> JobStatus:
+        """Returns the current state. It is "staged" until the job has reached its queue.
 
-    async def status_async(self) -> JobStatus:
-        return await asyncio.wrap_future(self._status())
+        with_args: Adds the job's `args`.
+        """
+        return wait_for(self._status(with_args))
+
+    async def status_async(self, *, with_args: bool = False) -> JobStatus:
+        return await asyncio.wrap_future(self._status(with_args))
 
     @overload
     def result(self: "JobHandle[Coroutine[Any, Any, T]]", timeout: Duration | None = None) -> T: ...
@@ -221,6 +237,18 @@ class JobHandle(Generic[R]):
         force: bool = False,
     ) -> JobStatus:
         return await asyncio.wrap_future(self._retry(forget, children, restart, force))
+
+    def reschedule(self, *, delay: Duration | None = None, at: Time | None = None) -> JobStatus:
+        """Moves a scheduled or retrying job to the time `at`, or to `delay` from now.
+
+        Raises BrokerError (409) if the job is already due, suspended, running or finished.
+        """
+        return wait_for(self._reschedule(_due_time(delay, at)))
+
+    async def reschedule_async(
+        self, *, delay: Duration | None = None, at: Time | None = None
+    ) -> JobStatus:
+        return await asyncio.wrap_future(self._reschedule(_due_time(delay, at)))
 
     def signal(self, name: str, value: object = None) -> bool:
         """Stores the value for the job's `wait_for(name)`, which may begin later.
@@ -293,6 +321,14 @@ class JobHandle(Generic[R]):
 
         return self._when_queued(send)
 
+    def _reschedule(self, due: dict[str, Any]) -> Future[JobStatus]:
+        async def send(transport: Transport, deadline: float) -> JobStatus:
+            compat.require(await compat.features(transport, deadline), "reschedule", "reschedule")
+            return await self._request(transport, "/reschedule", deadline=deadline,
+                                       body=to_json(due))
+
+        return self._when_queued(send)
+
     def _when_queued(self, request: Callable[..., Awaitable[T]]) -> Future[T]:
         async def call(transport: Transport) -> T:
             deadline = monotonic() + self._producer.timeout
@@ -301,9 +337,16 @@ class JobHandle(Generic[R]):
 
         return self._producer.call(call)
 
-    def _status(self) -> Future[JobStatus]:
+    def _status(self, with_args: bool = False) -> Future[JobStatus]:
         deadline = monotonic() + self._producer.timeout
-        return self._producer.call(lambda transport: self._request(transport, deadline=deadline))
+
+        async def read(transport: Transport) -> JobStatus:
+            if with_args:
+                compat.require(await compat.features(transport, deadline), "jobData", "with_args")
+            query = "?withData=true" if with_args else ""
+            return await self._request(transport, query, deadline=deadline)
+
+        return self._producer.call(read)
 
     def _wait(self, timeout: Duration | None) -> JobStatus:
         future = self._producer.call(lambda transport: self._outcome(transport, timeout))

@@ -42,6 +42,12 @@ class QueueChecks:
                 self._registry.mistakes.warn(
                     f"queue {queue} is not encrypted, so its payloads are readable until a worker "
                     "or an operator applies encryptionEnabled; a producer changes no queue")
+            # With cumulative acks, a key only orders the jobs.
+            if declared.merged.get("keyed", declared.keyed) and not (
+                    settings.keyed or settings.cumulative):
+                self._registry.mistakes.warn(
+                    f"queue {queue} is not keyed, so its keys get no fair share of the workers; "
+                    "declare the key, or the queue option keyed, in the workers' code too")
             if self._registry.notices(queue):  # a job can be cancelled before any worker starts
                 await subscribe(self._transport(), queue, deadline)
         except BrokerError as error:

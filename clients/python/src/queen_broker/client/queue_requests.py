@@ -224,11 +224,7 @@ class GroupRequests:
 
 
 def _to_listed(job: Any) -> ListedJob:
-    """A producer need not name the task outside the payload."""
-    payload, status = job.get("data"), vars(to_status(job))
-    if not (isinstance(payload, dict) and isinstance(payload.get("task"), str)):
-        return ListedJob(**status)
-    return ListedJob(**status | {"task": payload["task"]}, args=payload.get("args"))
+    return ListedJob(**vars(to_status(job)))
 
 
 def _to_worker(report: Any) -> WorkerInfo:

@@ -56,9 +56,6 @@ def to_counts(reported: Mapping[str, int]) -> QueueCounts:
 class ListedJob(JobStatus):
     """A job in the result of `Queue.jobs`."""
 
-    args: Any = None
-    """As JSON. None without `with_args`, or if the broker can no longer read them."""
-
 
 @dataclass(frozen=True)
 class FoundJob(ListedJob):

@@ -25,6 +25,14 @@ from ..worker.signals import ignore_repeats_until_exit
 log = logging.getLogger("queen_broker")
 
 _EXIT_TIMEOUT = 5  # seconds for the threads and `atexit` hooks of the application; a guess
+# argparse takes any prefix that only one option has. Later options have these prefixes too.
+_ABBREVIATIONS = {
+    "--grace": ["--g"],
+    "--log-level": ["--l", "--lo", "--log", "--log-"],
+    "--max-memory": ["--m", "--ma", "--max", "--max-"],
+    "--queue": ["--q", "--qu", "--que", "--queu"],
+    "--recycle-memory": ["--r", "--re"],
+}
 
 
 class AppNotFound(Exception):
@@ -40,7 +48,11 @@ def duration(text: str) -> float:
 
 
 def add_worker_arguments(parser: argparse.ArgumentParser) -> None:
-    add = parser.add_argument
+    def add(name: str, **options: Any) -> None:
+        options.update(dest=parser.add_argument(name, **options).dest, help=argparse.SUPPRESS)
+        if name in _ABBREVIATIONS:
+            parser.add_argument(*_ABBREVIATIONS[name], **options)
+
     add("--concurrency", type=int, metavar="N", help="jobs of each queue that run at a time "
         f"(default: the slots or processes, or else {DEFAULT_CONCURRENCY})")
     add("--slots", type=int, metavar="N", help="jobs of all queues together that run at a time")
@@ -68,6 +80,8 @@ def add_worker_arguments(parser: argparse.ArgumentParser) -> None:
     add("--health-file", metavar="PATH", help="touch this file every second while healthy")
     add("--health-port", type=int, metavar="N", help="respond to HTTP with 200 while healthy")
     add("--health-host", metavar="ADDRESS", help="the address of that port (default: all)")
+    add("--ready-path", metavar="PATH",
+        help="this path of that port responds with 200 only while the worker takes jobs")
     add("--log-jobs", action=argparse.BooleanOptionalAction,
         help="log the start and end of each job (default: on a terminal)")
     add("--log-level", default="info", help="default: %(default)s",
@@ -112,7 +126,8 @@ def _to_options(target: str, arguments: argparse.Namespace) -> WorkerOptions:
         arguments.grace, arguments.drain, arguments.health_file, arguments.health_port,
         arguments.health_host, processes, arguments.log_jobs,
         labels=dict(label.partition("=")[::2] for label in arguments.labels),
-        slots=arguments.slots, queue_order=arguments.queue_order, gather=arguments.gather)
+        slots=arguments.slots, queue_order=arguments.queue_order, gather=arguments.gather,
+        ready_path=arguments.ready_path)
 
 
 def configure_logging(level: str) -> None:

@@ -125,6 +125,7 @@ async def _serve(registry: Registry, connection: socket.socket, main_thread: _Ma
         while message := await channel.receive():
             match message:
                 case "run", group, fields:
+                    channel.send("received")
                     jobs = [Job(*each) for each in fields]
                     handler = subscriptions[jobs[0].queue, group].route(jobs[0].payload)
                     job = as_batch(jobs) if handler.batch else jobs[0]

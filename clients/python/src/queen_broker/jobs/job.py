@@ -493,6 +493,8 @@ class Handler:
     batch: Batch | None = None
     guesses_races: bool = True
     resume_priority: int = 0
+    function: object = None
+    """The application's function, which `run` calls."""
 
     def __post_init__(self) -> None:
         check_priority(self.resume_priority)

@@ -17,6 +17,7 @@ from typing import Any
 
 from ..protocol.message import Message, NewJob
 from . import tracing
+from .context import own_locale
 from .job import Job
 
 Hook = Callable[[Any], Any]
@@ -91,7 +92,7 @@ def run_hooks(declared: Sequence[Hook], encode: Encode) -> RunHooks:
     """Adds the hooks for the libraries that the application uses."""
     hooks: list[Hook] = [tracing.process_span] if tracing.available() else []
     if (django := sys.modules.get("django.conf")) and django.settings.configured:
-        hooks.append(import_module("..django.connections", __package__).CheckedConnections)
+        hooks += [own_locale, import_module("..django.connections", __package__).CheckedConnections]
     hooks += declared
     if "sentry_sdk" in sys.modules:
         return RunHooks(hooks, encode, _sentry_scope)

@@ -1,5 +1,6 @@
 """Failure hooks. The broker enqueues a notice for each job that dies or is cancelled."""
 import inspect
+import logging
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -13,9 +14,12 @@ from ..base.background import complete, result_of
 from ..errors import ArgumentError, Postpone, QueenError, UnknownTask, ValidationError
 from ..protocol import compat
 from ..protocol.identity import Resets, first_ids, idempotency_key
+from .generators import is_unfinished
 from .job import DEFAULT_TIMEOUT, DeclaredHook, Handler, Job, task_name
 from .steps.journal import FAILURES, lacks_key
 from .steps.race_names import is_late_record
+
+log = logging.getLogger(__name__)
 
 SUFFIX = "$failures"
 """Of the queue that has another's notices."""
@@ -115,6 +119,8 @@ def route(
         due = [each.function for each in hooks if not (each.compensates and status == "retried")]
         later = [hook for hook in due if inspect.iscoroutinefunction(hook)]
         results = [hook(failed) for hook in due if hook not in later]
+        if any(map(is_unfinished, results)):
+            log.warning("a failure hook has returned a generator, which nothing runs")
 
         async def finish() -> None:
             for result in filter(inspect.isawaitable, results):  # of a plain decorator

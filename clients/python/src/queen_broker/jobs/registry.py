@@ -3,7 +3,7 @@ import base64
 import inspect
 import re
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ..base.options import Mistakes
@@ -88,6 +88,8 @@ class Subscription:
     start: Mapping[str, str] = field(default_factory=dict)
     """The parameters of a pop that say where a new group begins."""
     has_batches: bool = False
+    fallback: Handler | None = None
+    """For every message that has no other handler."""
 
     @property
     def compensates(self) -> bool:
@@ -100,13 +102,15 @@ class Subscription:
             return self.consumer
         if self.source:
             return notices.route(payload, self.handlers, self.on_failure, may_wait)
-        if (name := task_name(payload)) is None:
+        if (name := task_name(payload)) is not None and name in self.handlers:
+            return self.handlers[name]
+        if self.fallback:  # an ack carries the name, and cannot have a lone surrogate
+            return replace(self.fallback, task=name and name.encode(errors="replace").decode())
+        if name is None:
             raise PermanentError(
                 'the payload is not a task: expected {"task": NAME, "args": OBJECT}'
             )
-        if name not in self.handlers:
-            raise UnknownTask(name)
-        return self.handlers[name]
+        raise UnknownTask(name)
 
 
 @dataclass
@@ -160,15 +164,25 @@ class Registry:
         if remote:
             self.remote_tasks.setdefault(queue, []).extend((name, handler) for name in names)
             return
-        if self.workers and queue not in self.task_queues:
-            self.mistakes.report(f"task {handler.task} is declared after the worker has started, "
-                                 f"so that worker does not consume its queue {queue}")
-        handlers = self.task_queues.setdefault(queue, Subscription(queue)).handlers
+        handlers = self._task_queue(queue, f"task {handler.task}").handlers
         for name in names:
             if name in handlers:
                 raise ValueError(f"queue {queue} already has a task named {name}")
             handlers[name] = handler
         self.task_queues[queue].has_batches |= handler.batch is not None
+
+    def add_fallback(self, queue: str, handler: Handler) -> None:
+        self.note_module()
+        self.queue(queue).defaults = TASK_QUEUE
+        if (tasks := self._task_queue(queue, "a fallback")).fallback:
+            raise ValueError(f"queue {queue} already has a fallback")
+        tasks.fallback = handler
+
+    def _task_queue(self, queue: str, subject: str) -> Subscription:
+        if self.workers and queue not in self.task_queues:
+            self.mistakes.report(f"{subject} is declared after the worker has started, "
+                                 f"so that worker does not consume its queue {queue}")
+        return self.task_queues.setdefault(queue, Subscription(queue))
 
     def add_hook(
         self, hooks: list[DeclaredHook], hook: Callable[[Any], object] | None, compensates: bool

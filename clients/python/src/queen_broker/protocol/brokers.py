@@ -58,6 +58,8 @@ class Brokers:
             raise ValueError("at least one broker URL is required")
         token = os.environ.get("QUEEN_TOKEN") if token is None else token
         self.token = check_token(token) if isinstance(token, str) else token
+        self.warnings: set[str] = set()
+        """Those of their responses that a transport has logged."""
         self.tenant = str(tenant) if tenant else None
         tls = tls or os.environ.get("QUEEN_CA_FILE")
         self.tls = _to_context(tls) if tls else None

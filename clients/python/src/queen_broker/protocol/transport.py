@@ -40,6 +40,7 @@ _MAX_PAUSE = 2
 _MAX_RETRY_AFTER = 60
 _SLOWEST_UPLOAD = 50_000  # bytes per second; a guess
 _MAX_REQUESTS = 64  # at a time, besides those that wait in the broker; a guess
+_MAX_WARNINGS = 1000  # that are remembered; a guess
 
 _open: dict["Transport", int] = {}
 """With the id of the process that has created each."""
@@ -74,7 +75,6 @@ class Transport:
         self._brokers = brokers
         self._current = 0
         self.failing = False
-        self._warning = ""
         self._token: str | None = None
         self._token_lock = asyncio.Lock()
         self._permits = asyncio.Semaphore(_MAX_REQUESTS)
@@ -199,10 +199,16 @@ class Transport:
         if response.status >= 300 or not _has(value, expect):
             raise _to_error(response.status, value, text, response.headers.get("Retry-After", ""))
         # For example, the queue's mode does not allow a priority or a job id.
-        if (warning := response.headers.get("x-queen-warning", self._warning)) != self._warning:
-            self._warning = warning
-            log.warning("the broker reports: %s", warning)
+        for warning in response.headers.getall("x-queen-warning", ()):
+            self._warn_once(warning)
         return value
+
+    def _warn_once(self, warning: str) -> None:
+        if warning not in (logged := self._brokers.warnings):
+            if len(logged) >= _MAX_WARNINGS:
+                logged.clear()
+            logged.add(warning)
+            log.warning("the broker reports: %s", warning)
 
 
 def parse(text: str) -> Any:

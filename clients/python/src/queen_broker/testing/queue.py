@@ -66,7 +66,7 @@ class RecordedQueue:
     async def find(self, search: Search, state: str | None, limit: int) -> list[FoundJob]:
         found = []
         for job in reversed(self._search(search)):
-            fields = {**vars(self._status(job)), "args": job.args if job.task else None}
+            fields = self._fields(job, with_args=True)
             if job.state == "completed" and not job.job_id:
                 fields["state"] = "finished"
             if state in (None, fields["state"], job.waits_for and "suspended"):
@@ -85,9 +85,7 @@ class RecordedQueue:
         newest = {job.job_id: job for job in self._select() if job.job_id}
         jobs = [job for job in reversed(self._select(state, task))
                 if (newest[job.job_id] is job if job.job_id else with_args and _is_kept(job))]
-        return [ListedJob(**vars(self._status(job)),
-                          args=job.args if with_args and job.task else None)
-                for job in jobs[:limit]]
+        return [ListedJob(**self._fields(job, with_args)) for job in jobs[:limit]]
 
     async def workers(self) -> list[WorkerInfo]:
         return []
@@ -130,6 +128,9 @@ class RecordedQueue:
             for each in self._recorder._registry.schedules.values() if each.queue == self._name}
         return {key: paths for key, payload in payloads.items()
                 if (paths := _match(search, payload["task"], payload)) is not None}
+
+    def _fields(self, job: RecordedJob, with_args: bool) -> dict[str, Any]:
+        return vars(self._status(job)) | {"args": job.args if with_args and job.task else None}
 
     def _status(self, job: RecordedJob) -> JobStatus:
         if job.job_id:

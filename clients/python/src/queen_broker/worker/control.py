@@ -2,11 +2,10 @@
 import asyncio
 import logging
 from contextlib import suppress
-from pathlib import Path
 
 from ..jobs.registry import Registry, Subscription
-from . import health
 from .declarations import Declarations
+from .drain import warn_of_due_jobs
 from .execution import CLEANUP_TIME, Runner
 from .fetcher import Fetcher
 from .lease import watch_cancellations
@@ -33,7 +32,7 @@ class Control:
         self, state: WorkerState, registry: Registry, subscriptions: list[Subscription],
         runner: Runner,
     ) -> None:
-        self._state = state
+        self.state = state
         self._registry = registry
         turns = Turns(runner, state.options, len(subscriptions))
         self._pools = [
@@ -43,28 +42,45 @@ class Control:
         self._may_fetch = False
         self._has_started = False
 
+    @property
+    def is_ready(self) -> bool:
+        """Whether the worker takes the jobs of all its queues."""
+        is_cut_off = self.state.stopped or self.state.transport.failing
+        return not is_cut_off and all(each.has_started for each in self._fetchers)
+
+    @property
+    def is_working(self) -> bool:
+        """Whether a handler is running and has not reached its timeout."""
+        return any(slot.started_at is not None and not slot.overdue
+                   for pool in self._pools for slot in pool.running)
+
+    @property
+    def needs_event_loop(self) -> bool:
+        """Whether handlers run in the application's event loop."""
+        handlers = [handler for each in (pool.subscription for pool in self._pools)
+                    for handler in (each.consumer, each.fallback, *each.handlers.values())]
+        return not self.state.options.processes and any(each and each.is_async for each in handlers)
+
     async def run(self) -> None:
         """Returns when the worker has stopped."""
-        state, options = self._state, self._state.options
+        state, options = self.state, self.state.options
         self._registry.warn_of_unused()
-        if options.health_file:
-            state.spawn(health.touch_file(state, Path(options.health_file)))
-        if options.health_port is not None:
-            state.spawn(health.serve_port(state, options.health_host, options.health_port))
         state.spawn(watch_cancellations(state))
         declaring = state.spawn(self._declare())
         reports = Reports(state, self._registry.name, self._pools)
         reporting = state.spawn(reports.keep())
         fetching = [state.spawn(self._fetch(fetcher)) for fetcher in self._fetchers]
         await state.until(lambda: state.stopped or (options.drain and self._drained()))
+        drained = [] if state.stopped else [pool.subscription for pool in self._pools]
         state.stop()
         await self._shut_down(fetching)
+        await asyncio.gather(*(warn_of_due_jobs(state.transport, each) for each in drained))
         reporting.cancel()
         await reports.stop()
         await asyncio.wait([declaring])
 
     async def _declare(self) -> None:
-        state = self._state
+        state = self.state
         consumed = {pool.subscription.queue for pool in self._pools}
         declarations = Declarations(state.transport, self._registry, consumed,
                                     bool(state.options.queues))
@@ -75,7 +91,7 @@ class Control:
 
     async def _apply(self, declarations: Declarations) -> None:
         await declarations.start_queues()
-        self._state.loop.call_later(_SCHEDULE_TIMEOUT, self._allow_fetching)
+        self.state.loop.call_later(_SCHEDULE_TIMEOUT, self._allow_fetching)
         await declarations.start_schedules()
         self._has_started = True
         self._allow_fetching()
@@ -83,10 +99,10 @@ class Control:
 
     def _allow_fetching(self) -> None:
         self._may_fetch = True
-        self._state.notify()
+        self.state.notify()
 
     async def _fetch(self, fetcher: Fetcher) -> None:
-        await self._state.until(lambda: self._may_fetch or self._state.stopped)
+        await self.state.until(lambda: self._may_fetch or self.state.stopped)
         if self._may_fetch:
             await fetcher.run()
 
@@ -98,11 +114,11 @@ class Control:
 
     def _drained(self) -> bool:
         """A job of one queue may enqueue to another, so all must be empty at the same time."""
-        pops = self._state.pops
+        pops = self.state.pops
         return self._has_started and all(each.empty_after == pops for each in self._fetchers)
 
     async def _shut_down(self, fetching: list[asyncio.Task[None]]) -> None:
-        state, pools, grace = self._state, self._pools, self._state.options.grace_seconds
+        state, pools, grace = self.state, self._pools, self.state.options.grace_seconds
         for pool in pools:
             pool.release_waiting()
             pool.ask_to_stop()
@@ -121,6 +137,6 @@ class Control:
 
     def _interrupt(self, pool: Pool) -> None:
         pool.interrupt_running()
-        processes = self._state.options.processes
-        self._state.loop.call_later(processes.kill_after if processes else CLEANUP_TIME,
-                                    pool.abandon_running)
+        processes = self.state.options.processes
+        self.state.loop.call_later(processes.kill_after if processes else CLEANUP_TIME,
+                                   pool.abandon_running)

@@ -7,6 +7,7 @@ from typing import Any, Protocol
 
 from ..base.background import complete, running_loop
 from ..errors import drop_tracebacks
+from ..jobs.generators import is_generator, is_unfinished, never_ran
 from ..jobs.job import CURRENT_JOB, Handler, Interruption, Job
 from ..jobs.middleware import RunHooks, around
 from ..jobs.steps.states import ATTEMPT, Attempt, Link
@@ -70,6 +71,8 @@ class Execution:
                         self._call_tracked(attempt, wait) if attempt else self._call(wait))
                     if job._emitted or job.batch:  # in the context that the hooks have made
                         await self._encode_emitted(hooks, not wait)
+                if result is not None and is_unfinished(result):
+                    self._report_generator()
                 if hooks.hooks:  # a hook may have emitted too
                     await self._encode_emitted(hooks, not wait)
                 if job.batch:
@@ -118,6 +121,12 @@ class Execution:
         if error:
             raise error
         return result
+
+    def _report_generator(self) -> None:
+        """Any other handler may have done its work before it returned one."""
+        if is_generator(self.handler.function):
+            raise TypeError(never_ran("the handler"))
+        self.handler.warn("the handler has returned a generator, which nothing runs")
 
     def _lacks_key(self) -> bool:
         return self.job._attempt is not None and self.job._attempt.lacks_key

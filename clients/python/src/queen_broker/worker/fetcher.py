@@ -44,6 +44,7 @@ class Fetcher:
     ) -> None:
         self.empty_after: int | None = None
         """The worker's `pops` when it was last idle and this queue then stayed empty."""
+        self.has_started = False
         self._state = state
         self._pool = pool
         self._queue = pool.subscription.queue
@@ -77,6 +78,7 @@ class Fetcher:
             await self._checks.check_moves(self._queue)
         self._lacks_group = (pool.subscription.start == ONLY_NEW
                              and pool.subscription.group not in self._settings.groups)
+        self.has_started = True
         log.info("consuming queue %s", self._queue)
         state.spawn(self._watch_settings())
         while True:

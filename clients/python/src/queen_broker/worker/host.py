@@ -19,6 +19,7 @@ from ..protocol.brokers import Brokers
 from ..protocol.transport import Transport
 from .control import Control
 from .execution import CLEANUP_TIME, Runner
+from .health import Probes
 from .local import local_runner
 from .options import WorkerOptions
 from .processes import ProcessRunner
@@ -100,7 +101,7 @@ class Worker:
                     stopping.cancel()
 
     async def __aenter__(self) -> "Worker":
-        started_at = monotonic()
+        started_at, probes = monotonic(), Probes(self._options)
         async with AsyncExitStack() as stack:
             try:
                 subscriptions = _select(self._registry.subscriptions, self._options)
@@ -108,6 +109,9 @@ class Worker:
                 loop = new_loop()
                 start_loop(loop, "queen-worker")
                 stack.callback(loop.call_soon_threadsafe, loop.stop)
+                if probes.are_wanted and not self._in_test_mode():
+                    stack.push_async_callback(_call_in, loop, probes.close)
+                    await _call_in(loop, probes.open)
                 runner = None if self._options.processes else await stack.enter_async_context(
                     local_runner(self._registry, loop))
                 _check_gevent(self._options)
@@ -115,7 +119,7 @@ class Worker:
                 log.error("the worker cannot start: %s", describe(error))
                 raise
             self._registry.workers += 1
-            control = self._control(subscriptions, runner, self._in_test_mode(), started_at)
+            control = self._control(subscriptions, runner, probes, self._in_test_mode(), started_at)
             self._ended = asyncio.run_coroutine_threadsafe(control, loop)
             self._cleanup = stack.pop_all()
         return self
@@ -134,8 +138,8 @@ class Worker:
         await asyncio.wait([ended])
 
     async def _control(
-        self, subscriptions: list[Subscription], runner: Runner | None, in_test_mode: bool,
-        started_at: float,
+        self, subscriptions: list[Subscription], runner: Runner | None, probes: Probes,
+        in_test_mode: bool, started_at: float,
     ) -> None:
         self._state = state = WorkerState(Transport(self._brokers), self._options, started_at)
         state.steps = StepRequests(state)
@@ -143,12 +147,14 @@ class Worker:
             state.stop()
         async with AsyncExitStack() as stack:
             stack.push_async_callback(state.close)
+            stack.push_async_callback(probes.close)
             if in_test_mode:  # the test of a web server also starts its embedded worker
                 log.warning("the worker takes no jobs, because it has started in the test mode")
                 return await state.until(lambda: state.stopped or state.options.drain)
             runner = runner or await stack.enter_async_context(ProcessRunner(state, self._registry))
             assert runner
-            await Control(state, self._registry, subscriptions, runner).run()
+            probes.follow(control := Control(state, self._registry, subscriptions, runner))
+            await control.run()
         if state.failure:
             raise state.failure
 
@@ -179,6 +185,12 @@ def exit_now(status: int) -> None:
         with suppress(Exception):
             stream.flush()
     os._exit(status)
+
+
+async def _call_in(
+    loop: asyncio.AbstractEventLoop, function: Callable[[], Coroutine[Any, Any, None]]
+) -> None:
+    await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(function(), loop))
 
 
 def _check_gevent(options: WorkerOptions) -> None:

@@ -10,6 +10,7 @@ from ..base.arguments import to_json
 from ..errors import QueenError
 from ..protocol.compat import lacks_route
 from ..protocol.transport import parse
+from .prefetch import MAX_WAIT
 from .state import LEASE_PAUSE, WorkerState
 
 log = logging.getLogger(__name__)
@@ -29,6 +30,8 @@ class Lease:
         self.id: str = response["leaseId"]
         self.seconds = seconds
         self.granted_at = granted_at
+        self.stale_at = monotonic() + MAX_WAIT
+        """After this, a job that has waited for the one before it is released and popped again."""
         self.cancelled: set[tuple[str, int]] = set()
         """The partition ids and offsets that the broker has reported."""
         self.stopped_partitions: set[str] = set()

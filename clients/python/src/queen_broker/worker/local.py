@@ -1,6 +1,5 @@
 """Runs plain handlers in threads, and async handlers in the application's event loop."""
 import asyncio
-import inspect
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable
 from concurrent.futures import Future
@@ -10,6 +9,8 @@ from functools import partial
 from typing import Any
 
 from ..base.background import Mailbox, Threads
+from ..jobs.context import call_hook
+from ..jobs.generators import is_unfinished
 from ..jobs.job import Interruption
 from ..jobs.middleware import run_hooks
 from ..jobs.registry import Registry
@@ -110,16 +111,15 @@ async def local_runner(
     """Calls the start and stop hooks around the life of a runner."""
     threads = threads or Threads("queen-handler")  # before a hook can apply gevent's patch
     for hook in registry.on_start:
-        await _call(hook)
+        await _call(registry, hook)
     async with AsyncExitStack() as stack:
         for hook in registry.on_stop:
-            stack.push_async_callback(_call, hook)
+            stack.push_async_callback(_call, registry, hook)
         # A start hook may have configured Django or an error tracker.
         yield stack.enter_context(closing(LocalRunner(registry, control_loop, threads)))
 
 
-async def _call(hook: Callable[[], Any]) -> None:
-    """Like a plain handler, a plain hook runs in a thread."""
-    result = hook() if inspect.iscoroutinefunction(hook) else await asyncio.to_thread(hook)
-    if inspect.isawaitable(result):
-        await result
+async def _call(registry: Registry, hook: Callable[[], Any]) -> None:
+    if is_unfinished(await call_hook(hook)):
+        registry.mistakes.warn("a start or stop hook has returned a generator, which nothing runs; "
+                               "declare one hook for the start and one for the stop, without yield")

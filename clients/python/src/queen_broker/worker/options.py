@@ -61,6 +61,7 @@ class WorkerOptions:
     slots: int | None = None
     queue_order: Sequence[str] | None = None
     gather: Duration = DEFAULT_GATHER
+    ready_path: str | None = None
 
     def __post_init__(self) -> None:
         if self.slots is not None and self.slots < 1:
@@ -69,6 +70,8 @@ class WorkerOptions:
             raise ValueError("a queue order needs slots or processes, which the queues then share")
         if self.concurrency < 1:
             raise ValueError(f"concurrency must be positive, not {self.concurrency}")
+        if self.ready_path is not None and (self.health_port is None or self.ready_path[:1] != "/"):
+            raise ValueError("a ready path must begin with a slash, and needs a health port")
         limit("grace", self.grace)
         if self.gather_seconds > _MAX_GATHER:
             raise ValueError(f"gather must be at most 1s, such as 25ms, not {self.gather}")

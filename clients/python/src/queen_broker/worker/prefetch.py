@@ -6,7 +6,7 @@ _HORIZON = 0.1
 _WEIGHT = 0.1  # of the newest duration in the mean; a guess
 MAX_PREFETCH = 2000  # as in the TypeScript library
 MAX_POP = 1000  # jobs, unless one batch has more
-MAX_WAIT = 1  # seconds after which a job that finds no slot is released; a guess
+MAX_WAIT = 1  # seconds after which a job that has not started is released; a guess
 
 
 class Prefetch:

@@ -88,6 +88,8 @@ class _Child:
             return failed(job, "the payload is nested too deeply for a child process",
                           "InvalidPayload", permanent=True)
         watcher = asyncio.create_task(self._watch_memory()) if self._max_memory_mb else None
+        # A new process has no earlier job that could have ended it.
+        is_cause = await self.channel.receive() == "received" or not self._jobs
         while isinstance(message := await self.channel.receive(), tuple):  # a request of a step
             link(job, *message[1:]).add_done_callback(partial(self._respond, execution, message[0]))
         outcome: Outcome | None = message
@@ -101,7 +103,9 @@ class _Child:
         if outcome:
             return outcome
         fate = await self.stop()
-        return RELEASED if job.interruption else failed(job, f"the job's process {fate}", "Crash")
+        if job.interruption or not is_cause:
+            return RELEASED
+        return failed(job, f"the job's process {fate}", "Crash")
 
     def _respond(self, execution: Execution, number: int, response: Future[Any]) -> None:
         if execution.handler.is_workflow and response.result().get("seq"):

@@ -6,7 +6,8 @@ from collections.abc import Callable
 from typing import Any
 
 from ...base.background import running_loop
-from ...errors import StepOverrunError, Unwind, causes
+from ...errors import StepError, StepOverrunError, Unwind, causes
+from ..generators import is_generator, is_unfinished, never_ran
 from ..tracing import step_span
 from .journal import Journal
 from .replay import Replay
@@ -60,6 +61,8 @@ class Functions:
                     if (step.task or step.sort == "fan-out") and inspect.isawaitable(value):
                         value = await (self._await_apart(step, value, timer)
                                        if self._runs_apart(step) else value)
+                    elif step.sort == "step":
+                        _check_that_it_ran(step, function, value)
             except Exception as error:
                 step.error = step.timeout_error or error
                 if step.error is not error:
@@ -193,6 +196,15 @@ class _Timer:
         if self.function:
             _cancel_after_threads(self.function)
         self._pending = self._after(_STOP_TIME, lambda: self._functions.give_up(step))
+
+
+def _check_that_it_ran(step: Operation, function: object, value: object) -> None:
+    if inspect.iscoroutine(value):
+        value.close()
+        raise StepError(f"step {step.name} has returned a coroutine, which a plain handler cannot "
+                        "run; make the handler async, and use step_async")
+    if is_unfinished(value) and is_generator(function):
+        raise StepError(never_ran(f"the function of step {step.name}"))
 
 
 def _cancel_after_threads(function: asyncio.Future[Any]) -> None:

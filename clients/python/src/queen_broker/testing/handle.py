@@ -1,0 +1,95 @@
+"""A job's handle in the test mode."""
+import json
+from concurrent.futures import Future
+from copy import deepcopy
+from time import time
+from typing import TYPE_CHECKING, Any
+
+from ..base.durations import MAX_WAIT, Duration, timestamp
+from ..client.handle import JobHandle, JobStatus
+from ..client.producer import resolved
+from ..errors import BrokerError, JobNotFoundError, WaitTimeoutError
+from ..jobs.job import task_name
+from .job import DUE, UNFINISHED, RecordedJob, count_children
+
+if TYPE_CHECKING:
+    from . import Recorder
+
+
+class RecordedHandle(JobHandle[Any]):
+    """Its `result` runs the recorded jobs, because nothing else would."""
+
+    recorder: "Recorder"
+
+    def _job(self) -> RecordedJob:
+        for job in reversed(self.recorder.enqueued):
+            if (job.queue, job.job_id) == (self.queue, self.job_id):
+                return job
+        raise JobNotFoundError(f"{self} has not been recorded")
+
+    def _status(self, with_args: bool = False) -> Future[JobStatus]:
+        job = self._job()
+        return resolved(JobStatus(
+            job.state, job.attempts, job.result, job.last_error, progress=job.progress,
+            waits_for=job.waits_for, suspended=bool(job.waits_for),
+            failed_step=job._steps.failed_step,
+            children=count_children(job._all_children()) if job.children else None,
+            job_id=job.job_id, task=job.task, compensation=job._compensation,
+            given_up_by=(parent.queue, parent.job_id) if (parent := job._given_up_by) else None,
+            hook_state=job._notice.state if job._notice and job._notice.attempts else None,
+            stays_dead=job.state == "dead" and job._stays_dead,
+            args=deepcopy(job.args) if with_args and task_name(job.payload) else None,
+            hook_ran=bool(job._notice and job._notice.state != "waiting")))
+
+    def _listing(self) -> Future[Any]:
+        return resolved(json.loads(json.dumps(self._job()._steps.listing(self.recorder._now))))
+
+    def _post(self, route: str, name: str, body: str) -> Future[bool]:
+        job, sent, now = self._job(), json.loads(body), self.recorder._now
+        if route == "messages":
+            stored = job._steps.send(name, sent, now, job.state not in UNFINISHED)
+        elif job.state in ("completed", "cancelled", "removed"):
+            raise BrokerError(f"{self} is {job.state} (status 409)", 409, "conflict")
+        else:
+            stored = job._steps.signal(name, sent["value"], now, job.state == "dead")
+        self.recorder._wake()
+        return resolved(stored)
+
+    def _change(self, method: str, suffix: str = "", repair: Any = None) -> Future[JobStatus]:
+        job = self._job()
+        if method == "DELETE":
+            job._is_kept_dead = job.state == "dead"
+            job._cancel()
+        elif job.state == "dead":
+            job._revive(self.recorder._now, **(repair or {}))
+        elif job.state in ("scheduled", *DUE) and not job.waits_for and not repair:
+            job.state = "waiting"
+        else:
+            raise BrokerError(f"{self} is {job.state} (status 409)", 409, "conflict")
+        return self._status()
+
+    def _reschedule(self, due: dict[str, Any]) -> Future[JobStatus]:
+        job, at = self._job(), due.get("deliverAt")
+        delay = max(timestamp("at", at) - time(), 0) if at else due["delayMs"] / 1000
+        if delay > MAX_WAIT:
+            raise BrokerError("a delay must not exceed 90 days (status 400)", 400, "bad_request")
+        is_movable = job.state in ("scheduled", "retrying") or job.state == "waiting" and not delay
+        if job.waits_for or not is_movable:
+            raise BrokerError(f"{self} is {job.state} (status 409)", 409, "conflict")
+        job.delay = delay
+        return self._status()
+
+    def _wait(self, timeout: Duration | None) -> JobStatus:
+        if self._job().state in UNFINISHED:
+            self.recorder.run(raise_errors=False)
+        return self._finished()
+
+    async def _wait_async(self, timeout: Duration | None) -> JobStatus:
+        if self._job().state in UNFINISHED:
+            await self.recorder.run_async(raise_errors=False)
+        return self._finished()
+
+    def _finished(self) -> JobStatus:
+        if (state := self._job().state) in UNFINISHED:
+            raise WaitTimeoutError(f"{self} is still {state}")
+        return self._status().result()
