@@ -281,11 +281,24 @@ class Endpoints(Foreign):
         server = self.serve()
         (self.folder / "secret").write_text("sesame\r\n", "utf-16")
         self.work("--http", self.url, "--secret-file", "secret")
-        self.check_outcomes(200, 503, 422, 429)
+        self.check_outcomes(200, 500, 422, 429)
         for name, args in {"moved": {"status": 307}, "reset": {}}.items():
             self.push(name, **args)
             self.ended(name, "dead", 2)
         self.assertEqual(set(server.requests), {("/jobs", "Bearer sesame")})
+
+    def test_a_503_uses_a_retry_that_waits_for_its_header_or_a_longer_back_off(self) -> None:
+        self.serve()
+        for name, back_off, delay in ("short", 1000, 600_000), ("long", 900_000, 900_000):
+            self.create_queue(retryDelay=back_off)
+            proxy = self.proxy()
+            worker = self.work("--http", self.url, QUEEN_URL=proxy.url)
+            self.push(name, status=503)
+            [ack] = eventually(lambda: proxy.bodies("ack"))[0]["acknowledgments"]
+            self.assertEqual((ack["status"], ack["errorType"], ack["delayMs"]),
+                             ("failed", "EndpointError", delay))
+            worker.terminate()
+            self.assertEqual(worker.wait(), 0)
 
     def test_a_timeout_is_a_failed_attempt(self) -> None:
         self.serve()

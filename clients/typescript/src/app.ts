@@ -28,7 +28,7 @@ import { Transport } from './protocol/http/transport.js';
 import { PUSH, type PushOptions, type Receipt } from './protocol/message.js';
 import { QUEUE, type QueueOptions } from './protocol/queues.js';
 import { isChild, serveSupervisor } from './worker/child.js';
-import { WORK, Worker, type WorkOptions } from './worker/worker.js';
+import { GRACE_MS, WORK, Worker, type WorkOptions } from './worker/worker.js';
 
 /** Workers renew their leases, so a longer one is probably meant as milliseconds. */
 const LONG_LEASE_SECONDS = 3600;
@@ -227,7 +227,7 @@ export class App<Track extends boolean = false> {
   fallback(queue: string, options: HandlerOptions, handler: (job: RunningJob) => unknown): void {
     const { warn } = this.#parts.producer;
     const policy = toPolicy(checkOptions(`the fallback of queue ${queue}`, options, HANDLER, warn));
-    this.#parts.registry.addFallback(queue, { run: handler, policy, storesResult: true, warn });
+    this.#parts.registry.addFallback(queue, { run: handler, declared: handler, policy, storesResult: true, warn });
   }
 
   /** Declares a queue's options. The newest running version of the code decides them. */
@@ -284,8 +284,10 @@ export class App<Track extends boolean = false> {
 
   /** Runs the declared tasks and consumers until the worker is stopped. It rejects if the worker fails. */
   async work(options: WorkOptions = {}): Promise<void> {
-    if (options.processes && isChild()) await serveSupervisor(this.#parts, options.maxMemoryMb);
-    else await this.#worker(options).run(options.signal);
+    if (!(options.processes && isChild())) return this.#worker(options).run(options.signal);
+    // The supervisor has reported any mistake.
+    const { maxMemoryMb = 0, graceMs = GRACE_MS } = checkOptions('the worker', options, WORK, () => undefined);
+    await serveSupervisor(this.#parts, maxMemoryMb, graceMs);
   }
 
   /** Starts a worker in the background. It leaves SIGTERM and SIGINT to the program, which must call `stop`. */

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// The command `queen-broker`. It uses only the App's public methods, so the module may bundle its own library.
+// The command `queen-broker`. It relies only on the App's public methods, so the module may bundle its own library.
 import { existsSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
@@ -8,6 +8,7 @@ import { parseDuration } from './base/durations.js';
 import { describe, report } from './base/errors.js';
 import type { Checked } from './base/options.js';
 import { internalsOf } from './client/internals.js';
+import { delayCrashes } from './command/crashes.js';
 import { UsageError, workWith, type ForeignHandler } from './command/foreign.js';
 import { VERSION } from './version.js';
 import { MAX_GATHER_MS, type WorkOptions } from './worker/worker.js';
@@ -33,6 +34,7 @@ each job as JSON to a command's standard input, or in a POST request.
   --health-file PATH   touches this file every second while the worker is healthy
   --health-port N      responds to HTTP with 200 while the worker is healthy, and otherwise with 503
   --health-host HOST   the address of that port (all addresses)
+  --ready-path PATH    this path of that port responds with 200 only while the worker takes jobs
   --log-jobs           logs the start and end of each job (on a terminal); --no-log-jobs does not
 
 With --exec or --http:
@@ -80,6 +82,7 @@ function parse(): { target: string | ForeignHandler; options: Checked<WorkOption
       'health-file': text,
       'health-port': text,
       'health-host': text,
+      'ready-path': text,
       'log-jobs': { type: 'boolean' },
       'no-log-jobs': { type: 'boolean' },
       help: { type: 'boolean', short: 'h' },
@@ -101,6 +104,9 @@ function parse(): { target: string | ForeignHandler; options: Checked<WorkOption
     parseDuration(values[name]) ?? number(name, /^\d+(\.\d+)?$/, 1000);
   if ((duration('gather') ?? 0) > MAX_GATHER_MS) throw new UsageError('--gather must be at most 1s, such as 25ms');
   if (values['max-memory'] && !values.processes) throw new UsageError('--max-memory needs --processes');
+  const readyPath = values['ready-path'];
+  if (readyPath !== undefined && !(readyPath.startsWith('/') && values['health-port']))
+    throw new UsageError('--ready-path must begin with a slash, and needs --health-port');
   const options = {
     concurrency: number('concurrency'),
     slots: number('slots'),
@@ -115,6 +121,7 @@ function parse(): { target: string | ForeignHandler; options: Checked<WorkOption
     healthFile: values['health-file'],
     healthPort: number('health-port'),
     healthHost: values['health-host'],
+    ...(readyPath !== undefined && { readyPath }),
     logJobs: values['no-log-jobs'] ? false : values['log-jobs'],
   };
   if (exec || http) {
@@ -141,6 +148,7 @@ async function load(target: string): Promise<App> {
 async function work(target: string | ForeignHandler, options: Checked<WorkOptions>): Promise<App> {
   if (typeof target !== 'string') return workWith(target, options);
   const app = await load(target);
+  delayCrashes(internalsOf(app)!.registry);
   await app.work(options);
   return app;
 }

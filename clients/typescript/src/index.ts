@@ -23,7 +23,7 @@ export {
 export type { Logger } from './base/logger.js';
 export type { ConsumerOptions } from './client/consumer.js';
 export type { DeadLetter, Group, GroupCounts, Position } from './client/group.js';
-export type { JobHandle, ResultOptions, SendOptions } from './client/handle.js';
+export type { JobHandle, RescheduleOptions, ResultOptions, SendOptions, StatusOptions } from './client/handle.js';
 export type {
   FindOptions,
   FoundJob,
@@ -76,5 +76,13 @@ export type { Debounce, OutgoingJob, PushOptions, Receipt } from './protocol/mes
 export type { Limit, QueueOptions } from './protocol/queues.js';
 export type { ScheduleOptions } from './protocol/schedules.js';
 export type { SqlConnection, SqlFunction } from './protocol/sql.js';
-export type { ChildOutcome, JobState, JobStatus, QueueCounts, RetryOptions, UnreadMessage } from './protocol/status.js';
+export type {
+  ChildOutcome,
+  JobState,
+  JobStatus,
+  JobStatusWithArgs,
+  QueueCounts,
+  RetryOptions,
+  UnreadMessage,
+} from './protocol/status.js';
 export type { WorkOptions } from './worker/worker.js';

@@ -12,6 +12,7 @@ import { ONCE, type Message, type Receipt } from './protocol/message.js';
 import { IMPLICIT_QUEUE, TASK_QUEUE } from './protocol/queues.js';
 import { toOperation } from './protocol/schedules.js';
 import type {
+  DueTime,
   JobAction,
   JobPost,
   JobReport,
@@ -382,13 +383,21 @@ class Capture {
     }
   }
 
+  #reschedule(job: CapturedJob, { deliverAt, delayMs = Math.max(Date.parse(deliverAt!) - Date.now(), 0) }: DueTime) {
+    if (delayMs > MAX_WAIT_MS) throw new BrokerError('a delay is at most 90 days (status 400)', 400);
+    const isDue = job.delayMs === 0 && !this.#attempts.has(job);
+    if (job.state !== 'waiting' || (isDue && delayMs > 0)) throw new BrokerError(`the job is ${job.state}`, 409);
+    Object.assign(job, { delayMs });
+  }
+
   /** Waiting for a job's result runs the job, because nothing else would. */
-  async #report(queue: string, jobId: string, action: JobAction, { waitMs, repair }: JobRequest) {
+  async #report(queue: string, jobId: string, action: JobAction, { waitMs, repair, due, withArgs }: JobRequest) {
     const job = this.#find(queue, jobId);
     if (!job) return undefined;
     if (action === 'cancel' && job.state === 'dead') this.#stops.keepDead(job);
     if (action === 'cancel') this.#cancel(job);
     if (action === 'retry') this.#retry(job, repair);
+    if (due) this.#reschedule(job, due);
     if (waitMs) {
       await this.#advance(job);
       if (job.state === 'scheduled') throw new QueenError(`job ${jobId} waits for ${job.waitsFor}`);
@@ -409,7 +418,17 @@ class Capture {
       compensation: this.#compensationOf(job),
       children: counts.total ? counts : undefined,
     };
-    return { state, attempts, result, progress, ...steps, errors, lastError: job.errors.at(-1) } satisfies JobReport;
+    const data = withArgs ? structuredClone(job.payload) : undefined;
+    return {
+      state,
+      attempts,
+      result,
+      progress,
+      data,
+      ...steps,
+      errors,
+      lastError: job.errors.at(-1),
+    } satisfies JobReport;
   }
 
   #find(queue: string, jobId: string): CapturedJob | undefined {

@@ -29,7 +29,12 @@ export function toConsumer(
   warn: Warn,
 ): Subscription {
   const policy = { ...toPolicy(options), batch: toBatchLimits(options.batch) };
-  const declared: Handler = { run: (job) => handle((job.batch ? [...job.batch] : job) as never), policy, warn };
+  const declared: Handler = {
+    run: (job) => handle((job.batch ? [...job.batch] : job) as never),
+    declared: handle,
+    policy,
+    warn,
+  };
   const { backoffMs = [TASK_QUEUE.retryDelay, TASK_QUEUE.retryDelayMax] as const } = policy;
   const withBackoff = { ...declared, policy: { ...policy, backoffMs } };
   return {

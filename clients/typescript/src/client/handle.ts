@@ -1,10 +1,11 @@
 // Follows and controls a tracked job.
 import { randomUUID } from 'node:crypto';
-import type { Duration } from '../base/durations.js';
+import { toTime, type Duration, type Time } from '../base/durations.js';
 import { checkRange, JobFailedError, JobNotFoundError, WaitTimeoutError } from '../base/errors.js';
 import { reject } from '../base/logger.js';
 import { checkOptions, type Table } from '../base/options.js';
 import { MAX_TIMER_MS, now, pause } from '../base/time.js';
+import { isEnvelope } from '../jobs/task-queue.js';
 import { messagesOf } from '../protocol/compat.js';
 import type { RequestOptions } from '../protocol/http/transport.js';
 import { checkJobId, checkName, toStored, type Receipt } from '../protocol/message.js';
@@ -15,6 +16,7 @@ import {
   type JobReport,
   type JobRequest,
   type JobStatus,
+  type JobStatusWithArgs,
   type RetryOptions,
   type UnreadMessage,
 } from '../protocol/status.js';
@@ -35,6 +37,20 @@ export interface ResultOptions {
   signal?: AbortSignal;
 }
 
+/** The options of `JobHandle.status`. */
+export interface StatusOptions {
+  /** Adds the job's `args`. */
+  withArgs?: boolean;
+}
+
+/** The options of `JobHandle.reschedule`. Give one of them. */
+export interface RescheduleOptions {
+  /** From now. */
+  delayMs?: Duration;
+  /** A time in the past means now. */
+  at?: Time;
+}
+
 /** The options of `JobHandle.send`. */
 export interface SendOptions {
   /** The job stores one message for each id. The default is random. */
@@ -46,6 +62,10 @@ const STAGED = { state: 'staged', held: false, suspended: false, hookRan: false,
 const RESULT: Table<ResultOptions> = { timeoutMs: 'ms', signal: 'object' };
 
 const RETRY: Table<RetryOptions> = { forget: 'list', children: 'boolean', restart: 'boolean', force: 'boolean' };
+
+const STATUS: Table<StatusOptions> = { withArgs: 'boolean' };
+
+const RESCHEDULE: Table<RescheduleOptions> = { delayMs: 'ms', at: 'other' };
 
 const SEND: Table<SendOptions> = { id: 'string' };
 
@@ -70,9 +90,13 @@ export class JobHandle<Result = unknown> {
     if (receipt?.stagedAt) this.#staged = receipt;
   }
 
+  /** With `withArgs`, the status has the job's arguments. */
+  status(options: StatusOptions): Promise<JobStatusWithArgs<Result>>;
   /** The state is `staged` until the job has reached its queue. */
-  status(): Promise<JobStatus<Result>> {
-    return this.#request('read', this.#producer.requestOptions());
+  status(): Promise<JobStatus<Result>>;
+  async status(options: StatusOptions = {}): Promise<JobStatusWithArgs<Result>> {
+    const { withArgs } = checkOptions('status', options, STATUS, this.#producer.warn);
+    return this.#request('read', { ...this.#producer.requestOptions(), withArgs });
   }
 
   /**
@@ -120,7 +144,19 @@ export class JobHandle<Result = unknown> {
     const repairs = forget.length > 0 || children || force;
     if (restart && repairs) throw new TypeError('restart cannot be combined with forget, children or force');
     const repair = { forget, children, ...(restart && { restart }), ...(force && { force }) };
-    return this.#change('retry', repairs || restart ? repair : undefined);
+    return this.#change('retry', repairs || restart ? { repair } : {});
+  }
+
+  /**
+   * Moves a scheduled or retrying job to another time.
+   * Throws a `BrokerError` with status 409 if the job is already due, suspended, running or finished.
+   */
+  async reschedule(options: RescheduleOptions): Promise<JobStatus<Result>> {
+    const { delayMs, at } = checkOptions('reschedule', options ?? {}, RESCHEDULE, reject);
+    if ((delayMs == null) === (at == null)) throw new TypeError('reschedule needs either delayMs or at');
+    checkRange('delayMs', delayMs ?? 0, 0, Number.MAX_SAFE_INTEGER);
+    const due = at == null ? { delayMs } : { deliverAt: new Date(toTime('at', at)).toISOString() };
+    return this.#change('reschedule', { due });
   }
 
   /**
@@ -167,10 +203,10 @@ export class JobHandle<Result = unknown> {
     return (await this.#producer.post(this.queue, this.jobId, post, options)) ?? this.#notFound();
   }
 
-  async #change(action: JobAction, repair?: RetryOptions): Promise<JobStatus<Result>> {
+  async #change(action: JobAction, details?: JobRequest): Promise<JobStatus<Result>> {
     const options = this.#producer.requestOptions();
     await this.#untilQueued(options.deadline, options);
-    return this.#request(action, { ...options, repair });
+    return this.#request(action, { ...options, ...details });
   }
 
   async #waitForResult(until: number, signal: AbortSignal): Promise<Result> {
@@ -199,7 +235,7 @@ export class JobHandle<Result = unknown> {
     }
   }
 
-  async #request(action: JobAction, options: JobRequest): Promise<JobStatus<Result>> {
+  async #request(action: JobAction, options: JobRequest): Promise<JobStatusWithArgs<Result>> {
     const staged = this.#staged;
     const job = (await this.#producer.job(this.queue, this.jobId, action, options)) as JobReport<Result> | undefined;
     if (!job) return staged ? STAGED : this.#notFound();
@@ -208,6 +244,6 @@ export class JobHandle<Result = unknown> {
     // Until a staged job arrives, the broker reports the finished job that had its id before.
     if (staged && job.transactionId !== staged.id && finishedAt && +finishedAt < staged.stagedAt!) return STAGED;
     this.#staged = undefined;
-    return status;
+    return isEnvelope(job.data) ? { ...status, args: job.data.args } : status;
   }
 }

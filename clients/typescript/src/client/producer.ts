@@ -6,7 +6,7 @@ import type { Logger, Warn } from '../base/logger.js';
 import type { Checked } from '../base/options.js';
 import { now } from '../base/time.js';
 import type { Registry } from '../jobs/registry.js';
-import { featuresOf, isNotFound, requireRepair } from '../protocol/compat.js';
+import { featuresOf, isNotFound, requireFeature, requireRepair } from '../protocol/compat.js';
 import { objectWith } from '../protocol/http/shapes.js';
 import { MAX_CONNECTIONS, type Request, type RequestOptions, type Transport } from '../protocol/http/transport.js';
 import {
@@ -198,13 +198,16 @@ export class Producer {
   /** Reads or changes a tracked job. Returns `undefined` if the broker does not know it. */
   async job(queue: string, jobId: string, action: JobAction, options: JobRequest): Promise<JobReport | undefined> {
     if (this.interceptor) return this.interceptor.job(queue, jobId, action, options);
-    const body = options.repair && JSON.stringify(options.repair);
-    if (options.repair) requireRepair(await featuresOf(this.transport, options), options.repair);
+    const { repair, due, withArgs } = options;
+    const body = (repair ?? due) && JSON.stringify(repair ?? due);
+    if (repair) requireRepair(await featuresOf(this.transport, options), repair);
+    if (due) requireFeature(await featuresOf(this.transport, options), 'reschedule', 'reschedule');
+    if (withArgs) requireFeature(await featuresOf(this.transport, options), 'jobData', 'withArgs');
     let { waitMs = 0 } = options;
     if (++this.#waits > MAX_CONNECTIONS / 2) waitMs = Math.min(waitMs, CROWDED_WAIT_MS);
-    const method = ({ read: 'GET', cancel: 'DELETE', retry: 'POST' } as const)[action];
-    const suffix = action === 'retry' ? '/retry' : waitMs > 0 ? `?wait=true&timeout=${waitMs}` : '';
-    const path = jobPath(queue, jobId) + suffix;
+    const method = ({ read: 'GET', cancel: 'DELETE', retry: 'POST', reschedule: 'POST' } as const)[action];
+    const query = withArgs ? '?withData=true' : waitMs > 0 ? `?wait=true&timeout=${waitMs}` : '';
+    const path = jobPath(queue, jobId) + (method === 'POST' ? `/${action}` : query);
     try {
       return await this.request(path, { ...options, waitMs, method, body, expect: objectWith('state') });
     } catch (error) {

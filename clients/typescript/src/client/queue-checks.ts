@@ -5,7 +5,13 @@ import { now } from '../base/time.js';
 import type { Registry } from '../jobs/registry.js';
 import { lacksRoute } from '../protocol/compat.js';
 import type { RequestOptions } from '../protocol/http/transport.js';
-import { IMPLICIT_QUEUE, isCumulative, type Queues, type QueueSettings } from '../protocol/queues.js';
+import {
+  IMPLICIT_QUEUE,
+  isCumulative,
+  type BrokerQueueOptions,
+  type Queues,
+  type QueueSettings,
+} from '../protocol/queues.js';
 
 /** How long a check that may be left out does not ask a broker that was down. A guess. */
 const OUTAGE_PAUSE_MS = 30_000;
@@ -40,7 +46,7 @@ export class QueueChecks {
     const wantsEncryption = declaration.options?.encryptionEnabled;
     try {
       // Only a worker changes an existing queue, so that a producer with older code does not undo a deploy.
-      const defaults = {
+      const defaults: BrokerQueueOptions = {
         ...declaration.defaults,
         ...(encrypted && { encryptionEnabled: true }),
         ...declaration.options,
@@ -51,6 +57,13 @@ export class QueueChecks {
         this.#warn(
           `queue ${queue} is not encrypted, so its payloads are readable until a worker or an operator applies ` +
             'encryptionEnabled; a producer changes no queue',
+        );
+      }
+      // With cumulative acks, a key only orders the jobs.
+      if (defaults.keyed && !settings.keyed && !isCumulative(settings)) {
+        this.#warn(
+          `queue ${queue} is not keyed, so its keys get no fair share of the workers; ` +
+            "declare the key, or the queue option keyed, in the workers' code too",
         );
       }
       // A job may be cancelled before the first worker has started.

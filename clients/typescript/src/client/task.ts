@@ -179,7 +179,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     }
     checkPriority(options.resumePriority);
     const workflow = classes && { errors: classes, resumePriority: options.resumePriority };
-    const handler = handle && { ...toHandler(name, handle, options, workflow), warn: producer.warn };
+    const handler = handle && { ...toHandler(name, handle, options, workflow), declared: handle, warn: producer.warn };
     const declared = { name, aliases, handler, schema: options.schema, hooks: this.#hooks };
     const current = [queue, ...otherQueues];
     registry.addTask(declared, this.#queues, key ? current : []);

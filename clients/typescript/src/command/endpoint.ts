@@ -4,21 +4,24 @@ import http, { type ClientRequest, type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import type { Socket } from 'node:net';
 import { finished } from 'node:stream/promises';
+import { parseRetryAfter } from '../base/durations.js';
 import { describe } from '../base/errors.js';
 import { defaultLogger } from '../base/logger.js';
 import { pause, within } from '../base/time.js';
 import { PermanentError, Postpone, Throttled, type RunningJob } from '../index.js';
+import { DelayingError } from '../jobs/outcome.js';
 import type { Worker } from '../worker/worker.js';
 import { Output, toInput } from './exchange.js';
 
 const GIVE_UP = 422;
 const THROTTLED = 429;
+const UNAVAILABLE = 503;
 // These are guesses.
 const CONNECT_MS = 5000;
 const FLUSH_MS = 5000;
 const PROBE_INTERVAL_MS = 1000;
 
-class EndpointError extends Error {
+class EndpointError extends DelayingError {
   override name = 'EndpointError';
 }
 
@@ -54,7 +57,9 @@ export class Endpoint {
     const { statusCode = 0, headers } = response;
     if (statusCode >= 200 && statusCode < 300) return output.result;
     if (statusCode === THROTTLED) throw Throttled.fromRetryAfter(headers['retry-after']);
-    throw new (statusCode === GIVE_UP ? PermanentError : EndpointError)(`status ${statusCode}: ${output.excerpt()}`);
+    const message = `status ${statusCode}: ${output.excerpt()}`;
+    if (statusCode === GIVE_UP) throw new PermanentError(message);
+    throw new EndpointError(message, statusCode === UNAVAILABLE ? parseRetryAfter(headers['retry-after']) : undefined);
   }
 
   async #becomesReachable(worker: Worker, stop: AbortSignal): Promise<boolean> {

@@ -144,6 +144,8 @@ export interface Workflow {
 
 export interface Handler {
   readonly run: (job: RunningJob) => unknown;
+  /** The application's function, which `run` calls. */
+  readonly declared?: unknown;
   readonly policy: Policy;
   readonly storesResult?: boolean;
   readonly workflow?: Workflow;

@@ -7,6 +7,7 @@ import { recordsHooks } from '../protocol/compat.js';
 import { idempotencyKey, originOf, type MessageIds } from '../protocol/identity.js';
 import { members, type ChildRow, type StepResponse } from '../protocol/steps.js';
 import type { Attempt } from './attempt.js';
+import { isGeneratorObject } from './generators.js';
 import { toPolicy, type Handler, type Job, type Subscription } from './job.js';
 import { isEnvelope, type TaskQueue } from './task-queue.js';
 import { isLateRecord } from './steps/race-names.js';
@@ -167,7 +168,9 @@ export class Notices implements Subscription {
       const status = await startHooks(job as Attempt, compensates);
       const failed = await this.#read(job as Attempt, status !== 'saved', task?.name ?? name, task?.schema);
       const due = status === 'retried' ? hooks.filter((hook) => !hook.compensates) : hooks;
-      for (const { call } of due) await call(failed, job);
+      const results = [];
+      for (const { call } of due) results.push(await call(failed, job));
+      return results.find(isGeneratorObject); // the worker warns of it
     };
     return { run, policy: POLICY, warn: this.#producer().warn };
   }

@@ -4,6 +4,7 @@ import {
   isPostpone,
   isRetry,
   lacksKey,
+  MAX_DELAY_MS,
   mistakeOf,
   report,
   typeOf,
@@ -11,6 +12,7 @@ import {
   type Hold,
 } from '../base/errors.js';
 import { toStored } from '../protocol/message.js';
+import { retryDelayOf, type QueueSettings } from '../protocol/queues.js';
 import type { StepResponse, Suspension } from '../protocol/steps.js';
 import type { Handler, Policy } from './job.js';
 import { toSaved } from './steps/saved-error.js';
@@ -23,6 +25,8 @@ export interface Outcome {
   readonly error?: string;
   readonly errorType?: string;
   readonly delayMs?: number;
+  /** Only the pool knows the delay that a queue would choose, so it turns this into `delayMs`. */
+  readonly leastDelayMs?: number;
   readonly retryLimit?: number;
   /** What else a postponed job holds for its delay. */
   readonly hold?: Hold;
@@ -34,6 +38,16 @@ export interface Outcome {
   readonly emits?: string;
   /** Of a batch whose handler has returned: the outcomes of its jobs. */
   readonly each?: readonly Outcome[];
+}
+
+/** A failure whose retry has the usual delay, unless that is shorter than `leastDelayMs`. */
+export class DelayingError extends Error {
+  constructor(
+    message: string,
+    readonly leastDelayMs?: number,
+  ) {
+    super(message);
+  }
 }
 
 export function isFailure({ status }: Outcome): boolean {
@@ -100,6 +114,12 @@ export function failure(error: string, errorType: string, { retries, backoffMs }
   };
 }
 
+export function withLeastDelay(outcome: Outcome, failures: number, settings: QueueSettings): Outcome {
+  if (outcome.leastDelayMs === undefined) return outcome;
+  const { leastDelayMs, delayMs = retryDelayOf(settings, failures), ...rest } = outcome;
+  return { ...rest, delayMs: Math.ceil(Math.min(Math.max(delayMs, leastDelayMs), MAX_DELAY_MS)) };
+}
+
 /** `overrun` is the error of a step that has not stopped after its own timeout. */
 export function timedOut(policy: Policy, failures: number, overrun?: string): Outcome {
   return failure(overrun ?? `the job timed out after ${policy.timeoutMs / 1000} s`, 'Timeout', policy, failures);
@@ -138,6 +158,7 @@ export function outcomeOf(thrown: unknown, { policy, retries, warn }: Handler, f
     }
     const { delayMs, cause } = isRetry(error) ? error : {};
     const outcome = failure(report(error), typeOf(cause ?? error), policy, failures);
+    if (error instanceof DelayingError) return { ...outcome, leastDelayMs: error.leastDelayMs };
     return delayMs === undefined ? outcome : { ...outcome, delayMs: Math.ceil(delayMs) };
   } catch {
     // A getter of the error has thrown, which must not end the worker.

@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks';
 import { checkInteger } from '../base/errors.js';
 import type { Warn } from '../base/logger.js';
 import type { OutgoingJob, Receipt } from '../protocol/message.js';
@@ -10,6 +11,7 @@ import {
   type QueueOptions,
 } from '../protocol/queues.js';
 import type { Schedule } from '../protocol/schedules.js';
+import { isGeneratorObject } from './generators.js';
 import type { Handler, Job, Subscription } from './job.js';
 import { Chain } from './middleware.js';
 import { Notices, type DeclaredHook, type EndedJobReader } from './notices.js';
@@ -25,6 +27,14 @@ export interface RunningWorker {
   stop(): Promise<void>;
 }
 
+/** What the start hooks leave. */
+export interface Started {
+  /** The asynchronous context in which each job begins. */
+  readonly context: AsyncResource;
+  /** Runs the stop hooks, the last one first. */
+  stop(): Promise<void>;
+}
+
 /** Everything that an application has declared. */
 export class Registry {
   readonly schedules: Schedule[] = [];
@@ -36,6 +46,8 @@ export class Registry {
   readonly onStop: Hook[] = [];
   /** The workers that are running. They have read the schedules and the queues' options. */
   readonly workers = new Set<RunningWorker>();
+  /** Each stops a worker or a child process after an uncaught error, and resolves when its jobs have had their time. */
+  readonly onCrash = new Set<() => Promise<unknown>>();
   /** Whether this process has enqueued a job, or runs handlers for a worker in another. */
   isInUse = false;
 
@@ -158,21 +170,26 @@ export class Registry {
     return { queue, defaults: tasks ? { ...TASK_QUEUE, ...keyed, ...implied } : implied, options, required };
   }
 
-  /** Runs the start hooks. Returns a function that runs the stop hooks, the last one first. */
-  async start(): Promise<() => Promise<void>> {
-    for (const hook of this.onStart) await hook();
-    return async () => {
+  /** Runs the start hooks. */
+  async start(): Promise<Started> {
+    for (const hook of this.onStart) this.#checkHook(await hook());
+    const stop = async () => {
       await flushSpans();
       const errors: unknown[] = [];
       for (const hook of [...this.onStop].reverse()) {
         try {
-          await hook();
+          this.#checkHook(await hook());
         } catch (error) {
           errors.push(error);
         }
       }
       if (errors.length > 0) throw errors[0];
     };
+    return { context: new AsyncResource('queen-broker.worker'), stop };
+  }
+
+  #checkHook(result: unknown): void {
+    if (isGeneratorObject(result)) this.warn('a start or stop hook has returned a generator, which nothing runs');
   }
 
   /** With `queue`, a worker that is restricted to other queues does not count. */

@@ -18,6 +18,7 @@ const FEATURES = {
   groups: [],
   interruptions: [],
   jobCounts: [],
+  jobData: [],
   jobSearch: [],
   limits: ['keyed', 'maxRunning', 'rate', 'rateBurst', 'partitionRate', 'partitionRateBurst'],
   liveWorkers: [],
@@ -26,6 +27,7 @@ const FEATURES = {
   refunds: [],
   removeUnfinished: [],
   replayToGroup: [],
+  reschedule: [],
   sagas: [],
   seekToOffset: [],
   slidingWindows: ['rateWindow', 'partitionRateWindow'],
@@ -197,7 +199,7 @@ export async function readQueue(
   const request = { ...options, expect: objectWith('options') };
   try {
     const suffix = oldBroker ? '?limit=1' : '/options';
-    type Numbers = Partial<Record<'retryBackoff' | 'ttl' | 'maxWaitTimeSeconds' | 'retentionSeconds', number>>;
+    type Numbers = Partial<Record<'ttl' | 'maxWaitTimeSeconds' | 'retentionSeconds', number>>;
     type Stored = QueueSettings & Numbers & { retentionEnabled?: boolean };
     type Response = QueueSettings & { options: Stored; unsetOptions?: string[] };
     const response = await transport.request<Response>(path + suffix, request);

@@ -148,6 +148,9 @@ export interface QueueSettings {
   /** After this, the broker may remove a message that has not been consumed. */
   readonly maxAgeMs?: number;
   readonly hasRetryDelay?: boolean;
+  readonly retryDelay?: number;
+  readonly retryBackoff?: number;
+  readonly retryDelayMax?: number;
   readonly failureHooks?: boolean;
   /** The first few named groups. */
   readonly consumerGroups?: readonly string[];
@@ -173,6 +176,12 @@ export const IMPLICIT_QUEUE: QueueSettings = { ordering: 'partition', leaseTime:
 
 export function isCumulative({ ordering, ackMode }: QueueSettings): boolean {
   return ordering !== 'none' && ackMode !== 'individual';
+}
+
+/** The longest delay that the broker would give a message that has failed this often before. */
+export function retryDelayOf(settings: QueueSettings, failures: number): number {
+  const { hasRetryDelay, retryDelay = 0, retryBackoff = 1, retryDelayMax } = settings;
+  return hasRetryDelay && retryDelay ? Math.min(retryDelay * retryBackoff ** failures, retryDelayMax || Infinity) : 0;
 }
 
 const expect = objectWith('options');

@@ -57,6 +57,12 @@ export interface JobStatus<Result = unknown> {
   readonly finishedAt?: Date;
 }
 
+/** The result of `JobHandle.status` with `withArgs`. */
+export interface JobStatusWithArgs<Result = unknown> extends JobStatus<Result> {
+  /** As JSON. Missing if the broker can no longer read them. */
+  readonly args?: Record<string, unknown>;
+}
+
 /** These options need a dead job. */
 export interface RetryOptions {
   /** The steps that run again, with new idempotency keys. */
@@ -79,15 +85,21 @@ export interface UnreadMessage {
 /** A signal or a message, with its name or topic and the body of its request. */
 export type JobPost = [route: 'signals' | 'messages', name: string, body: string];
 
-export type JobRequest = RequestOptions & { repair?: RetryOptions };
+/** It has one of the two. */
+export interface DueTime {
+  readonly delayMs?: number;
+  readonly deliverAt?: string;
+}
+
+export type JobRequest = RequestOptions & { repair?: RetryOptions; due?: DueTime; withArgs?: boolean };
 
 type Time = 'createdAt' | 'runAt' | 'startedAt' | 'finishedAt';
 
 /** A job as the broker reports it. */
 export type JobReport<Result = unknown> = Pick<JobStatus, 'state'> &
-  Partial<Omit<JobStatus<Result>, Time> & Record<Time | 'transactionId', string | null>>;
+  Partial<Omit<JobStatus<Result>, Time> & Record<Time | 'transactionId', string | null> & { data: unknown }>;
 
-export type JobAction = 'read' | 'cancel' | 'retry';
+export type JobAction = 'read' | 'cancel' | 'retry' | 'reschedule';
 
 export function toStatus<Result>(job: JobReport<Result>): JobStatus<Result> {
   const [createdAt, runAt, startedAt, finishedAt] = [job.createdAt, job.runAt, job.startedAt, job.finishedAt].map(

@@ -8,7 +8,7 @@ import { afterSuspension, isFailure, RELEASED, stillRunning, type Outcome } from
 import type { Envelope } from '../jobs/task-queue.js';
 import type { QueueSettings } from '../protocol/queues.js';
 import { members, type StepLink } from '../protocol/steps.js';
-import { admit, callHandler, UNKNOWN_TASK, type Admission } from '../worker/execution.js';
+import { admit, callIsolated, UNKNOWN_TASK, type Admission } from '../worker/execution.js';
 import type { CapturedGroups } from './groups.js';
 import type { CapturedJob } from './job.js';
 import type { CapturedSteps, Item } from './steps.js';
@@ -126,7 +126,7 @@ export class CapturedDelivery {
 
   async #call(captured: CapturedJob, job: Attempt, handler: Handler, overrun?: Promise<void>): Promise<Outcome> {
     const { app, causes } = this.#capture;
-    const ended = new Promise<[Outcome, unknown?]>((done) => callHandler(app, job, handler, (...all) => done(all)));
+    const ended = new Promise<[Outcome, unknown?]>((done) => callIsolated(app, job, handler, (...all) => done(all)));
     if (!(await within(handler.policy.timeoutMs, Promise.race([ended, overrun ?? ended]))) || job.overrun) {
       job.interrupt('timeout');
       return stillRunning(handler.policy, job.failures, job.overrun);

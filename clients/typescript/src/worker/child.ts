@@ -1,10 +1,12 @@
 // The side of a child process that runs one job at a time for its supervisor.
 import { Worker as Thread } from 'node:worker_threads';
 import { QueenError, report } from '../base/errors.js';
+import { within } from '../base/time.js';
 import type { Internals } from '../client/internals.js';
 import { Attempt, type JobData } from '../jobs/attempt.js';
 import type { Interruption } from '../jobs/job.js';
-import type { Outcome } from '../jobs/outcome.js';
+import { RELEASED, type Outcome } from '../jobs/outcome.js';
+import type { Started } from '../jobs/registry.js';
 import type { StepLink, StepRequest, StepResponse } from '../protocol/steps.js';
 import { Channel } from './channel.js';
 import { execute } from './execution.js';
@@ -23,8 +25,8 @@ const supervisorPid = ((globalThis as { [SUPERVISOR]?: number })[SUPERVISOR] ??=
 delete process.env[SUPERVISOR_VARIABLE];
 
 export interface ChildApi {
-  /** `full` means that the process is over its memory limit, and must not get another job. */
-  run(job: JobData, group: string): Promise<{ outcome: Outcome; full: boolean; traceId?: string }>;
+  /** A process that `isSpent` is over its memory limit or has had an uncaught error, and must not get another job. */
+  run(job: JobData, group: string): Promise<{ outcome: Outcome; isSpent: boolean; traceId?: string }>;
   askToStop(reason: Interruption): void;
   interrupt(interruption: Interruption): void;
   /** Runs the stop hooks and exits. */
@@ -33,6 +35,8 @@ export interface ChildApi {
 
 export interface SupervisorApi {
   ready(): void;
+  /** The child has received its job. If it dies from now on, that job may be the cause. */
+  received(): void;
   /** Makes a request for the child's current job. */
   step(...request: StepRequest): Promise<StepResponse>;
 }
@@ -56,7 +60,7 @@ export function isChild(): boolean {
 }
 
 /** Never returns: the process exits when its supervisor says so. */
-export async function serveSupervisor(app: Internals, maxMemoryMb = 0): Promise<never> {
+export async function serveSupervisor(app: Internals, maxMemoryMb: number, graceMs: number): Promise<never> {
   const { registry, producer, log } = app;
   const maxBytes = maxMemoryMb * 2 ** 20;
   const env = { ...process.env, NODE_OPTIONS: '' };
@@ -66,9 +70,25 @@ export async function serveSupervisor(app: Internals, maxMemoryMb = 0): Promise<
   const exit = (status: number) => process.stdout.write('', () => process.stderr.write('', () => process.exit(status)));
 
   let current: Attempt | undefined;
-  let runStopHooks: () => Promise<void>;
+  let started: Started;
+  let running: Promise<Outcome> | undefined;
+  let stopped: Promise<void> | undefined;
+  let hasCrashed = false;
+  const stop = async () => {
+    await started.stop().catch((error: unknown) => log.error(`a stop hook has failed: ${report(error)}`));
+    await producer.close();
+    exit(Number(hasCrashed));
+  };
+  // The error may come from an earlier job, so the current one gets the grace period.
+  const crash = async () => {
+    hasCrashed = true;
+    if (!current) void api.stop();
+    else if (!(await within(graceMs, running!))) exit(1);
+  };
   const api: ChildApi = {
     async run(data, group) {
+      if (hasCrashed) return { outcome: RELEASED, isSpent: true };
+      supervisor.notify('received');
       // A handler may outlive its job, and must not write to the next one.
       const link: StepLink = async (...request) =>
         job === current ? supervisor.call('step', ...request) : { status: 'lost' };
@@ -81,24 +101,23 @@ export async function serveSupervisor(app: Internals, maxMemoryMb = 0): Promise<
       );
       const handler = subscription?.handlerOf(job.task, job.payload, job.hasRetryDelay);
       if (!handler) throw new QueenError('a child process has no handler for the job; its code may have changed');
-      const outcome = await new Promise<Outcome>((resolve) => execute(app, job, handler, resolve));
+      running = new Promise<Outcome>((resolve) => execute(app, started, job, handler, resolve));
+      const outcome = await running;
       current = undefined;
-      return { outcome, full: maxBytes > 0 && process.memoryUsage.rss() > maxBytes, traceId: job.traceId };
+      const isFull = maxBytes > 0 && process.memoryUsage.rss() > maxBytes;
+      return { outcome, isSpent: isFull || hasCrashed, traceId: job.traceId };
     },
     askToStop: (reason) => current?.askToStop(reason),
     interrupt: (interruption) => current?.interrupt(interruption),
-    async stop() {
-      await runStopHooks().catch((error: unknown) => log.error(`a stop hook has failed: ${report(error)}`));
-      await producer.close();
-      exit(0);
-    },
+    stop: () => (stopped ??= stop()),
   };
   // A message is lost only if the supervisor has died, which the watchdog notices.
   const supervisor = new Channel<SupervisorApi>((envelope) => process.send!(envelope, () => undefined), api);
   process.on('message', (message) => supervisor.receive(message));
   try {
     registry.isInUse = true;
-    runStopHooks = await registry.start();
+    started = await registry.start();
+    registry.onCrash.add(crash);
     supervisor.notify('ready');
   } catch (error) {
     log.error(`a start hook has failed: ${report(error)}`);

@@ -1,3 +1,8 @@
+import { describe } from '../base/errors.js';
+import { now } from '../base/time.js';
+import { objectWith } from '../protocol/http/shapes.js';
+import type { Transport } from '../protocol/http/transport.js';
+import { queuePath } from '../protocol/queues.js';
 import type { Pool, Shared } from './pool.js';
 
 /** Finds the time when all queues are empty together. A job of one queue may enqueue jobs in another until it ends. */
@@ -33,5 +38,23 @@ export class Drain {
     if (popped) this.#empty = new Set();
     else if (idle && pool.pauses === pauses) empty.add(pool); // a pause may have cancelled the pop
     return popped;
+  }
+
+  /** Pops are also empty while jobs are held back. */
+  async warnOfDueJobs(transport: Transport): Promise<void> {
+    const { log, stopping } = this.#shared.state;
+    const request = { expect: objectWith('pending'), deadline: now(), signal: stopping.signal };
+    const warn = async ({ subscription: { queue, group } }: Pool) => {
+      const path = `${queuePath(queue)}/depth?group=${encodeURIComponent(group ?? '')}&limit=1`;
+      try {
+        const { pending, delayed = 0 } = await transport.request<{ pending: number; delayed?: number }>(path, request);
+        const due = pending - delayed;
+        const jobs = `${due} due ${due === 1 ? 'job' : 'jobs'} in queue ${queue}${group ? ` for group ${group}` : ''}`;
+        if (due > 0) log.warn(`the drain leaves ${jobs}; \`queenctl why\` shows the cause`);
+      } catch (error) {
+        log.info(`cannot count the jobs that are left in queue ${queue}: ${describe(error)}`);
+      }
+    };
+    await Promise.all(this.#pools.map(warn));
   }
 }

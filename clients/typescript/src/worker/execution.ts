@@ -1,11 +1,14 @@
 // The path of a message to its handler, which a worker, its child processes and the test mode share.
+import { AsyncResource } from 'node:async_hooks';
 import { describe } from '../base/errors.js';
 import { within } from '../base/time.js';
 import type { Internals } from '../client/internals.js';
 import { Attempt, INTERRUPT_MS, type PoppedMessage } from '../jobs/attempt.js';
+import { isGeneratorFunction, isGeneratorObject, neverRan, onIteration } from '../jobs/generators.js';
 import type { Handler, Interruption, Subscription } from '../jobs/job.js';
 import { failedTaskOf, type Notice } from '../jobs/notices.js';
 import { COMPLETED, RELEASED, UNDECRYPTABLE, type Outcome } from '../jobs/outcome.js';
+import type { Started } from '../jobs/registry.js';
 import type { Envelope } from '../jobs/task-queue.js';
 import { ALL_FEATURES, countsFailures, type Features } from '../protocol/compat.js';
 import { originOf } from '../protocol/identity.js';
@@ -114,14 +117,20 @@ function unknownTask({ noticesOf }: Subscription, message: PoppedMessage): Outco
 export type Done = (outcome: Outcome, error?: unknown) => void;
 
 /** Runs a job that a broker has delivered. */
-export function execute(app: Internals, job: Attempt, handler: Handler, done: Done): void {
-  if (!handler.atMostOnce) return callHandler(app, job, handler, done);
-  void runAtMostOnce(job, app.log, () => new Promise((resolve) => callHandler(app, job, handler, resolve))).then(done);
+export function execute(app: Internals, { context }: Started, job: Attempt, handler: Handler, done: Done): void {
+  const call = (end: Done) => context.runInAsyncScope(callIsolated, undefined, app, job, handler, end);
+  if (handler.atMostOnce) void runAtMostOnce(job, app.log, () => new Promise(call)).then(done);
+  else call(done);
+}
+
+/** Calls a handler in a copy of the current context. Before Node 24, `enterWith` writes to the current resource. */
+export function callIsolated(app: Internals, job: Attempt, handler: Handler, done: Done): void {
+  new AsyncResource('queen-broker.job').runInAsyncScope(callHandler, undefined, app, job, handler, done);
 }
 
 /** Calls a handler through the middleware. A callback reports the end one microtask sooner than a promise would. */
-export function callHandler(
-  { registry: { aroundRun }, producer, log, warnOfGuess }: Internals,
+function callHandler(
+  { registry: { aroundRun, warn }, producer, log, warnOfGuess }: Internals,
   job: Attempt,
   handler: Handler,
   done: Done,
@@ -141,7 +150,13 @@ export function callHandler(
     job.batch
       ? { status: 'completed', each: outcomesOf(job.batch, handler, result) }
       : completion(job, handler, result);
+  let hasUnusedGenerator: boolean | undefined;
   const succeed = (result: unknown) => {
+    if (hasUnusedGenerator ?? isGeneratorObject(result)) {
+      if (isGeneratorFunction(handler.declared)) return fail(new TypeError(neverRan('the handler')));
+      // Any other handler may have done its work before it returned one.
+      warn(`a handler of queue ${job.queue} has returned a generator, which nothing runs`);
+    }
     job.hasEnded = true;
     if (!job.emitted && !job.batch) return end(complete(result));
     encodeEmitted(producer, job)
@@ -152,6 +167,8 @@ export function callHandler(
   const run = async () => {
     try {
       const result = await (workflow ? job.steps!.run(() => handler.run(job)) : handler.run(job));
+      hasUnusedGenerator = isGeneratorObject(result);
+      if (isGeneratorObject(result)) onIteration(result, () => (hasUnusedGenerator = false));
       if (job.emitted ?? job.batch) await encodeEmitted(producer, job); // in the middleware's context
       return result;
     } catch (error) {
@@ -183,18 +200,18 @@ export interface Runner {
 /** Runs handlers in the worker's own event loop. */
 export function localRunner(app: Internals): Runner {
   let starting: Promise<void> | undefined;
-  let runStopHooks: (() => Promise<void>) | undefined;
+  let started: Started | undefined;
   return {
     free: true,
     kills: false,
-    start: () => (starting = app.registry.start().then((stop) => void (runStopHooks = stop))),
-    run: (_, job, handler, done) => execute(app, job, handler, done),
+    start: () => (starting = app.registry.start().then((result) => void (started = result))),
+    run: (_, job, handler, done) => execute(app, started!, job, handler, done),
     askToStop: (job, reason) => job.askToStop(reason),
     interrupt: (job, interruption) => job.interrupt(interruption),
     async stop() {
       // A start hook may still be opening what a stop hook closes.
       await within(INTERRUPT_MS, Promise.allSettled([starting]));
-      await runStopHooks?.();
+      await started?.stop();
     },
   };
 }

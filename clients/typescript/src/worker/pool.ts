@@ -4,12 +4,13 @@
 // a single job. A sequence ends at the first job that does not complete, and its other jobs are released.
 // No ack can therefore complete a job that did not run, even in a cumulative queue.
 // The sequences of batch handlers wait in `Batches`, and each of their calls takes one slot.
+import { AsyncResource } from 'node:async_hooks';
 import { setImmediate } from 'node:timers/promises';
 import { QueenError } from '../base/errors.js';
 import { MAX_TIMER_MS, now } from '../base/time.js';
 import { Attempt, INTERRUPT_MS } from '../jobs/attempt.js';
 import type { Handler, Interruption, Policy, Subscription } from '../jobs/job.js';
-import { isFailure, RELEASED, stillRunning, timedOut, type Outcome } from '../jobs/outcome.js';
+import { isFailure, RELEASED, stillRunning, timedOut, withLeastDelay, type Outcome } from '../jobs/outcome.js';
 import type { Features } from '../protocol/compat.js';
 import { IMPLICIT_QUEUE } from '../protocol/queues.js';
 import { takesGroups, type GroupReport } from '../protocol/workers.js';
@@ -81,6 +82,8 @@ export class Pool {
   readonly batches: Batches;
   readonly #shared: Shared;
   readonly #failures: FailureLog;
+  /** A job ends in its own context, which must not reach the log of the next one. */
+  readonly #context = new AsyncResource('queen-broker.pool');
   readonly #prefetch = new Prefetch();
   readonly #running = new Set<Execution>();
   readonly #waiting: Sequence[] = [];
@@ -216,7 +219,7 @@ export class Pool {
   dispatch(): void {
     if (this.#dispatching || !this.#canStart) return;
     this.#dispatching = true;
-    this.#startJobs().catch((error: unknown) => this.#shared.state.fail(error));
+    this.#context.runInAsyncScope(() => this.#startJobs()).catch((error: unknown) => this.#shared.state.fail(error));
   }
 
   /** Whether a job has not started or not ended. */
@@ -413,7 +416,9 @@ export class Pool {
     const { job, policy, startedAt, call } = execution;
     // A handler that returns late has still done its work.
     const isLate = job.interruption === 'timeout' && ending.status !== 'completed';
-    const outcome = isLate ? timedOut(policy, job.failures, job.overrun) : ending;
+    const outcome = isLate
+      ? timedOut(policy, job.failures, job.overrun)
+      : withLeastDelay(ending, job.failures, this.settings);
     const durationMs = now() - startedAt;
     this.failedInARow = outcome.status === 'completed' ? 0 : this.failedInARow + Number(isFailure(outcome));
     this.#shared.jobLog?.ended(job, outcome, durationMs);
@@ -424,7 +429,7 @@ export class Pool {
     this.#shared.state.notify();
   }
 
-  #endJob({ delivery, rest, job, policy, held }: Execution, outcome: Outcome, durationMs: number): void {
+  #endJob({ delivery, rest, job, policy, startedAt, held }: Execution, outcome: Outcome, durationMs: number): void {
     const { state, keeper, turns } = this.#shared;
     const freesSlot = rest.length === 0 && this.#freeSlots > this.#waitingJobs && !this.subscription.hasBatches;
     const isHeld = !this.#acceptsJobs || outcome.hold === 'queue';
@@ -434,6 +439,7 @@ export class Pool {
       if (outcome.status === 'completed' && rest.length > 0) {
         if (this.isolating || this.#paused || state.stopped || held) keeper.release(rest);
         else if (this.batches.handlerOf(rest[0]!)) this.batches.add([rest]);
+        else if (keeper.isStale(rest[0]!, startedAt + durationMs)) keeper.release(rest);
         else this.#continuing.push(rest);
       }
     } else if (!job.interruption) {

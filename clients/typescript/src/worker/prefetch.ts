@@ -4,7 +4,7 @@ const HORIZON_MS = 100;
 export const MAX_PREFETCH = 2000;
 /** The most jobs of a pop, unless one batch has more. */
 export const MAX_POP = 1000;
-/** A job that has found no slot by then is released for other workers. A guess. */
+/** A job that has not started by then is released. A guess. */
 export const MAX_WAIT_MS = 1000;
 /** The weight of the newest duration in the mean. A guess. */
 const WEIGHT = 0.1;

@@ -20,6 +20,8 @@ class Child {
   /** Resolves with the cause, as a sentence's predicate. */
   readonly ended: Promise<string>;
   job?: Attempt;
+  /** Whether it has ended a job, and has not received the next. */
+  isBetweenJobs = false;
   killTimer?: NodeJS.Timeout;
   readonly #process: ChildProcess;
 
@@ -104,15 +106,17 @@ export class Supervisor implements Runner {
     void child.channel
       .call('run', job, group)
       .catch((error: unknown) => {
-        const outcome = job.interruption ? RELEASED : failure(describe(error), 'Crash', policy, job.failures);
-        return { outcome, full: true, traceId: undefined };
+        const isReleased = job.interruption || child.isBetweenJobs;
+        const outcome = isReleased ? RELEASED : failure(describe(error), 'Crash', policy, job.failures);
+        return { outcome, isSpent: true, traceId: undefined };
       })
-      .then(({ outcome, full, traceId }) => {
+      .then(({ outcome, isSpent, traceId }) => {
         job.traceId = traceId;
         clearTimeout(child.killTimer);
         child.job = child.killTimer = undefined;
+        child.isBetweenJobs = true;
         // The other queues get their turn before this job's pool takes the child again.
-        if (full) void child.stop();
+        if (isSpent) void child.stop();
         else this.#offer(child);
         done(outcome);
       });
@@ -157,7 +161,8 @@ export class Supervisor implements Runner {
         this.#offer(child);
       };
       const step: SupervisorApi['step'] = (...request) => child.job!.link(...request);
-      const child: Child = new Child({ ready, step }, this.#maxMemoryMb);
+      const received = () => void (child.isBetweenJobs = false);
+      const child: Child = new Child({ ready, received, step }, this.#maxMemoryMb);
       this.#children.add(child);
       const cause = await child.ended;
       this.#children.delete(child);

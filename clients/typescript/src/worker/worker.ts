@@ -1,7 +1,7 @@
 // Starts and stops a worker: the keeper's thread, a runner, and one fetcher and one pool for each subscription.
 import { hostname } from 'node:os';
 import type { Duration } from '../base/durations.js';
-import { checkInteger, checkRange } from '../base/errors.js';
+import { checkInteger, checkRange, QueenError } from '../base/errors.js';
 import type { Checked, Table } from '../base/options.js';
 import { MAX_TIMER_MS, now, pause, within } from '../base/time.js';
 import type { Internals } from '../client/internals.js';
@@ -30,6 +30,7 @@ import { Turns } from './turns.js';
 const SCHEDULE_TIMEOUT_MS = 5000;
 /** How often the keeper gets the counts for its reports. Half their interval. */
 const DESCRIBE_MS = 4000;
+export const GRACE_MS = 20_000;
 export const MAX_GATHER_MS = 1000; // the broker's limit
 
 /** The workers that this process has created. */
@@ -77,6 +78,7 @@ export const WORK: Table<WorkOptions> = {
   healthFile: 'string',
   healthPort: 'number',
   healthHost: 'string',
+  readyPath: 'string',
   logJobs: 'boolean',
   labels: 'object',
 };
@@ -90,17 +92,22 @@ export class Worker {
   readonly #fetching: Promise<void>[] = [];
   #features: Features = [];
   #declarations?: Declarations;
+  #isConsuming = false;
+  /** Whether an uncaught error has stopped the worker. Any running job may be its cause, so none is released. */
+  #hasCrashed = false;
 
   /** With `numberTag`, handlers receive the numbers that JavaScript would round as tagged strings. */
   constructor(app: Internals, options: Checked<WorkOptions>, numberTag?: string) {
-    const { processes, maxMemoryMb, concurrency = options.slots ?? processes ?? 10, graceMs = 20_000 } = options;
-    const { healthFile, healthPort, healthHost, gatherMs = 25 } = options;
+    const { processes, maxMemoryMb, concurrency = options.slots ?? processes ?? 10, graceMs = GRACE_MS } = options;
+    const { healthFile, healthPort, healthHost, readyPath, gatherMs = 25 } = options;
     if (processes !== undefined) checkInteger('processes', processes, 1);
     if (options.slots !== undefined) checkInteger('slots', options.slots, 1);
     checkInteger('concurrency', concurrency, 1);
     checkRange('graceMs', graceMs, 0, MAX_TIMER_MS);
     checkRange('gatherMs', gatherMs, 0, MAX_GATHER_MS);
     if (healthPort !== undefined) checkInteger('healthPort', healthPort, 1, 65_535);
+    if (readyPath !== undefined && !(readyPath.startsWith('/') && healthPort))
+      throw new TypeError('readyPath must begin with a slash, and needs healthPort');
     if (maxMemoryMb !== undefined) checkInteger('maxMemoryMb', maxMemoryMb, 1);
     if (maxMemoryMb !== undefined && !processes) throw new TypeError('maxMemoryMb needs processes');
     const consumerLabels = formatLabels(options.labels);
@@ -116,7 +123,7 @@ export class Worker {
     const holdMs = runner.kills ? Infinity : graceMs;
     const transport = { ...producer.transport.settings, numberTag };
     const consumerId = `${hostname()}:${process.pid}${++created > 1 ? `:${created}` : ''}`;
-    const health = { healthFile, healthPort, healthHost };
+    const health = { healthFile, healthPort, healthHost, readyPath };
     const keeper = new KeeperClient({ transport, holdMs, consumerId, consumerLabels, ...health }, this.#host(), state);
     const jobLog = (options.logJobs ?? process.stderr.isTTY) ? new JobLog(log) : undefined;
     this.#shared = { state, keeper, runner, turns, graceMs, gatherMs, jobLog };
@@ -148,6 +155,7 @@ export class Worker {
   /** Pauses the pops, or resumes them. Running jobs continue. */
   setPaused(reason: 'endpoint' | undefined): void {
     for (const pool of this.#pools) pool.setPaused(reason);
+    this.#reportReadiness();
   }
 
   /** Resolves when the acks so far have been confirmed or given up, or when the worker has ended. */
@@ -169,10 +177,19 @@ export class Worker {
       .then(() => undeclared);
     // A stop hook may close the App, so `stop` does not wait for the hooks.
     const running = { queues: this.#options.queues, stop: () => (state.stop(), closed) };
+    const crash = () => {
+      this.#hasCrashed = true;
+      fail(new QueenError('an uncaught error has stopped the worker'));
+      return closed;
+    };
     this.#app.registry.workers.add(running);
+    this.#app.registry.onCrash.add(crash);
     this.#app.registry.warnOfUnused();
     void state.supervise(this.#serve().then(() => state.stop()));
-    await Promise.all([closed, finished.then(() => runner.stop()).catch(fail)]);
+    // A stop hook can make a job fail that still runs after a crash, and that failure must not reach the broker.
+    const ended = finished.then(() => (this.#hasCrashed ? closed : undefined));
+    await Promise.all([closed, ended.then(() => runner.stop()).catch(fail)]);
+    this.#app.registry.onCrash.delete(crash);
     this.#app.registry.workers.delete(running);
     stopListening();
     if (state.failure) throw state.failure.error;
@@ -186,6 +203,7 @@ export class Worker {
     await keeper.channel.call('start');
     signal.throwIfAborted();
     await runner.start();
+    keeper.channel.notify('setHealth', { isStarting: false });
     signal.throwIfAborted();
 
     await this.#checkBroker();
@@ -208,10 +226,18 @@ export class Worker {
       void state.supervise(fetcher.watchSettings(producer.queues));
     });
     await Promise.all(prepared);
+    this.#isConsuming = true;
+    this.#reportReadiness();
     void state.supervise(this.#keepDescribing());
     await scheduled;
     void state.supervise(declarations.maintain());
     await Promise.all(this.#fetching);
+    if (drain?.finished) await drain.warnOfDueJobs(producer.transport);
+  }
+
+  #reportReadiness(): void {
+    const takesJobs = this.#isConsuming && this.healthy && !this.#pools.some(({ paused }) => paused);
+    this.#shared.keeper.channel.notify('setHealth', { takesJobs });
   }
 
   async #checkBroker(): Promise<void> {
@@ -290,6 +316,7 @@ export class Worker {
     const { tokens } = producer.transport;
     return {
       log: (level, message) => log[level](message),
+      warnOnce: producer.transport.warnOnce,
       token: (rejected) => (rejected === undefined ? tokens.get() : tokens.replace(rejected)),
       interrupt: (...job) => this.#pools.forEach((pool) => pool.interrupt(...job)),
       abandoned: (...job) => this.#pools.forEach((pool) => pool.abandoned(...job)),
@@ -301,14 +328,14 @@ export class Worker {
   async #finishJobs(): Promise<void> {
     const { state, keeper, graceMs } = this.#shared;
     const pools = this.#pools;
-    if (state.failure) keeper.channel.notify('setUnhealthy');
+    keeper.channel.notify('setHealth', { takesJobs: false, hasFailed: state.failure !== undefined });
     keeper.channel.notify('stopGathering');
-    for (const pool of pools) pool.askToStop();
+    if (!this.#hasCrashed) for (const pool of pools) pool.askToStop();
     state.log.info(`stopping; running jobs have ${graceMs / 1000} s to finish`);
     for (const pool of pools) pool.releaseWaiting();
     const linger = setTimeout(() => keeper.channel.notify('abortPops'), POP_LINGER_MS);
     const idle = state.until(() => pools.every((pool) => pool.idle));
-    if (!(await within(graceMs, idle))) {
+    if (!(await within(graceMs, idle)) && !this.#hasCrashed) {
       for (const pool of pools) pool.interruptRunning();
       if (!(await within(INTERRUPT_MS, idle))) for (const pool of pools) pool.releaseRunning();
     }

@@ -1,9 +1,10 @@
 // Calls the function of a step, with its span and its timeout.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { clearTimeout, setTimeout } from 'node:timers';
-import { StepOverrunError } from '../../base/errors.js';
+import { StepError, StepOverrunError } from '../../base/errors.js';
 import { now } from '../../base/time.js';
 import type { Attempt } from '../attempt.js';
+import { isGeneratorFunction, neverRan } from '../generators.js';
 import { Interrupted } from '../job.js';
 import { tracedStep } from '../tracing.js';
 import type { Branches } from './branches.js';
@@ -58,6 +59,7 @@ export class Functions {
     step.move('running');
     const cancelTimer = timeoutMs === undefined ? undefined : this.#startTimer(step, timeoutMs);
     try {
+      if (step.sort === 'step' && isGeneratorFunction(run)) throw new StepError(neverRan(`step ${step.name}`));
       return await scopes.run({ job, step }, tracedStep(job, step, run));
     } catch (cause) {
       throw await this.#toFailure(step, cause, willRetry);

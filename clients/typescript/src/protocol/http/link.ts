@@ -28,6 +28,8 @@ export interface Request {
 export interface Response {
   readonly status: number;
   readonly headers: http.IncomingHttpHeaders;
+  /** `headers` joins them with commas. */
+  readonly warnings: readonly string[];
   readonly text: string;
 }
 
@@ -98,7 +100,8 @@ export class Link {
         incoming.on('data', (chunk: Buffer) => chunks.push(chunk)).on('error', reject);
         incoming.on('end', () => {
           const text = (chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks)).toString();
-          resolve({ status: incoming.statusCode!, headers: incoming.headers, text });
+          const warnings = incoming.rawHeaders.filter((_, at, raw) => raw[at - 1]?.toLowerCase() === 'x-queen-warning');
+          resolve({ status: incoming.statusCode!, headers: incoming.headers, warnings, text });
         });
       });
       outgoing.end(body && Buffer.from(body)); // Node would measure and copy a string several times

@@ -2,7 +2,7 @@
 // status or a response that is not a broker's leads to another attempt, on the next broker if there are several.
 import { BrokerError, describe, lacksKey, QueenError, UnavailableError } from '../../base/errors.js';
 import { tagNumbers } from '../../base/exact-json.js';
-import { warnOnce, type Logger, type Warn } from '../../base/logger.js';
+import { warnOnce as logOnce, type Logger, type Warn } from '../../base/logger.js';
 import { now, pause } from '../../base/time.js';
 import { Link, type Response } from './link.js';
 import { ForeignResponse, parse } from './response.js';
@@ -52,17 +52,21 @@ export class Transport {
   readonly #log: Logger;
   #current = 0;
   #failing = false;
-  readonly #warn: Warn;
 
   constructor(
     readonly settings: TransportSettings,
     readonly tokens: Tokens,
     log: Logger,
     maxConnections = MAX_CONNECTIONS,
+    readonly warnOnce: Warn = logOnce(log),
   ) {
     this.#links = settings.brokers.map((broker) => new Link(broker, settings, maxConnections));
     this.#log = log;
-    this.#warn = warnOnce(log);
+  }
+
+  /** Whether the last attempt of any request has failed. */
+  get isFailing(): boolean {
+    return this.#failing;
   }
 
   /**
@@ -143,11 +147,10 @@ export class Transport {
     return numberTag && response.status < 300 ? { ...response, text: tagNumbers(response.text, numberTag) } : response;
   }
 
-  #noteSuccess({ url }: Link, { headers }: Response): void {
+  #noteSuccess({ url }: Link, { warnings }: Response): void {
     if (this.#failing) this.#log.info(`${url} accepts requests`);
     this.#failing = false;
     // For example, the queue's mode does not allow a priority or a job id.
-    const warning = headers['x-queen-warning']?.toString();
-    if (warning) this.#warn(`the broker reports: ${warning}`);
+    for (const warning of warnings) this.warnOnce(`the broker reports: ${warning}`);
   }
 }

@@ -7,6 +7,7 @@ import { RELEASED, type Outcome } from '../../jobs/outcome.js';
 import type { StepLink } from '../../protocol/steps.js';
 import type { GroupReport } from '../../protocol/workers.js';
 import { Channel } from '../channel.js';
+import { MAX_WAIT_MS } from '../prefetch.js';
 import type { WorkerState } from '../state.js';
 import {
   DONE,
@@ -33,6 +34,7 @@ export interface Delivery {
   readonly times: Float64Array;
   /** The position of the message in its pop. */
   readonly index: number;
+  readonly receivedAt: number;
   /** Only a subscription with batches has this. */
   readonly arrival?: Arrival;
 }
@@ -85,13 +87,14 @@ export class KeeperClient {
   readonly #policyIds = new Map<Policy, number>();
   #collecting = false;
   #closing = false;
+  #isCutOff = false;
 
   constructor(options: KeeperOptions, host: HostApi, state: WorkerState) {
     this.#state = state;
     // The application's loaders and instrumentation have no business in this thread.
     const env = { ...process.env, NODE_OPTIONS: '' };
     const thread = (this.#thread = new Thread(SOURCE, { eval: true, workerData: options, execArgv: [], env }));
-    const api: ClientApi = { ...host, groups: () => this.#groups() };
+    const api: ClientApi = { ...host, groups: () => this.#groups(), setCutOff: (value) => (this.#isCutOff = value) };
     this.channel = new Channel((envelope) => thread.postMessage(envelope), api);
     thread.on('message', (messages: unknown[]) => messages.forEach((message) => this.channel.receive(message)));
     thread.on('error', (cause) => state.fail(new QueenError('the thread that renews leases has failed', { cause })));
@@ -115,8 +118,9 @@ export class KeeperClient {
     for (const { detail } of errors) this.#state.log.error(detail);
     if (messages.length === 0) return undefined;
     const arrival = request.hasBatches ? new Arrival(text, messages.length) : undefined;
+    const receivedAt = now();
     return {
-      deliveries: messages.map((message, index) => ({ message, leaseId, cells, times, index, arrival })),
+      deliveries: messages.map((message, index) => ({ message, leaseId, cells, times, index, receivedAt, arrival })),
       transferMs,
       limited,
     };
@@ -127,6 +131,11 @@ export class KeeperClient {
     if (Atomics.compareExchange(cells, index, WAITING, policy ? this.#idOf(policy) : ENDED) !== WAITING) return false;
     if (policy) times[2 * index] = Date.now();
     return true;
+  }
+
+  /** A seek may have given the job to another pop, and only a new pop would show that. */
+  isStale({ receivedAt, message }: Delivery, time: number): boolean {
+    return time >= receivedAt + MAX_WAIT_MS && !message.lastDelivery && !this.#isCutOff;
   }
 
   /** Takes a job for a batch, unless it must not start. The keeper then only renews its lease. */

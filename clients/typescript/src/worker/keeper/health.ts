@@ -8,13 +8,19 @@ import type { HealthOptions } from './protocol.js';
 const INTERVAL_MS = 1000;
 
 /** Reports the worker's health to an orchestrator. Returns a function that ends this. */
-export async function reportHealth(options: HealthOptions, isHealthy: () => boolean, log: Logger): Promise<() => void> {
-  const { healthFile, healthPort, healthHost } = options;
+export async function reportHealth(
+  options: HealthOptions,
+  isHealthy: () => boolean,
+  isReady: () => boolean,
+  log: Logger,
+): Promise<() => void> {
+  const { healthFile, healthPort, healthHost, readyPath } = options;
   if (healthFile === undefined && healthPort === undefined) return () => undefined;
-  const server = createServer((_, response) => {
-    const healthy = isHealthy();
-    response.writeHead(healthy ? 200 : 503, { 'content-type': 'text/plain', connection: 'close' });
-    response.end(healthy ? 'ok\n' : 'unhealthy\n');
+  const server = createServer((request, response) => {
+    const isUnready = request.url?.split('?')[0] === readyPath && !isReady();
+    const text = !isHealthy() ? 'unhealthy' : isUnready ? 'not ready' : 'ok';
+    response.writeHead(text === 'ok' ? 200 : 503, { 'content-type': 'text/plain', connection: 'close' });
+    response.end(`${text}\n`);
   });
   if (healthPort !== undefined) await once(server.listen(healthPort, healthHost), 'listening');
 

@@ -32,6 +32,16 @@ export interface HealthOptions {
   healthPort?: number;
   /** The address of that port. The default is all addresses. */
   healthHost?: string;
+  /** This path of that port responds with 200 only while the worker takes jobs. */
+  readyPath?: string;
+}
+
+/** What the host reports for the probes. */
+export interface Health {
+  /** The start hooks have not ended, and may block the host. */
+  isStarting: boolean;
+  takesJobs: boolean;
+  hasFailed: boolean;
 }
 
 export interface KeeperOptions extends HealthOptions {
@@ -113,7 +123,7 @@ export interface KeeperApi {
   /** Ends the long waits of acks, and allows no more. */
   stopGathering(): void;
   abortPops(): void;
-  setUnhealthy(): void;
+  setHealth(change: Partial<Health>): void;
   /** Sends the last acks, for a limited time. */
   close(): Promise<void>;
 }
@@ -121,6 +131,7 @@ export interface KeeperApi {
 /** What the keeper can ask of the host, which is the thread of the application. */
 export interface HostApi {
   log(level: keyof Logger, message: string): void;
+  warnOnce(message: string): void;
   token(rejected?: string): Promise<string | undefined>;
   interrupt(leaseId: string, index: number, interruption: Interruption): void;
   /**
@@ -137,4 +148,6 @@ export interface HostApi {
 export interface ClientApi extends HostApi {
   /** The subscriptions of each queue, for the next report. */
   groups(): Map<string, GroupReport[]>;
+  /** The keeper's requests have begun to fail, or get through again. */
+  setCutOff(isCutOff: boolean): void;
 }

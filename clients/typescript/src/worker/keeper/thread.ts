@@ -19,7 +19,7 @@ import { Acks } from './acks.js';
 import { reportHealth } from './health.js';
 import { Lease, type Context, type Pop, type Position } from './lease.js';
 import { isProgress, Progress } from './progress.js';
-import type { ClientApi, KeeperApi, KeeperOptions, PopBody, PopRequest, PopResult } from './protocol.js';
+import type { ClientApi, Health, KeeperApi, KeeperOptions, PopBody, PopRequest, PopResult } from './protocol.js';
 import { Reports } from './reports.js';
 import { StepRequests } from './steps.js';
 import { summarize, type Summary } from './summary.js';
@@ -74,11 +74,13 @@ class Keeper implements KeeperApi, Context {
   #nextTicket = 0;
   #ticker?: NodeJS.Timeout;
   #checkAt = 0;
-  /** When the host got the ping that it has not responded to. */
+  /** When the host got the ping that it has not responded to, or last had a reason not to respond. */
   #pingedAt?: number;
   /** When the keeper abandoned a job, if the host has not responded since. */
   #abandonedAt?: number;
-  #healthy = true;
+  readonly #health: Health = { isStarting: true, takesJobs: false, hasFailed: false };
+  /** As the host knows it. */
+  #isCutOff = false;
   #endHealth?: () => void;
 
   constructor(options: KeeperOptions) {
@@ -86,8 +88,9 @@ class Keeper implements KeeperApi, Context {
     const log = { info: forward('info'), warn: forward('warn'), error: forward('error') };
     const tokens = new Tokens((rejected) => this.host.call('token', rejected));
     this.state = new WorkerState(log);
+    const warnOnce = (message: string) => this.host.notify('warnOnce', message);
     // Every subscription has a pop in flight, so the number of connections must not be limited.
-    this.transport = new Transport(options.transport, tokens, log, Infinity);
+    this.transport = new Transport(options.transport, tokens, log, Infinity, warnOnce);
     this.holdMs = options.holdMs;
     this.consumerId = options.consumerId;
     this.consumerLabels = options.consumerLabels;
@@ -95,7 +98,8 @@ class Keeper implements KeeperApi, Context {
   }
 
   async start(): Promise<void> {
-    this.#endHealth = await reportHealth(this.#options, () => this.#isHealthy(), this.state.log);
+    const isReady = () => this.#health.takesJobs && !this.transport.isFailing;
+    this.#endHealth = await reportHealth(this.#options, () => this.#isHealthy(), isReady, this.state.log);
   }
 
   async pop(request: PopRequest): Promise<PopResult | undefined> {
@@ -232,8 +236,8 @@ class Keeper implements KeeperApi, Context {
     for (const { open } of this.#pops.values()) open.abort();
   }
 
-  setUnhealthy(): void {
-    this.#healthy = false;
+  setHealth(change: Partial<Health>): void {
+    Object.assign(this.#health, change);
   }
 
   async close(): Promise<void> {
@@ -272,6 +276,8 @@ class Keeper implements KeeperApi, Context {
 
   #tick(): void {
     const time = now();
+    const { isFailing } = this.transport;
+    if (isFailing !== this.#isCutOff) this.host.notify('setCutOff', (this.#isCutOff = isFailing));
     // A blocked host sends no summary.
     for (const [ticket, { grantedAt }] of this.#unparsed) if (time > grantedAt + TICK_MS) this.adopt(ticket);
     for (const lease of this.#leases.values()) {
@@ -319,7 +325,8 @@ class Keeper implements KeeperApi, Context {
       this.#pingedAt = now();
       void this.host.call('ping').finally(() => (this.#pingedAt = undefined));
     }
-    return this.#healthy && (now() < this.#pingedAt + UNRESPONSIVE_MS || this.#working);
+    if (this.#health.isStarting || this.#working) this.#pingedAt = now();
+    return !this.#health.hasFailed && now() < this.#pingedAt + UNRESPONSIVE_MS;
   }
 
   /** The blocked host can neither log nor exit. */

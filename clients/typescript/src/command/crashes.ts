@@ -1,0 +1,16 @@
+// Where Node would end the process for an uncaught error, the command lets the running jobs finish first.
+import type { Registry } from '../jobs/registry.js';
+
+/** How long the stop hooks then have. They may wait for a resource that a broken job never returns. A guess. */
+const STOP_HOOKS_MS = 5000;
+
+/** A standing listener for `uncaughtException` would make Sentry, and any other that looks for one, not exit. */
+export function delayCrashes({ onCrash }: Partial<Registry> = {}): void {
+  process.on('uncaughtExceptionMonitor', (error) => {
+    const isHandled = process.listenerCount('uncaughtException') > 0 || process.hasUncaughtExceptionCaptureCallback();
+    // The module may bundle an older library, which has no such set.
+    if (isHandled || !onCrash?.size) return;
+    process.once('uncaughtException', () => console.error('queen-broker: stopping after an uncaught error:', error));
+    void Promise.all([...onCrash].map((stop) => stop())).then(() => setTimeout(() => process.exit(1), STOP_HOOKS_MS));
+  });
+}
