@@ -19,7 +19,7 @@ QUEEN_TEST_PACKAGES=(
     curl git jq libfaketime openssl pgbouncer procps time
     flake8 mypy shellcheck python3-griffe
     python3-psycopg python3-aiohttp python3-django python3-psycopg2 python3-pydantic gunicorn
-    python3-gevent tini haproxy nginx libnss-wrapper
+    python3-gevent python3-watchdog tini haproxy nginx libnss-wrapper
     python3-boto3 python3-celery python3-pycurl python3-requests python3-jsonschema
 )
 QUEEN_SLOW_TEST_PACKAGES=(

@@ -77,6 +77,36 @@ async function bundle(t, file, format) {
 }
 
 export default function () {
+  it("runs only the newest code under Vite, with the manual's recipe", NEEDS_NODE_20, async (t) => {
+    const [, recipe] = /```js\n(.*?)```/s.exec(readFileSync(`${ROOT}/docs/workers/reloading.md`, 'utf8'));
+    const queue = await broker.queue({ leaseTime: 5 });
+    const folder = createFolder(t, STACK);
+    const save = (version) =>
+      folder.write(
+        'jobs.js',
+        `import { App } from 'queen-broker';
+        const app = new App();
+        app.task('version', { queue: '${queue}', track: true }, () => ${version});
+        ${recipe}
+        console.log('loaded version ${version}');`,
+      );
+    folder.write(
+      'server.mjs',
+      `import { createServer } from 'vite';
+      const server = { middlewareMode: true, ws: false };
+      const vite = await createServer({ server, appType: 'custom', ssr: { external: ['queen-broker'] } });
+      setInterval(() => vite.ssrLoadModule('/jobs.js'), 50); // as each request does`,
+    );
+    save(0);
+    const server = folder.run(['node', 'server.mjs']);
+    const task = createApp(t).task('version', { queue, track: true });
+    for (let version = 0; version < 4; save(++version)) {
+      await server.printed(new RegExp(`loaded version ${version}`));
+      const results = Array.from({ length: 20 }, async () => (await task.enqueue({})).result());
+      assert.deepEqual(new Set(await Promise.all(results)), new Set([version]));
+    }
+  });
+
   for (const [name, open] of Object.entries(DRIVERS)) {
     it(`enqueues in a transaction of ${name}`, /Prisma|Kysely/.test(name) ? NEEDS_NODE_20 : {}, async (t) => {
       const [pool, inTransaction, close] = await open(t);

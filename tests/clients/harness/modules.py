@@ -1,0 +1,89 @@
+"""The base class of the scenarios that give a small module to the worker command."""
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+from contextlib import suppress
+from pathlib import Path
+from textwrap import dedent
+
+from support.waiting import eventually
+
+from .scenario import LANGUAGE, WORK, Scenario
+
+HEADERS = {"python": """
+import asyncio, json, os, time
+from queen_broker import App, current_job
+app, queue = App(), os.environ["QUEUE"]
+def emit(event, **fields):
+    os.write(1, json.dumps({"event": event, "pid": os.getpid(), **fields}).encode() + b"\\n")
+def block(gate):
+    while not os.path.exists(gate):
+        time.sleep(0.02)
+""", "typescript": """
+import { existsSync, writeSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { App } from 'queen-broker';
+export const app = new App(), queue = process.env.QUEUE;
+const { pid } = process, cell = new Int32Array(new SharedArrayBuffer(4));
+const emit = (event, fields) =>
+  void writeSync(1, JSON.stringify({ event, pid, ...fields }) + '\\n');
+function block(gate) { while (!existsSync(gate)) Atomics.wait(cell, 0, 0, 20); }
+async function wait(gate) { while (!existsSync(gate)) await sleep(20); }
+"""}
+COMMANDS = {"python": [sys.executable, "-m", "queen_broker", "worker", "tasks.py"],
+            "typescript": ["node", "node_modules/.bin/queen-broker", "worker", "tasks.mjs"]}
+
+
+class ModuleScenario(Scenario):
+    """A module has `app`, `queue` and `emit`. Its `block` and `wait` return after `open`."""
+
+    language = LANGUAGE
+
+    def setUp(self):
+        super().setUp()
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (self.folder / "node_modules/.bin").mkdir(parents=True)
+        (self.folder / "node_modules/queen-broker").symlink_to(WORK / "typescript")
+        (self.folder / "node_modules/.bin/queen-broker").symlink_to("../queen-broker/dist/cli.js")
+
+    def write(self, **sources):
+        """Takes the module's source in each language."""
+        file = self.folder / COMMANDS[self.language][-1]
+        file.write_text(HEADERS[self.language] + dedent(sources[self.language]))
+
+    def work(self, *options, via=None, **sources):
+        self.write(**sources)
+        return self.spawn([*COMMANDS[self.language], *map(str, options)], via)
+
+    def spawn(self, command, via=None, stdout=None):
+        env = {**os.environ, "QUEEN_URL": (via or self.broker).url, "QUEUE": self.queue}
+        with (self.folder / "log").open("a") as log:
+            process = self.enterContext(subprocess.Popen(
+                command, cwd=self.folder, env=env, stdout=stdout or self.events.writer, stderr=log,
+                process_group=0))
+        self.addCleanup(_kill_group, process.pid)
+        return process
+
+    def open(self, gate):
+        (self.folder / gate).touch()
+
+    def log(self):
+        return (self.folder / "log").read_text()
+
+    def wait_for_log(self, text):
+        eventually(lambda: text in self.log())
+
+    def enqueue(self, task, job_id=None, **args):
+        self.broker.call("push", {"items": [
+            {"queue": self.queue, "jobId": job_id, "payload": {"task": task, "args": args}}]})
+
+    def finished(self, job_id):
+        return eventually(
+            lambda: (job := self.broker.job(self.queue, job_id))["finishedAt"] and job)
+
+
+def _kill_group(pid):
+    with suppress(ProcessLookupError):
+        os.killpg(pid, signal.SIGKILL)
