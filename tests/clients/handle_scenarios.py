@@ -1,0 +1,42 @@
+"""A handle shows its job's arguments, and moves the job to another time."""
+from harness.scenario import Scenario, calls
+
+HOUR = 3_600_000
+
+
+class Handles(Scenario):
+    settings = {"track": True}
+
+    def test_the_status_has_the_arguments_on_request(self):
+        for driver in self.driver(), self.driver(capture=True):
+            driver.send(calls([7], jobId="j"))
+            self.assertIsNone(driver.job("status", "j")["value"].get("args"))
+            self.assertEqual(driver.job("status", "j", withArgs=True)["value"]["args"], {"n": 7})
+
+    def test_a_moved_job_runs_once_and_without_its_hook(self):
+        worker = self.worker(onFailure=True)
+        worker.send(calls([0], jobId="j", delayMs=HOUR))
+        before = worker.job("status", "j")["value"]["runAt"]
+        after = worker.job("reschedule", "j", delayMs=2 * HOUR)["value"]["runAt"]
+        self.assertGreater(after, before)
+        worker.job("reschedule", "j", at="2020-01-01T00:00:00+02:00")
+        self.assertNotIn("error", worker.job("result", "j"))
+        self.assert_each_ran_once([0])
+        self.assertEqual(self.events.find("hook"), [])
+
+    def test_only_a_job_that_waits_for_a_time_can_move(self):
+        for driver in self.driver(), self.driver(capture=True):
+            driver.send([*calls([0], jobId="due"), *calls([1], jobId="later", delayMs=HOUR)])
+            self.assertEqual(driver.job("reschedule", "due", delayMs=HOUR)["status"], 409)
+            self.assertEqual(driver.job("reschedule", "later", delayMs=2400 * HOUR)["status"], 400)
+            self.assertEqual(driver.job("reschedule", "later")["error"], "TypeError")
+            self.assertEqual(driver.job("reschedule", "none", delayMs=0)["error"],
+                             "JobNotFoundError")
+            self.assertNotIn("error", driver.job("reschedule", "later", delayMs=2 * HOUR))
+
+    def test_an_older_broker_is_named(self):
+        proxy = self.proxy()
+        proxy.announce("workflows")
+        driver = self.driver(via=proxy)
+        self.assertIn("too old", driver.job("reschedule", "j", delayMs=0)["text"])
+        self.assertIn("too old", driver.job("status", "j", withArgs=True)["text"])

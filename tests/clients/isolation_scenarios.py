@@ -1,0 +1,123 @@
+"""No job harms another through its context, an uncaught error or the process that it leaves."""
+import os
+import signal
+
+from harness.modules import ModuleScenario
+from harness.scenario import only
+from support.waiting import eventually
+
+CONTEXT = {"python": """
+    from contextvars import ContextVar
+    customer = ContextVar("customer", default=None)
+    app.on_start(lambda: customer.set("nobody"))
+
+    @app.task(queue=queue)
+    def first(n):
+        emit("saw", n=n, customer=customer.get())
+        customer.set(n)
+
+    @app.task(queue=queue)
+    async def second(n):
+        first(n)
+""", "typescript": """
+    import { AsyncLocalStorage } from 'node:async_hooks';
+    const customer = new AsyncLocalStorage();
+    app.onStart(() => customer.enterWith('nobody'));
+    function first({ n }) {
+      emit('saw', { n, customer: customer.getStore() });
+      customer.enterWith(n);
+    }
+    app.task('first', { queue }, first);
+    app.task('second', { queue }, (args) => sleep(1).then(() => first(args)));
+"""}
+CARELESS = """
+    app.task('healthy', { queue }, async () => { emit('start'); await wait('finish'); });
+    app.task('careless', { queue }, () => {
+      wait('reject').then(() => { throw new Error('nobody awaits this'); });
+    });
+"""
+CRASH = "stopping after an uncaught error: Error: nobody awaits this"
+
+
+class Isolation(ModuleScenario):
+    def setUp(self):
+        super().setUp()
+        self.create_queue(retryLimit=0)
+
+    def assert_completed_at_once(self, job_id):
+        job = self.finished(job_id)
+        self.assertEqual((job["state"], job["attempts"]), ("completed", 1))
+
+    def check_contexts(self, *options):
+        for n in range(12):
+            self.enqueue("first" if n % 4 < 2 else "second", n=n)
+        self.work(*options, **CONTEXT)
+        self.assertEqual({each.get("customer") for each in self.events.wait("saw", 12)}, {"nobody"})
+
+    def test_each_job_starts_from_the_context_of_the_start_hooks(self):
+        self.check_contexts("--concurrency", 2)
+
+    def test_so_does_each_job_of_a_child_process(self):
+        self.check_contexts("--processes", 1)
+
+    def test_a_child_that_dies_before_it_has_received_its_next_job_costs_that_no_attempt(self):
+        self.work("--processes", 1, "--log-jobs", **CONTEXT)
+        self.enqueue("first", "earlier", n=0)
+        self.finished("earlier")
+        child = self.events.wait("saw")[0]["pid"]
+        os.kill(child, signal.SIGSTOP)
+        try:
+            self.enqueue("first", "next", n=1)
+            self.wait_for_log("job next ")
+        finally:
+            os.kill(child, signal.SIGKILL)
+        self.assert_completed_at_once("next")
+
+    def reject_beside_a_job(self, *options, more=""):
+        worker = self.work(*options, typescript=CARELESS + more)
+        self.enqueue("careless", "cause")
+        self.finished("cause")
+        self.enqueue("healthy", "neighbour")
+        self.events.wait("start")
+        self.open("reject")
+        return worker
+
+    @only("typescript")
+    def test_after_an_uncaught_error_the_running_jobs_finish_and_no_other_starts(self):
+        worker = self.reject_beside_a_job("--grace", 600, "--concurrency", 1)
+        self.wait_for_log(CRASH)
+        self.enqueue("healthy")
+        self.open("finish")
+        self.assertEqual(worker.wait(60), 1)
+        self.assert_completed_at_once("neighbour")
+        self.assertEqual(self.broker.depth(self.queue), (1, 0))
+
+    @only("typescript")
+    def test_a_job_that_outlasts_the_grace_period_is_not_released_and_no_hook_stops_the_exit(self):
+        worker = self.reject_beside_a_job("--grace", 0, more="app.onStop(() => wait('never'));")
+        self.assertEqual(worker.wait(60), 1)
+        self.assertEqual(self.broker.depth(self.queue), (0, 1))
+
+    @only("typescript")
+    def test_a_program_with_its_own_listener_goes_on(self):
+        self.reject_beside_a_job(more="process.on('uncaughtException', () => emit('handled'));")
+        self.events.wait("handled")
+        self.enqueue("healthy")
+        self.events.wait("start", 2)
+        self.assertNotIn(CRASH, self.log())
+
+    @only("typescript")
+    def test_a_child_finishes_its_job_after_an_uncaught_error_and_is_replaced(self):
+        self.reject_beside_a_job("--processes", 1, "--grace", 600)
+        self.wait_for_log(CRASH)
+        self.enqueue("healthy", "next")
+        self.open("finish")
+        self.assert_completed_at_once("neighbour")
+        self.assert_completed_at_once("next")
+        self.assertEqual(len({each["pid"] for each in self.events.wait("start", 2)}), 2)
+
+    @only("typescript")
+    def test_the_job_of_such_a_child_fails_if_it_outlasts_the_grace_period(self):
+        self.reject_beside_a_job("--processes", 1, "--grace", 0)
+        [letter] = eventually(lambda: self.broker.dead_letters(self.queue))
+        self.assertEqual(letter["errorMessage"], "the job's process exited with status 1")

@@ -1,0 +1,44 @@
+"""Django's language and time zone. The step `python_latest` repeats this with a newer asgiref."""
+from harness.modules import ModuleScenario
+
+MODULE = """
+    import django
+    from django.conf import settings
+    from django.utils import timezone, translation
+    settings.configure(USE_TZ=True, TIME_ZONE="UTC")
+    django.setup()
+
+    @app.task(queue=queue)
+    def plain():
+        emit("saw", locale=f"{translation.get_language()} {timezone.get_current_timezone_name()}")
+        translation.activate("de")
+        timezone.activate("Asia/Tokyo")
+
+    @app.task(queue=queue)
+    async def awaiting():
+        plain()
+"""
+HOOKS = """
+    app.on_start(lambda: translation.activate("fr"))
+
+    @app.on_start
+    async def choose_zone():
+        timezone.activate("Europe/Paris")
+"""
+
+
+class Locales(ModuleScenario):
+    language = "python"
+
+    def check(self, module, expected):
+        self.create_queue()
+        for task in ["plain", "plain", "awaiting", "awaiting"] * 3:
+            self.enqueue(task)
+        self.work("--concurrency", 2, python=module)
+        self.assertEqual({each["locale"] for each in self.events.wait("saw", 12)}, {expected})
+
+    def test_those_of_a_job_end_with_it(self):
+        self.check(MODULE, "en-us UTC")
+
+    def test_those_of_the_start_hooks_reach_every_job(self):
+        self.check(MODULE + HOOKS, "fr Europe/Paris")

@@ -1,0 +1,47 @@
+"""What becomes of the messages that a worker has fetched behind a slow one."""
+from harness.scenario import steps
+from harness.streams import MODES, StreamScenario
+from support.waiting import eventually
+
+SLOW = {"n": 0, "gate": "slow", "deaf": True, "takesMs": 1100}
+
+
+class Cumulative(StreamScenario):
+    mode = "cumulative"
+
+    def start_slow_message(self, via=None):
+        self.create_queue(**MODES[self.mode])
+        self.broker.push(self.queue, [SLOW, *steps([1, 2, 3])], "p")
+        worker = self.consume(via=via)
+        self.events.wait("start")
+        return worker
+
+    def test_after_a_seek_they_run_only_once(self):
+        proxy = self.proxy()
+        worker = self.start_slow_message(proxy)
+        worker.call(queueObject=self.queue, group="g", method="seekPartition", partition="p",
+                    offset=1)
+        self.events.wait("end", n=3)
+        worker.open("slow")
+        eventually(lambda: len(self.acks(proxy, "postponed")) == 3)
+        self.events.wait("end", n=0)
+        self.assertEqual(self.events.numbers("start"), [0, 1, 2, 3])
+
+    def test_without_a_seek_they_keep_their_order_and_their_attempts(self):
+        self.start_slow_message().open("slow")
+        self.events.wait("end", n=3)
+        self.assertEqual([(each["n"], each["attempt"]) for each in self.events.find("start")],
+                         [(n, 1) for n in range(4)])
+
+    def test_during_an_outage_they_still_run(self):
+        proxy = self.proxy()
+        worker = self.start_slow_message(proxy)
+        proxy.is_down = True
+        self.events.wait_for_log("a request to")
+        worker.open("slow")
+        self.events.wait("end", n=3)
+        self.assertEqual(self.events.numbers("start"), [0, 1, 2, 3])
+
+
+class Individual(Cumulative):
+    mode = "individual"
