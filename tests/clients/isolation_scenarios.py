@@ -1,15 +1,21 @@
 """No job harms another through its context, an uncaught error or the process that it leaves."""
 import os
 import signal
+import subprocess
 
-from harness.modules import ModuleScenario
+from harness.modules import COMMANDS, ModuleScenario
 from harness.scenario import only
 from support.waiting import eventually
 
 CONTEXT = {"python": """
     from contextvars import ContextVar
     customer = ContextVar("customer", default=None)
-    app.on_start(lambda: customer.set("nobody"))
+
+    @app.on_start
+    async def choose():
+        customer.set("nobody")
+
+    app.on_start(lambda: customer.set("an object that belongs to this thread"))
 
     @app.task(queue=queue)
     def first(n):
@@ -97,6 +103,23 @@ class Isolation(ModuleScenario):
         worker = self.reject_beside_a_job("--grace", 0, more="app.onStop(() => wait('never'));")
         self.assertEqual(worker.wait(60), 1)
         self.assertEqual(self.broker.depth(self.queue), (0, 1))
+
+    @only("typescript")
+    def test_a_closed_standard_error_stops_the_worker(self):
+        self.write(typescript="""
+            app.task('noisy', { queue }, async () => {
+              emit('start');
+              await wait('closed');
+              for (let n = 0; n < 5; n++) await sleep(10).then(() => console.error('a line'));
+            });
+        """)
+        worker = self.spawn(COMMANDS["typescript"], stderr=subprocess.PIPE)
+        self.enqueue("noisy", "last")
+        self.events.wait("start")
+        worker.stderr.close()
+        self.open("closed")
+        self.assertEqual(worker.wait(60), 1)
+        self.assert_completed_at_once("last")
 
     @only("typescript")
     def test_a_program_with_its_own_listener_goes_on(self):

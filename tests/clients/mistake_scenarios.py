@@ -95,6 +95,7 @@ GENERATORS = {"python": """
     app.task('plain', { queue }, plain);
     app.task('awaiting', { queue }, async function* () { yield emit('ran'); }.bind(null));
     app.workflow('stepping', { queue }, (_, job) => job.step('work', plain));
+    app.workflow('wrapping', { queue }, (_, job) => job.step('work', () => plain()));
     app.task('returning', { queue }, () => (emit('ran'), plain()));
     app.aroundRun(async (job, next) => {
       const result = await next();
@@ -123,6 +124,11 @@ class Generators(ModuleScenario):
         self.assertEqual(self.run_job("returning")["state"], "completed")
         self.wait_for_log("has returned a generator")
         self.events.wait("ran", 2)
+
+    @only("typescript")
+    def test_a_step_that_returns_a_generator_gets_a_warning(self):
+        self.assertEqual(self.run_job("wrapping")["state"], "completed")
+        self.wait_for_log("a step has returned a generator")
 
     @only("python")
     def test_a_plain_step_that_returns_a_coroutine_fails(self):

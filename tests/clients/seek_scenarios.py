@@ -9,16 +9,16 @@ SLOW = {"n": 0, "gate": "slow", "deaf": True, "takesMs": 1100}
 class Cumulative(StreamScenario):
     mode = "cumulative"
 
-    def start_slow_message(self, via=None):
+    def start_slow_message(self, via=None, first=SLOW):
         self.create_queue(**MODES[self.mode])
-        self.broker.push(self.queue, [SLOW, *steps([1, 2, 3])], "p")
+        self.broker.push(self.queue, [first, *steps([1, 2, 3])], "p")
         worker = self.consume(via=via)
         self.events.wait("start")
         return worker
 
-    def test_after_a_seek_they_run_only_once(self):
+    def check_seek(self, first):
         proxy = self.proxy()
-        worker = self.start_slow_message(proxy)
+        worker = self.start_slow_message(proxy, first)
         worker.call(queueObject=self.queue, group="g", method="seekPartition", partition="p",
                     offset=1)
         self.events.wait("end", n=3)
@@ -27,9 +27,17 @@ class Cumulative(StreamScenario):
         self.events.wait("end", n=0)
         self.assertEqual(self.events.numbers("start"), [0, 1, 2, 3])
 
-    def test_without_a_seek_they_keep_their_order_and_their_attempts(self):
-        self.start_slow_message().open("slow")
+    def test_after_a_seek_they_run_only_once(self):
+        self.check_seek(SLOW)
+
+    def test_so_they_do_within_a_second_of_their_pop(self):
+        self.check_seek({**SLOW, "takesMs": 0})
+
+    def test_without_a_seek_they_are_popped_again_and_keep_their_order_and_attempts(self):
+        proxy = self.proxy()
+        self.start_slow_message(proxy).open("slow")
         self.events.wait("end", n=3)
+        self.assertGreaterEqual(len(self.acks(proxy, "postponed")), 3)
         self.assertEqual([(each["n"], each["attempt"]) for each in self.events.find("start")],
                          [(n, 1) for n in range(4)])
 

@@ -386,6 +386,7 @@ class Capture {
   #reschedule(job: CapturedJob, { deliverAt, delayMs = Math.max(Date.parse(deliverAt!) - Date.now(), 0) }: DueTime) {
     if (delayMs > MAX_WAIT_MS) throw new BrokerError('a delay is at most 90 days (status 400)', 400);
     const isDue = job.delayMs === 0 && !this.#attempts.has(job);
+    if (job.state === 'scheduled') throw new BrokerError('the job is suspended', 409);
     if (job.state !== 'waiting' || (isDue && delayMs > 0)) throw new BrokerError(`the job is ${job.state}`, 409);
     Object.assign(job, { delayMs });
   }

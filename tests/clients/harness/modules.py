@@ -57,12 +57,12 @@ class ModuleScenario(Scenario):
         self.write(**sources)
         return self.spawn([*COMMANDS[self.language], *map(str, options)], via)
 
-    def spawn(self, command, via=None, stdout=None):
+    def spawn(self, command, via=None, stdout=None, stderr=None):
         env = {**os.environ, "QUEEN_URL": (via or self.broker).url, "QUEUE": self.queue}
         with (self.folder / "log").open("a") as log:
             process = self.enterContext(subprocess.Popen(
-                command, cwd=self.folder, env=env, stdout=stdout or self.events.writer, stderr=log,
-                process_group=0))
+                command, cwd=self.folder, env=env, stdout=stdout or self.events.writer,
+                stderr=stderr or log, process_group=0))
         self.addCleanup(_kill_group, process.pid)
         return process
 

@@ -17,6 +17,10 @@ MODULE = """
     @app.task(queue=queue)
     async def awaiting():
         plain()
+
+    @app.task(queue=queue)
+    async def threaded():
+        await asyncio.to_thread(plain)
 """
 HOOKS = """
     app.on_start(lambda: translation.activate("fr"))
@@ -32,10 +36,10 @@ class Locales(ModuleScenario):
 
     def check(self, module, expected):
         self.create_queue()
-        for task in ["plain", "plain", "awaiting", "awaiting"] * 3:
+        for task in ["plain", "plain", "awaiting", "awaiting", "threaded", "threaded"] * 3:
             self.enqueue(task)
         self.work("--concurrency", 2, python=module)
-        self.assertEqual({each["locale"] for each in self.events.wait("saw", 12)}, {expected})
+        self.assertEqual({each["locale"] for each in self.events.wait("saw", 18)}, {expected})
 
     def test_those_of_a_job_end_with_it(self):
         self.check(MODULE, "en-us UTC")

@@ -63,7 +63,7 @@ export class QueueChecks {
       if (defaults.keyed && !settings.keyed && !isCumulative(settings)) {
         this.#warn(
           `queue ${queue} is not keyed, so its keys get no fair share of the workers; ` +
-            "declare the key, or the queue option keyed, in the workers' code too",
+            'start a worker whose code declares the key, or the queue option keyed',
         );
       }
       // A job may be cancelled before the first worker has started.

@@ -6,11 +6,16 @@ const STOP_HOOKS_MS = 5000;
 
 /** A standing listener for `uncaughtException` would make Sentry, and any other that looks for one, not exit. */
 export function delayCrashes({ onCrash }: Partial<Registry> = {}): void {
+  let isStopping = false;
   process.on('uncaughtExceptionMonitor', (error) => {
     const isHandled = process.listenerCount('uncaughtException') > 0 || process.hasUncaughtExceptionCaptureCallback();
     // The module may bundle an older library, which has no such set.
     if (isHandled || !onCrash?.size) return;
-    process.once('uncaughtException', () => console.error('queen-broker: stopping after an uncaught error:', error));
+    process.once('uncaughtException', () => undefined);
+    // Only the first is logged, as in a crash. If standard error is closed, logging causes the next one.
+    if (isStopping) return;
+    isStopping = true;
+    console.error('queen-broker: stopping after an uncaught error:', error);
     void Promise.all([...onCrash].map((stop) => stop())).then(() => setTimeout(() => process.exit(1), STOP_HOOKS_MS));
   });
 }

@@ -203,6 +203,10 @@ export class Attempt implements RunningJob, BatchJob {
     return this.#log;
   }
 
+  get warn(): Warn {
+    return this.#handler.warn;
+  }
+
   get signal(): AbortSignal {
     return this.#steps?.functions.signal ?? (this.#call ?? this).attemptSignal;
   }

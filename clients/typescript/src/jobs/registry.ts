@@ -185,7 +185,8 @@ export class Registry {
       }
       if (errors.length > 0) throw errors[0];
     };
-    return { context: new AsyncResource('queen-broker.worker'), stop };
+    const context = new AsyncResource('queen-broker.worker');
+    return { context, stop: () => context.runInAsyncScope(stop) };
   }
 
   #checkHook(result: unknown): void {

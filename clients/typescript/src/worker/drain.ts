@@ -49,7 +49,9 @@ export class Drain {
       try {
         const { pending, delayed = 0 } = await transport.request<{ pending: number; delayed?: number }>(path, request);
         const due = pending - delayed;
-        const jobs = `${due} due ${due === 1 ? 'job' : 'jobs'} in queue ${queue}${group ? ` for group ${group}` : ''}`;
+        // A cumulative queue does not count the messages apart that wait for a retry.
+        const kind = group ? 'unfinished message' : 'due job';
+        const jobs = `${due} ${kind}${due === 1 ? '' : 's'} in queue ${queue}${group ? ` for group ${group}` : ''}`;
         if (due > 0) log.warn(`the drain leaves ${jobs}; \`queenctl why\` shows the cause`);
       } catch (error) {
         log.info(`cannot count the jobs that are left in queue ${queue}: ${describe(error)}`);

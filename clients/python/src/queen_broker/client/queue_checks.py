@@ -47,7 +47,7 @@ class QueueChecks:
                     settings.keyed or settings.cumulative):
                 self._registry.mistakes.warn(
                     f"queue {queue} is not keyed, so its keys get no fair share of the workers; "
-                    "declare the key, or the queue option keyed, in the workers' code too")
+                    "start a worker whose code declares the key, or the queue option keyed")
             if self._registry.notices(queue):  # a job can be cancelled before any worker starts
                 await subscribe(self._transport(), queue, deadline)
         except BrokerError as error:

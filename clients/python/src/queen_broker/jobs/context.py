@@ -8,7 +8,7 @@ import asyncio
 import inspect
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar, copy_context
 from typing import Any
 
@@ -22,15 +22,17 @@ _START_LOCALE: ContextVar[_Locale] = ContextVar("queen_broker.locale")
 
 
 async def call_hook(hook: Callable[[], Any]) -> object:
-    """Calls a start or stop hook, and keeps its changes. A plain one runs in a thread."""
+    """Calls a start or stop hook, and keeps its changes.
+
+    A plain one runs in a thread, and its variables may hold objects that other threads cannot use.
+    Only its language and time zone are kept.
+    """
     if inspect.iscoroutinefunction(hook):
         result = hook()
     else:
         context = copy_context()
         result = await asyncio.to_thread(lambda: context.run(_call_plain, hook))
-        for variable, value in context.items():
-            if variable.name != _ASGIREF:  # a Local may hold a client that threads cannot share
-                variable.set(value)
+        _START_LOCALE.set(context[_START_LOCALE])
     with _keeping_locale():
         return await result if inspect.isawaitable(result) else result
 
@@ -40,14 +42,23 @@ def _call_plain(hook: Callable[[], Any]) -> Any:
         return hook()
 
 
-@contextmanager
-def own_locale(_job: object = None) -> Iterator[None]:
+def own_locale(_job: object = None) -> AbstractContextManager[None]:
     """Activates the language and time zone of the start hooks, and afterwards the former ones."""
     for variable, value in copy_context().items():
         if variable.name == _ASGIREF:
             variable.set(dict(value))
+    return _using(_START_LOCALE.get(_active()))
+
+
+def with_active_locale(function: Callable[..., Any]) -> Callable[..., Any]:
+    """For a call in a thread that jobs share."""
+    return _using(_active())(function) if _locals() else function
+
+
+@contextmanager
+def _using(locale: _Locale) -> Iterator[None]:
     former = _active()
-    _activate(_START_LOCALE.get(former))
+    _activate(locale)
     try:
         yield
     finally:

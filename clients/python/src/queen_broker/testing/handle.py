@@ -75,7 +75,8 @@ class RecordedHandle(JobHandle[Any]):
             raise BrokerError("a delay must not exceed 90 days (status 400)", 400, "bad_request")
         is_movable = job.state in ("scheduled", "retrying") or job.state == "waiting" and not delay
         if job.waits_for or not is_movable:
-            raise BrokerError(f"{self} is {job.state} (status 409)", 409, "conflict")
+            state = "suspended" if job.waits_for else job.state
+            raise BrokerError(f"{self} is {state} (status 409)", 409, "conflict")
         job.delay = delay
         return self._status()
 

@@ -28,7 +28,7 @@ class Admission:
         self._unknown_tasks: dict[str, float] = {}
 
     def admit(self, job: Delivery) -> Handler | Outcome:
-        if not job.may_start:
+        if not job.may_start or job.partition_id in job.lease.superseded:
             return RELEASED
         if job.undecryptable:
             return UNDECRYPTABLE

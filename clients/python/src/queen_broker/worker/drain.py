@@ -19,5 +19,7 @@ async def warn_of_due_jobs(transport: Transport, subscription: Subscription) -> 
     except QueenError as error:
         return log.info("cannot count the jobs that are left in queue %s: %s", queue, error)
     if (due := depth["pending"] - depth.get("delayed", 0)) > 0:
-        log.warning("the drain leaves %d due %s in queue %s%s; `queenctl why` shows the cause",
-                    due, "job" if due == 1 else "jobs", queue, group and f" for group {group}")
+        # A cumulative queue does not count the messages apart that wait for a retry.
+        kind = "unfinished message" if group else "due job"
+        log.warning("the drain leaves %d %s in queue %s%s; `queenctl why` shows the cause",
+                    due, kind if due == 1 else f"{kind}s", queue, group and f" for group {group}")

@@ -11,6 +11,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
+from ..jobs.context import with_active_locale
 from ..jobs.job import CURRENT_JOB, Job
 
 
@@ -35,6 +36,8 @@ class ExecutorCalls:
         self, executor: Executor | None, func: Callable[..., Any], *args: Any
     ) -> asyncio.Future[Any]:
         job = CURRENT_JOB.get(None)
+        if job is not None and executor is None:
+            func = with_active_locale(func)
         if job is None or not any(each.job_id for each in job.batch or [job]):
             return self._original(executor, func, *args)
         if executor is not None:  # it may pickle the function, which therefore stays as it is

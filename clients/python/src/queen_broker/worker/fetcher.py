@@ -56,6 +56,7 @@ class Fetcher:
         self._settings = QueueSettings()
         self._max_batch = MAX_SIZE
         self._responded_at = 0.0
+        self._ordered_leases: dict[Lease, set[str]] = {}  # with their partition ids
         self._lacks_group = False
         """Whether messages are skipped until the next pop, which therefore waits for no slot."""
         pool.acks.with_pop = self._acknowledge_and_pop
@@ -190,6 +191,8 @@ class Fetcher:
         jobs = [Delivery(self._queue, message, lease, settings) for message in messages]
         pool.acks.expect(len(jobs))
         sequences = _by_partition(jobs) if settings.ordered else [[job] for job in jobs]
+        if settings.ordered:
+            self._supersede(lease, {sequence[0].partition_id for sequence in sequences})
         for sequence in sequences if settings.cumulative else ():
             self._correct_counts(sequence)
         if pool.subscription.has_batches:
@@ -207,6 +210,15 @@ class Fetcher:
             pool.isolate_batch(plan)
         else:
             pool.add(sequences, lease)
+
+    def _supersede(self, lease: Lease, partitions: set[str]) -> None:
+        """An ordered partition has one lease at a time, so a seek has ended any older one."""
+        for older, held in list(self._ordered_leases.items()):
+            if older.has_jobs:
+                older.superseded |= held & partitions
+            else:
+                del self._ordered_leases[older]
+        self._ordered_leases[lease] = partitions
 
     def _correct_counts(self, sequence: Sequence) -> None:
         """A cumulative queue reports the counts of a partition's first message for all of them."""

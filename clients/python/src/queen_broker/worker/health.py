@@ -33,7 +33,7 @@ class Probes:
     async def open(self) -> None:
         if self._file:
             self._cleanup.callback(_remove, self._file)
-            self._cleanup.callback(asyncio.create_task(self._keep_touching(self._file)).cancel)
+        self._cleanup.callback(asyncio.create_task(self._keep_checking()).cancel)
         if self._options.health_port is not None:
             await self._listen()
 
@@ -57,17 +57,19 @@ class Probes:
 
     def _touch(self) -> None:
         try:
-            if self._file and self._is_alive():
+            if self._is_alive() and self._file:
                 self._file.touch()
         except OSError as error:
             if self._control:  # a start hook may create its folder
                 self._control.state.fail(QueenError(f"cannot write the health file: {error}"))
 
-    async def _keep_touching(self, file: Path) -> None:
+    async def _keep_checking(self) -> None:
+        """A blocked loop counts from the first check, however rare the probes are."""
         while not (self._control and self._control.state.failure):
             self._touch()
             await asyncio.sleep(1)
-        _remove(file)
+        if self._file:
+            _remove(self._file)
 
     async def _listen(self) -> None:
         from aiohttp import web  # few workers need it, and it slows the start of every producer

@@ -34,6 +34,8 @@ class Lease:
         """After this, a job that has waited for the one before it is released and popped again."""
         self.cancelled: set[tuple[str, int]] = set()
         """The partition ids and offsets that the broker has reported."""
+        self.superseded: set[str] = set()
+        """The ordered partitions that a later pop has delivered. Their jobs must not start."""
         self.stopped_partitions: set[str] = set()
         """The ordered partitions in which a job's emitted messages may not have been stored."""
         self.rejections = 0
@@ -58,6 +60,10 @@ class Lease:
     @property
     def live(self) -> bool:
         return monotonic() < self._expires_at
+
+    @property
+    def has_jobs(self) -> bool:
+        return self._messages > 0
 
     @property
     def at_risk(self) -> bool:

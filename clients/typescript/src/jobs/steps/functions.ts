@@ -4,7 +4,7 @@ import { clearTimeout, setTimeout } from 'node:timers';
 import { StepError, StepOverrunError } from '../../base/errors.js';
 import { now } from '../../base/time.js';
 import type { Attempt } from '../attempt.js';
-import { isGeneratorFunction, neverRan } from '../generators.js';
+import { isGeneratorFunction, isGeneratorObject, neverRan } from '../generators.js';
 import { Interrupted } from '../job.js';
 import { tracedStep } from '../tracing.js';
 import type { Branches } from './branches.js';
@@ -60,7 +60,10 @@ export class Functions {
     const cancelTimer = timeoutMs === undefined ? undefined : this.#startTimer(step, timeoutMs);
     try {
       if (step.sort === 'step' && isGeneratorFunction(run)) throw new StepError(neverRan(`step ${step.name}`));
-      return await scopes.run({ job, step }, tracedStep(job, step, run));
+      const value = await scopes.run({ job, step }, tracedStep(job, step, run));
+      if (step.sort === 'step' && isGeneratorObject(value))
+        job.warn('a step has returned a generator, which nothing runs');
+      return value;
     } catch (cause) {
       throw await this.#toFailure(step, cause, willRetry);
     } finally {

@@ -213,8 +213,16 @@ export class Lease {
     const index = this.messages.findIndex((each) => each.offset === offset && each.partitionId === partitionId);
     if (index < 0) return;
     this.#cancelled.add(index);
-    this.#withdraw(index);
-    Atomics.compareExchange(this.cells, index, HELD, REVOKED);
+    this.#revoke(index);
+  }
+
+  /** An ordered partition has one lease at a time, so a newer one shows that a seek has ended this one. */
+  yieldTo(newer: Lease): void {
+    if (newer.#acks !== this.#acks || this.#open.size === 0) return;
+    for (const [partitionId, first] of this.#summary.firsts) {
+      if (!newer.#summary.firsts.has(partitionId)) continue;
+      for (let index = first; index === first || this.#continues(index); index++) this.#revoke(index);
+    }
   }
 
   /** Does whatever is due. The keeper calls this many times a second. */
@@ -239,6 +247,12 @@ export class Lease {
         if (unwanted && this.#withdraw(index)) this.#endSequence(index, RELEASED);
       }
     }
+  }
+
+  /** Keeps a job from starting, also in a batch. */
+  #revoke(index: number): void {
+    this.#withdraw(index);
+    Atomics.compareExchange(this.cells, index, HELD, REVOKED);
   }
 
   /** Returns whether the job will never start. */

@@ -14,6 +14,8 @@ export interface Summary {
   readonly offsets: Float64Array;
   /** 1 if the job runs after the one before it. A pop groups its messages by partition. */
   readonly continues: Uint8Array;
+  /** The index of the first job of each ordered partition, by its id. */
+  readonly firsts: Map<string, number>;
   /** When the job entered its queue, or 0 if it has started before. */
   readonly queuedAt: Float64Array;
   /** 1 if the job's ack may wait for `gatherMs`. Missing if none may. */
@@ -27,6 +29,7 @@ export function summarize(body: PopBody, request: PopRequest): Summary {
   const labelIndexes = new Uint32Array(messages.length);
   const offsets = new Float64Array(messages.length);
   const continues = new Uint8Array(messages.length);
+  const firsts = new Map<string, number>();
   const queuedAt = new Float64Array(messages.length);
   let previousTask: unknown;
   let time = 0;
@@ -43,9 +46,10 @@ export function summarize(body: PopBody, request: PopRequest): Summary {
     labelIndexes[index] = labels.length - 1;
     offsets[index] = message.offset;
     if (ordered && partitionId === previous?.partitionId) continues[index] = 1;
+    else if (ordered) firsts.set(partitionId, index);
     if (isFirstStart(message)) queuedAt[index] = time;
   });
-  return { leaseId, labels, labelIndexes, offsets, continues, queuedAt, gathers: gathersOf(body, request) };
+  return { leaseId, labels, labelIndexes, offsets, continues, firsts, queuedAt, gathers: gathersOf(body, request) };
 }
 
 /** A caller may await a tracked job, and a job that has been delivered before may be suspected of a crash. */

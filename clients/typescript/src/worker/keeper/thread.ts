@@ -260,6 +260,7 @@ class Keeper implements KeeperApi, Context {
 
   #keep(pop: Pop, summary = summarize(JSON.parse(pop.text) as PopBody, pop.request)): Lease {
     const lease = new Lease(this, this.#acksOf(pop.request), pop, summary);
+    if (lease.isOrdered) for (const older of this.#leases.values()) older.yieldTo(lease);
     this.#leases.set(lease.id, lease);
     return lease;
   }
