@@ -331,6 +331,26 @@ CREATE TYPE offers AS (
     want_load boolean[]
 );
 
+CREATE TYPE output_position AS (
+    queue text,
+    job_id text,
+    after bigint
+);
+
+CREATE TYPE output_write AS (
+    partition_id uuid,
+    "offset" bigint,
+    lease text,
+    seq bigint,
+    is_log boolean,
+    source text,
+    restarts boolean,
+    entries integer,
+    bytes integer,
+    value bytea,
+    encrypted boolean
+);
+
 CREATE TYPE planned_run AS (
     key integer,
     partition_id uuid,
@@ -1031,6 +1051,22 @@ CREATE TABLE job_children (
 ) WITH (vacuum_truncate=false);
 CREATE INDEX job_children_unfinished ON queen.job_children USING btree (run_id, step, n) WHERE (outcome IS NULL);
 
+CREATE TABLE job_output (
+    output_id uuid NOT NULL,
+    last bigint NOT NULL,
+    total bigint NOT NULL,
+    seq bigint NOT NULL,
+    entries integer NOT NULL,
+    bytes integer NOT NULL,
+    attempt integer NOT NULL,
+    is_log boolean NOT NULL,
+    encrypted boolean NOT NULL,
+    lease text NOT NULL,
+    source text NOT NULL,
+    value bytea,
+    PRIMARY KEY (output_id, is_log, last)
+) WITH (vacuum_truncate=false);
+
 CREATE TABLE job_steps (
     run_id uuid NOT NULL,
     at timestamp with time zone NOT NULL,
@@ -1097,6 +1133,9 @@ CREATE TABLE jobs (
     ended_run uuid,
     stopped_by jsonb,
     stays_dead boolean,
+    output_id uuid,
+    output_lease text,
+    output_steps text[],
     CHECK (((("offset" IS NULL) <> (timer_key IS NULL)) AND (outcome = ANY (ARRAY['completed'::text, 'dead'::text, 'cancelled'::text, 'removed'::text])))) NOT VALID,
     UNIQUE (queue_id, job_id)
 ) WITH (fillfactor=42);
@@ -1106,6 +1145,7 @@ CREATE INDEX jobs_newest ON queen.jobs USING btree (queue_id, created_at, job_id
 CREATE INDEX jobs_run ON queen.jobs USING btree (run_id) WHERE (run_id IS NOT NULL);
 CREATE TRIGGER job_deleted AFTER DELETE ON queen.jobs FOR EACH ROW WHEN (((old.run_id IS NOT NULL) OR ((old.outcome IS NULL) AND (num_nonnulls(old.parent_run, old.blocks) > 0)))) EXECUTE FUNCTION _job_ended();
 CREATE TRIGGER job_ended AFTER UPDATE OF outcome ON queen.jobs FOR EACH ROW WHEN (((num_nonnulls(new.parent_run, new.run_id, new.blocks, old.outcome) > 0) AND (COALESCE(new.outcome, old.outcome) IS NOT NULL))) EXECUTE FUNCTION _job_ended();
+CREATE TRIGGER job_output_deleted AFTER DELETE ON queen.jobs FOR EACH ROW WHEN ((old.output_id IS NOT NULL)) EXECUTE FUNCTION _delete_output();
 
 CREATE TABLE key_holds (
     queue_id uuid NOT NULL,

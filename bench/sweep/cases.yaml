@@ -192,6 +192,13 @@ cases:
     after: [*drop]
     expect: saved
     max_items: 1000
+  - request: POST /api/v1/output {"items":[{"partitionId":"${held.partitionId}","leaseId":"${held.leaseId}","offset":0,"seq":1,"values":[<${items}:1>]}]}
+    before: [*jobs, *job, *hold]
+    after: [*drop]
+    max_items: 1000
+  - {request: 'POST /api/v1/output/read {"jobs":[{"queue":"small","jobId":"j"}]}', before: [*jobs, *job], after: [*drop]}
+  - {request: GET /api/v1/jobs/small/j/output, before: [*jobs, *job], after: [*drop]}
+  - {request: GET /api/v1/jobs/small/j/log, before: [*jobs, *job], after: [*drop]}
   - {request: 'POST /api/v1/lease/check {"leaseIds":["${held.leaseId}"]}', before: [*jobs, *job, *hold], after: [*drop]}
   - {request: 'GET /api/v1/tasks?queue=work'}
   - {variant: back-off, request: GET /api/v1/resources/queues/work}

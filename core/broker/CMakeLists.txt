@@ -105,6 +105,7 @@ queen_library(broker
     jobs/payload_reader.cpp
     jobs/payload_scan.cpp
     jobs/notices.cpp
+    jobs/output.cpp
     jobs/repair.cpp
     jobs/steps.cpp
     maintenance/lease_purge.cpp

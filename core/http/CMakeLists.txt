@@ -68,6 +68,8 @@ queen_library(http
     admin/schedules_handler.cpp
     admin/search_handler.cpp
     admin/selection_reader.cpp
+    admin/output_handler.cpp
+    admin/output_reader.cpp
     admin/steps_handler.cpp
     admin/steps_reader.cpp
     admin/steps_writer.cpp

@@ -9,6 +9,7 @@ NEEDED = "encryption.decryption_keys is still needed for "
 # What doctor must name if only this column has encrypted values.
 ENCRYPTED = {
     "job_children.result": ["child results"],
+    "job_output.value": ["job logs", "output values"],
     "job_steps.value": ["progress reports", "saved failures", "signals", "steps"],
     "jobs.result": ["results"],
     "log_dlq.payload": ["dead letters"],
@@ -18,8 +19,8 @@ ENCRYPTED = {
     "notices.payload": ["failure notices"],
 }
 NEVER_ENCRYPTED = ["log_segments.hashes", "log_txns.hashes"]
-FLAGS = ["job_children.encrypted", "job_steps.encrypted", "jobs.result_encrypted", "log_dlq.encrypted",
-         "log_timers.encrypted", "notices.encrypted"]
+FLAGS = ["job_children.encrypted", "job_output.encrypted", "job_steps.encrypted", "jobs.result_encrypted",
+         "log_dlq.encrypted", "log_timers.encrypted", "notices.encrypted"]
 
 
 def setUpModule() -> None:
@@ -45,6 +46,7 @@ def store_every_kind() -> Queue:
     broker.save(message, "step")
     broker.step(message, "save", name="failed", kind="failure", value={})
     broker.step(message, "progress", value=1)
+    broker.post("/output", items=[{**fence(message), "seq": 1, kind: [{}]} for kind in ("lines", "values")])
     queue.signal("early")
     broker.post("/steps/children", **fence(message), name="all", first=0, items=[queue.item("child")])
     broker.ack(queue.take(), result=1)

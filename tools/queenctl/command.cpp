@@ -240,6 +240,8 @@ std::span<const Command> commands() {
             kConfigureFlags, configure},
         Command{"job", "QUEUE ID", "Show the state, errors, steps and result of a tracked job.", "",
                 kJobFlags, show_job},
+        Command{"job-log", "QUEUE ID", "Show the stored log of a tracked job.",
+                "With --json, each line is one JSON object.", kJobLogFlags, job_log},
         Command{
             "job-cancel",
             "QUEUE ID",

@@ -55,6 +55,7 @@ Result<Exit> retry_job(Session& session);
 Result<Exit> signal_job(Session& session);
 Result<Exit> send_to_job(Session& session);
 Result<Exit> job_children(Session& session);
+Result<Exit> job_log(Session& session);
 Result<Exit> jobs(Session& session);
 Result<Exit> retrying(Session& session);
 Result<Exit> failures(Session& session);
@@ -126,8 +127,8 @@ Result<Exit> plugin_list(Session& session);
 
 extern const std::span<const Flag> kBackupFlags, kRestoreFlags, kDoctorFlags, kCompactFlags,
     kLimitsFlags, kLimitsSetFlags, kLimitsUnsetFlags;
-extern const std::span<const Flag> kLeaseFlags, kDlqAddFlags, kJobFlags, kJobRetryFlags, kJobsFlags,
-    kRetryingFlags, kTaskStatsFlags, kFreezeFlags, kDlqReplayAllFlags;
+extern const std::span<const Flag> kLeaseFlags, kDlqAddFlags, kJobFlags, kJobLogFlags,
+    kJobRetryFlags, kJobsFlags, kRetryingFlags, kTaskStatsFlags, kFreezeFlags, kDlqReplayAllFlags;
 extern const std::span<const Flag> kPushFlags, kPopFlags, kAckFlags, kConfigureFlags, kPageFlags,
     kDepthFlags, kCandidatesFlags, kOverviewFlags, kLaggingFlags, kSeekFlags, kDeleteGroupFlags,
     kMessagesFlags, kTailFlags, kDlqListFlags, kDlqReplayFlags, kDlqDeleteFlags, kDlqPurgeFlags,

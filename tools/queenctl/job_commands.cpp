@@ -15,6 +15,9 @@ namespace {
 constexpr std::array kJobOptions{
     Flag{"wait", "", "Wait until the job has finished. Exits with 1 unless it is completed."}};
 
+constexpr std::array kJobLogOptions{
+    Flag{"follow", "", "Show new lines until the job has finished."}};
+
 constexpr std::array kJobRetryOptions{
     Flag{"forget", "STEPS", "Forget these steps of a dead job first, separated by commas."},
     Flag{"children", "", "Retry the dead children of a dead job too."},
@@ -152,8 +155,27 @@ Result<Exit> post_to_job(Session& session, const char* route) {
     });
 }
 
+/// The further lines of a message are indented, so that none can pass for another message.
+void print_log_line(std::ostream& out, json::Value line) {
+    out << printable(line["at"].string()) << " #" << printable(to_plain(line["attempt"])) << " "
+        << printable(line["level"].string()) << " ";
+    if (!line["step"].string().empty()) {
+        out << "[" << printable(line["step"].string()) << "] ";
+    }
+    std::istringstream text{std::string(line["text"].string())};
+    std::string_view separator;
+    for (std::string part; std::getline(text, part); separator = "\n    ") {
+        out << separator << printable(part);
+    }
+    if (line["event"].string() == "attemptStarted") {
+        out << " on " << printable(line["worker"].string());
+    }
+    out << "\n";
+}
+
 } // namespace
 
+constinit const std::span<const Flag> kJobLogFlags = kJobLogOptions;
 constinit const std::span<const Flag> kJobFlags = kJobOptions;
 constinit const std::span<const Flag> kJobRetryFlags = kJobRetryOptions;
 
@@ -177,6 +199,38 @@ Result<Exit> show_job(Session& session) {
             return !wait || state == "completed" ? Exit::ok : Exit::failed;
         }
     }
+}
+
+Result<Exit> job_log(Session& session) {
+    const auto path = job_path(session);
+    if (!path) {
+        return fail(path.error());
+    }
+    const bool follows = session.arguments.has("follow");
+    std::string after = "0";
+    for (bool goes_on = true; goes_on && session.terminal.out.flush();) {
+        const Query query{{"after", after}, {"wait", "true"}, {"timeout", follows ? "1000" : "0"}};
+        const auto reply = ask_quietly(session, "GET", *path + "/log", query);
+        if (!reply) {
+            return fail(reply.error());
+        }
+        const json::Value page = reply->document.root();
+        for (std::size_t i = 0; i < page["lines"].size(); ++i) {
+            const json::Value line = page["lines"].at(i);
+            after = to_plain(line["offset"]);
+            if (session.json()) {
+                session.terminal.out << to_json(line) << "\n";
+            } else {
+                print_log_line(session.terminal.out, line);
+            }
+        }
+        goes_on = page["more"].boolean() == true || (follows && page["ended"].boolean() == false);
+    }
+    if (after == "0") {
+        session.terminal.err << "the job has no stored log; its worker needs store_logs, storeLogs "
+                                "or --store-logs\n";
+    }
+    return Exit::ok;
 }
 
 Result<Exit> cancel_job(Session& session) {

@@ -23,6 +23,7 @@ constexpr std::array kJobsOptions{
     kErrorPlaceFilter,
     kErrorFilter,
     kPartitionFilter,
+    Flag{"min-duration-ms", "N", "Least time from the first start to the end, or to now."},
     Flag{"id-prefix", "TEXT", "Filter by the start of the job id."},
     Flag{"from", "TIME", "Earliest creation time, such as 2026-01-31T12:00:00Z."},
     Flag{"to", "TIME", "Latest creation time, rounded up to the end of the minute."},

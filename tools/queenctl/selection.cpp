@@ -45,11 +45,20 @@ void print_total(Session& session, const BulkCommand& command, std::int64_t chan
 
 Query selection_of(const Arguments& arguments) {
     static constexpr std::pair<const char*, const char*> kNames[] = {
-        {"group", "consumerGroup"},   {"partition", "partition"}, {"task", "taskName"},
-        {"error-type", "errorType"},  {"error", "error"},         {"state", "state"},
-        {"id-prefix", "idPrefix"},    {"from", "from"},           {"to", "to"},
-        {"after", "after"},           {"parent", "parent"},       {"waits-for", "waitsFor"},
-        {"error-place", "errorPlace"}};
+        {"group", "consumerGroup"},
+        {"partition", "partition"},
+        {"task", "taskName"},
+        {"error-type", "errorType"},
+        {"error", "error"},
+        {"state", "state"},
+        {"id-prefix", "idPrefix"},
+        {"from", "from"},
+        {"to", "to"},
+        {"after", "after"},
+        {"parent", "parent"},
+        {"waits-for", "waitsFor"},
+        {"error-place", "errorPlace"},
+        {"min-duration-ms", "minDurationMs"}};
     Query query;
     for (const auto& [flag, name] : kNames) {
         if (arguments.has(flag)) {

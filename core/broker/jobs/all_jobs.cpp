@@ -35,7 +35,8 @@ std::string task_of(const Content& content) {
 bool has_tracked_filter(const JobPage& page) {
     const JobSelection& wanted = page.selection;
     return wanted.partition || wanted.error_type || wanted.error || wanted.error_place ||
-           wanted.id_prefix || wanted.from_at || wanted.to_at || page.parent_id || page.waits_for;
+           wanted.id_prefix || wanted.from_at || wanted.to_at || page.parent_id || page.waits_for ||
+           page.min_duration_ms;
 }
 
 std::string write_listed_jobs(const std::vector<ListedJobRow>& rows, const JobPage& page,

@@ -59,7 +59,8 @@ Task<Result<R>> run_page(Engine& engine, const PageQuery<R, More...>& query, con
 OwnedJsonb more_filters(const JobPage& page) {
     const auto value = [](const OptionalText& text) { return text ? json::quoted(*text) : "null"; };
     return {R"({"parentQueue":)" + value(page.parent_queue) + R"(,"parentId":)" +
-            value(page.parent_id) + R"(,"waitsFor":)" + value(page.waits_for) + '}'};
+            value(page.parent_id) + R"(,"waitsFor":)" + value(page.waits_for) +
+            R"(,"minDurationMs":)" + value(page.min_duration_ms) + '}'};
 }
 
 Task<Result<BulkResult>> change_some_jobs(Engine& engine, const JobPage& page,

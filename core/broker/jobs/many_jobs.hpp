@@ -13,6 +13,7 @@ struct JobPage {
     std::int32_t limit;
     std::optional<std::string> parent_queue{}, parent_id{}; ///< selects the children of this job
     std::optional<std::string> waits_for{};                 ///< a wait or a signal
+    std::optional<std::string> min_duration_ms{};           ///< digits
 };
 
 /// @param count returns the number of selected jobs instead

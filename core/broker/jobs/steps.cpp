@@ -34,6 +34,7 @@ struct RecordRow {
     std::optional<std::string> waits_for, failed_step;
     std::vector<FanOut> fan_outs; ///< in the first row, like the next member
     SagaFacts saga;
+    OutputFacts output;
     std::optional<StepRecord> record;
 };
 struct TaskOfJob {
@@ -64,8 +65,10 @@ const Query<std::vector<RecordRow>(Tenant, Text queue, Text id, std::optional<Uu
     kReadSteps{"job_steps",
                R"sql(
 select bytes, j.waits_for, j.failed_step, f.fan_outs, j.needs_sagas is true, j.holder_cancelled is true,
-       coalesce(j.restarts, 0), coalesce(f.forgotten::text, ''), f.uncertain, f.timed_out, r.record
+       coalesce(j.restarts, 0), coalesce(f.forgotten::text, ''), f.uncertain, f.timed_out,
+       o.has_log is true, coalesce(o.saved_bytes, 0), r.record
 from queen.job_step_bytes_v1($1, $2, $3, $4) bytes
+left join queen.job_output_v1($1, $2, $3, $4) o on true
 left join lateral (select * from queen.job_steps_v3($1, $2, $3, $4) where bytes <= $5 offset 0) j on true
 left join lateral (select generate_subscripts(j.records, 1), unnest(j.records)) r (n, record) on true
 left join lateral (select j.fan_outs, j.forgotten, j.uncertain, j.timed_out
@@ -228,11 +231,8 @@ Task<Result<Sized<JobSteps>>> read_steps(Engine& engine, JobName job, std::optio
     RecordRow& first = rows.front();
     Sized<JobSteps> steps{first.bytes};
     if (steps.bytes <= max_bytes) {
-        steps.value = {first.waits_for,
-                       first.failed_step,
-                       {},
-                       std::move(first.fan_outs),
-                       std::move(first.saga)};
+        steps.value = {first.waits_for,           first.failed_step,     {},
+                       std::move(first.fan_outs), std::move(first.saga), first.output};
         for (RecordRow& row : rows) {
             if (row.record) {
                 steps.value->records.push_back(std::move(*row.record));

@@ -97,11 +97,18 @@ struct SagaFacts {
     std::vector<std::string> uncertain, timed_out;
 };
 
+/// See job_output_v1.
+struct OutputFacts {
+    bool has_log = false;
+    std::int64_t saved_bytes = 0;
+};
+
 struct JobSteps {
     std::optional<std::string> waits_for, failed_step;
     std::vector<StepRecord> records; ///< the entries are in the order of completion
     std::vector<FanOut> fan_outs;
     SagaFacts saga;
+    OutputFacts output{};
 };
 
 /// A request that suspends its job is also the ack of its message.

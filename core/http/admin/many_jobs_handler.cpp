@@ -13,7 +13,7 @@ namespace {
 using broker::JobPage;
 
 constexpr std::int32_t kCommandPage = 1'000;
-constexpr std::array kRelations{"parent", "waitsFor"};
+constexpr std::array kJobFilters{"parent", "waitsFor", "minDurationMs"};
 
 Result<JobPage> read_list_page(const Call& call, Selected subject) {
     auto selection = read_selection(call.query(), subject);
@@ -29,11 +29,20 @@ Result<JobPage> read_list_page(const Call& call, Selected subject) {
     return page;
 }
 
-/// Sets the filter `parent`, which is QUEUE/ID, or `waitsFor`.
-Result<void> set_relation(JobPage& page, std::string_view name, std::string_view text) {
+/// Sets one of the filters that only jobs have.
+Result<void> set_job_filter(JobPage& page, std::string_view name, std::string_view text) {
     if (name == "waitsFor") {
         page.waits_for = text;
         return check_name(name, text);
+    }
+    if (name == "minDurationMs") {
+        constexpr std::size_t kMaxDigits = 12;
+        if (text.empty() || text.size() > kMaxDigits ||
+            text.find_first_not_of("0123456789") != std::string_view::npos) {
+            return fail(not_allowed(name, "a whole number of at most 12 digits", text));
+        }
+        page.min_duration_ms = text;
+        return {};
     }
     // A queue's name may have slashes too, so it is percent-encoded.
     const std::size_t slash = std::min(text.find('/'), text.size());
@@ -60,7 +69,12 @@ Result<JobCommand> read_job_command(Call& call, Selected subject,
             return {};
         }
         if (name == "parent" || name == "waitsFor") {
-            return set_relation(command.page, name, value.text());
+            return set_job_filter(command.page, name, value.text());
+        }
+        if (name == "minDurationMs") {
+            return set_job_filter(command.page, name,
+                                  value.is(json::Kind::string) ? value.text()
+                                                               : std::string(value.bytes()));
         }
         command.paged = true;
         if (name == "limit") {
@@ -80,10 +94,10 @@ Result<JobCommand> read_job_command(Call& call, Selected subject,
 
 Response get_jobs(Call& call) {
     QUEEN_TRY(auto page, read_list_page(call, Selected::jobs));
-    for (const char* name : kRelations) {
+    for (const char* name : kJobFilters) {
         QUEEN_TRY(const auto text, call.query().text(name));
         if (!text.value_or("").empty()) {
-            QUEEN_CHECK(set_relation(page, name, *text));
+            QUEEN_CHECK(set_job_filter(page, name, *text));
         }
     }
     QUEEN_TRY(const auto count, call.query().boolean("count"));
@@ -102,8 +116,8 @@ Response get_jobs(Call& call) {
 }
 
 Response post_jobs(Call& call) {
-    const std::initializer_list<std::string_view> others{"action", "limit", "after", "parent",
-                                                         "waitsFor"};
+    const std::initializer_list<std::string_view> others{"action", "limit",    "after",
+                                                         "parent", "waitsFor", "minDurationMs"};
     QUEEN_TRY(const auto command, read_job_command(call, Selected::jobs, others));
     const std::string& action = command.action;
     if (action != "cancel" && action != "retry" && action != "delete") {

@@ -71,6 +71,10 @@ void write_records(json::Writer& out, std::string_view key, std::span<const Step
 void write_saga_facts(json::Writer& out, const broker::JobSteps& steps) {
     out.key("holderCancelled").boolean(steps.saga.holder_cancelled);
     out.key("restarts").integer(steps.saga.restarts).key("forgotten").raw(steps.saga.forgotten);
+    if (steps.output.has_log || steps.output.saved_bytes > 0) {
+        out.key("hasLog").boolean(steps.output.has_log);
+        out.key("outputBytes").integer(steps.output.saved_bytes);
+    }
     write_step_names(out, "uncertain", steps.saga.uncertain);
     write_step_names(out, "timedOut", steps.saga.timed_out);
     out.key("messages").begin_array();

@@ -31,6 +31,7 @@ std::span<const Route> many_jobs_routes();
 std::span<const Route> find_jobs_routes();
 std::span<const Route> schedules_routes();
 std::span<const Route> step_routes();
+std::span<const Route> output_routes();
 std::span<const Route> delivery_log_routes();
 std::span<const Route> limit_routes();
 std::span<const Route> worker_routes();
@@ -49,7 +50,7 @@ std::span<const Route> all_routes() {
                  identity_routes(),    tenant_routes(),    job_routes(),
                  many_jobs_routes(),   find_jobs_routes(), schedules_routes(),
                  step_routes(),        limit_routes(),     delivery_log_routes(),
-                 worker_routes(),
+                 worker_routes(),      output_routes(),
              }) {
             all.insert(all.end(), routes.begin(), routes.end());
         }

@@ -82,7 +82,7 @@ Response get_capabilities(Call& call) {
         R"("weights","slidingWindows","refunds","sagas","declarations","jobCounts","allJobs",)"
         R"("liveWorkers","groups","stoppedChildren","jobSearch","workerHealth",)"
         R"("ownedChildren","replayToGroup","interruptions","seekToOffset","workerGroups",)"
-        R"("workerLabels","gather","removeUnfinished","jobData","reschedule"]})");
+        R"("workerLabels","gather","removeUnfinished","jobData","reschedule","output"]})");
 }
 
 constexpr Route kIdentityRoutes[] = {

@@ -7,15 +7,23 @@ CREATE OR REPLACE FUNCTION queen._finish_jobs(
 RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_now timestamptz := queen._clock();
+    v_now     timestamptz := queen._clock();
+    v_offset  bigint;
+    v_repeats boolean;
 BEGIN
-    UPDATE queen.jobs j SET
-        outcome = CASE WHEN j.outcome = 'cancelled' AND p_outcome <> 'completed' THEN j.outcome ELSE p_outcome END,
-        finished_at = v_now, started_at = least(j.started_at, p_run.first_at, v_now), attempts = p_run.attempts,
-        result = p_result, result_encrypted = p_encrypted,
-        undone = CASE WHEN j.stopped_by IS NOT NULL THEN true ELSE j.undone END
-    WHERE j.partition_id = p_run.partition_id AND j."offset" >= lower(p_offsets) AND j."offset" < upper(p_offsets)
-      AND p_offsets @> j."offset";
+    FOR v_offset, v_repeats IN
+        UPDATE queen.jobs j SET
+            outcome = CASE WHEN j.outcome = 'cancelled' AND p_outcome <> 'completed' THEN j.outcome ELSE p_outcome END,
+            finished_at = v_now, started_at = least(j.started_at, p_run.first_at, v_now), attempts = p_run.attempts,
+            result = p_result, result_encrypted = p_encrypted,
+            undone = CASE WHEN j.stopped_by IS NOT NULL THEN true ELSE j.undone END
+        WHERE j.partition_id = p_run.partition_id AND j."offset" >= lower(p_offsets) AND j."offset" < upper(p_offsets)
+          AND p_offsets @> j."offset"
+        RETURNING j."offset", j.output_lease <> p_run.lease
+    LOOP
+        CONTINUE WHEN v_repeats IS NOT TRUE;
+        PERFORM queen._take_over_values(j, p_run) FROM queen._job_at(p_run.partition_id, v_offset) j;
+    END LOOP;
 END $$;
 
 -- The part of an error that is kept as a message's last one; null if there is none.

@@ -3,6 +3,12 @@
 CREATE OR REPLACE FUNCTION queen._step(p_run uuid, p_name text) RETURNS SETOF queen.job_steps
 LANGUAGE sql STABLE AS $$ SELECT * FROM queen.job_steps s WHERE s.run_id = p_run AND s.name = p_name COLLATE "C" $$;
 
+CREATE OR REPLACE FUNCTION queen._is_entry(p_kind text) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT (p_kind IN ('step', 'failure', 'abandoned', 'unstorable',
+                       'signal', 'message', 'timeout', 'children')) IS TRUE
+$$;
+
 CREATE OR REPLACE FUNCTION queen._discarded_list() RETURNS uuid
 LANGUAGE sql IMMUTABLE AS $$ SELECT '00000000-0000-0000-0000-000000000000'::uuid $$;
 

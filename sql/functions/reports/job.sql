@@ -58,6 +58,7 @@ BEGIN
         'queue', q.name, 'jobId', j.job_id, 'taskName', j.task, 'state', p_state, 'held', v_held,
         'priority', j.priority, 'transactionId', j.transaction_id, 'partitionId', j.partition_id, 'offset', j."offset",
         'partition', queen._job_partition(q, j), 'hasSteps', j.run_id IS NOT NULL, 'timerKey', j.timer_key,
+        'hasOutput', j.output_id IS NOT NULL,
         'hookRan', CASE WHEN v_open OR q.notices_until IS NULL THEN false ELSE queen._hook_ran(q, j) END,
         'hookState', CASE WHEN NOT v_open AND q.notices_until IS NOT NULL THEN queen._hook_state(q, j) END,
         'compensation', CASE WHEN p_state <> 'dead' THEN NULL WHEN v_stop <> 'given_up' THEN v_stop

@@ -1,7 +1,7 @@
 -- Lists and counts the tracked jobs of a queue. A count is exact. A page does a bounded amount of work, so one of a
 -- very sparse selection may have few jobs or none, and still a cursor.
 --
--- p_more has the filters that the type `selection_v2` lacks: parentQueue with parentId, and waitsFor.
+-- p_more has the filters that the type `selection_v2` lacks: parentQueue with parentId, waitsFor and minDurationMs.
 
 CREATE OR REPLACE FUNCTION queen._selects_state(p_wanted text, p_state text) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
@@ -57,6 +57,11 @@ LANGUAGE sql STABLE AS $$
       AND (p_more ->> 'waitsFor' IS NULL OR j.outcome IS NULL AND (
                j.waits_for = p_more ->> 'waitsFor'
                OR j.awaits && ARRAY[p_more ->> 'waitsFor', queen._signal_key(p_more ->> 'waitsFor')]))
+      AND (p_more ->> 'minDurationMs' IS NULL
+           OR CASE WHEN j.outcome IS NOT NULL THEN j.finished_at - j.started_at
+                   WHEN l.running @> j."offset" OR l.retrying @> j."offset"
+                   THEN p_now - least(j.started_at, ((queen._job_status(j)).run).first_at)
+                   ELSE p_now - j.started_at END >= (p_more ->> 'minDurationMs')::bigint * interval '1 ms')
       -- _job_json hides the others.
       AND ((j.finished_at < (SELECT p_now - make_interval(secs => q.job_retention_seconds))) IS NOT TRUE
            OR l.waiting @> j."offset" AND j.outcome <> 'cancelled'

@@ -14,12 +14,6 @@
 -- Whoever writes one holds the lock of the job's cursor or, while the job is a timer, that of the timer. The exception
 -- is the bookkeeping of a list of children, which functions/steps/checks.sql does.
 
-CREATE OR REPLACE FUNCTION queen._is_entry(p_kind text) RETURNS boolean
-LANGUAGE sql IMMUTABLE AS $$
-    SELECT (p_kind IN ('step', 'failure', 'abandoned', 'unstorable',
-                       'signal', 'message', 'timeout', 'children')) IS TRUE
-$$;
-
 CREATE OR REPLACE FUNCTION queen._signal_key(p_name text) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT chr(1) || p_name $$;
 

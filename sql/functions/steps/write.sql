@@ -122,6 +122,9 @@ DECLARE
 BEGIN
     o_status := v_held.o_status;
     o_error := v_held.o_error;
+    IF v_job.output_lease <> w.lease AND (v_held.o_run).lease = w.lease THEN
+        v_job := queen._take_over_values(v_job, v_held.o_run);
+    END IF;
     IF o_status IS NOT NULL THEN
         IF v_job.outcome = 'dead' THEN  -- a retry takes no cursor, and must see the notice that a late save causes
             SELECT * INTO v_job FROM queen.jobs j

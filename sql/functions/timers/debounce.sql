@@ -15,7 +15,7 @@ LANGUAGE sql STABLE AS $$
            OR EXISTS (SELECT FROM queen.job_children c WHERE c.run_id = j.run_id)
 $$;
 
--- Makes a locked job the job of the timer t. It keeps its signals and messages.
+-- Makes a locked job the job of the timer t. It keeps its signals and messages, and loses its output.
 CREATE OR REPLACE FUNCTION queen._replace_job(j queen.jobs, t queen.log_timers) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -25,9 +25,10 @@ BEGIN
         partition_id = NULL, "offset" = NULL, timer_key = t.timer_key, transaction_id = t.txn,
         created_at = queen._clock(),
         started_at = NULL, attempts = 0, earlier_attempts = NULL, earlier_failures = NULL, errors = NULL,
-        error_type = NULL,
+        error_type = NULL, output_id = NULL, output_lease = NULL, output_steps = NULL,
         outcome = NULL, finished_at = NULL
     WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id;
+    DELETE FROM queen.job_output o WHERE o.output_id = j.output_id;
     PERFORM queen._leave_message(v_cursor, j."offset");
     -- Candidate sources hold an ordered partition back until the delay ends, unless they learn of the change.
     PERFORM queen._note_repair(n.tenant_id, n.queue, queen._queue_mode(), n.partition, 'resumed')

@@ -43,6 +43,9 @@ constexpr std::array kEncryptedColumns{
                   where j.run_id = s.run_id and q.id = j.queue_id limit 1),
                  'envelope', s.value
           from queen.job_steps s where s.encrypted)sql",
+    R"sql(select case when o.is_log then 'job logs' else 'output values' end,
+                 (select name from queen.queues where id = j.queue_id), 'envelope', o.value
+          from queen.jobs j join queen.job_output o using (output_id) where o.encrypted)sql",
     R"sql(select 'child results',
                  (select q.name from queen.jobs j, queen.queues q
                   where j.run_id = c.run_id and q.id = j.queue_id limit 1),

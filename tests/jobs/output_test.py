@@ -1,0 +1,209 @@
+"""The log and the values of a tracked job, and the filter by duration."""
+import itertools
+import json
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import HOUR, Broker, Case, Queue, column, fence
+from support.waiting import eventually
+
+LARGEST = "x" * (2**16 - 2)
+numbers = itertools.count(1)
+
+
+def setUpModule():
+    global broker
+    broker = Broker(f"encryption: {{key: {'ab' * 32}}}")
+
+
+def append(message, **fields):
+    items = [{**fence(message), "seq": next(numbers), **fields}]
+    unstored = broker.post("/output", worker="w", items=items)["unstored"]
+    return unstored[0].get("error", unstored[0]["status"]) if unstored else "stored"
+
+
+def read(queue, route="output", after=0):
+    page = broker.get(f"{queue.job_path()}/{route}", after=after)
+    found = page["lines" if route == "log" else "entries"]
+    return found + (read(queue, route, found[-1]["offset"]) if page["more"] else [])
+
+
+def sequence(queue, after=0):
+    return [each["value"] if each["kind"] == "value" else f"start {each['step']}" for each in read(queue, after=after)]
+
+
+class OutputCase(Case):
+    def setUp(self):
+        self.queue = Queue(broker, retryDelay=0)
+        self.held = self.queue.start()
+
+    def deliver_again(self):
+        broker.ack(self.held, "postponed")
+        self.held = self.queue.take()
+
+
+class Values(OutputCase):
+    def test_a_reader_continues_behind_any_entry(self):
+        append(self.held, values=[1, None, {"a": "é"}])
+        entries = read(self.queue)
+        self.assertEqual(sequence(self.queue), ["start None", 1, None, {"a": "é"}])
+        self.assert_has(entries[1], kind="value", step=None, attempt=1, run=0)
+        for n, entry in enumerate(entries):
+            self.assertEqual(read(self.queue, after=entry["offset"]), entries[n + 1:])
+        self.assert_has(self.queue.job(), hasOutput=True, hasSteps=False)
+
+    def test_a_resent_request_adds_nothing(self):
+        writes = [{"values": [1]}, {"values": [2], "step": "s"}, {"values": [], "restart": True},
+                  {"values": [], "step": "s", "restart": True}, {"lines": [{"text": "once"}]}]
+        items = [{**fence(self.held), "seq": next(numbers), **each} for each in writes]
+        for _ in range(2):
+            self.assertEqual(broker.post("/output", items=items)["unstored"], [])
+        self.assertEqual(sequence(self.queue), ["start None", 1, "start s", 2, "start None", "start s"])
+        self.assertEqual(column(read(self.queue, "log"), "text"), ["once"])
+
+    def test_only_the_latest_lease_appends(self):
+        broker.end_lease(self.held)
+        newer = self.queue.take()
+        self.assertEqual([append(self.held, values=[1]), append(self.held, lines=[{}])], ["lost", "lost"])
+        self.assertEqual(append(newer, values=[2]), "stored")
+        broker.ack(newer)
+        self.assertEqual(append(newer, values=[3]), "lost")
+        self.assertEqual(sequence(self.queue), ["start None", 2])
+
+    def test_a_repetition_that_writes_nothing_discards_the_earlier_values(self):
+        for ack in {}, {"result": 1}, {"status": "dlq"}:
+            self.setUp()
+            append(self.held, values=[1])
+            self.deliver_again()
+            broker.ack(self.held, **ack)
+            self.assertEqual(sequence(self.queue), ["start None", 1, "start None"], ack)
+
+    def test_a_dead_job_keeps_its_values_until_its_retry_runs(self):
+        append(self.held, values=[1])
+        broker.ack(self.held, "dlq")
+        broker.post(self.queue.job_path() + "/retry")
+        self.assertEqual(sequence(self.queue), ["start None", 1])
+        append(self.queue.take(), values=[2])
+        self.assertEqual(sequence(self.queue), ["start None", 1, "start None", 2])
+
+    def test_only_a_saved_step_keeps_its_values_until_it_is_forgotten(self):
+        append(self.held, step="a", values=[1])
+        broker.save(self.held, "a")
+        append(self.held, step="b", values=[22])
+        self.deliver_again()
+        self.assert_has(broker.get(self.queue.job_path() + "/steps", version=2, sagas="true"), outputBytes=1)
+        broker.save(self.held, "b")
+        broker.ack(self.held, "dlq")
+        self.assertEqual(sequence(self.queue), ["start a", 1, "start b", 22, "start b"])
+        broker.post(self.queue.job_path() + "/retry", forget=["a"])
+        broker.save(self.queue.take(), "a")
+        self.assertEqual(sequence(self.queue)[5:], ["start a"])
+
+    def test_discarded_values_do_not_count_against_the_limit(self):
+        for _ in range(2):
+            self.deliver_again()
+            self.assertEqual({append(self.held, values=[LARGEST] * 8) for _ in range(32)}, {"stored"})
+            self.assertIn("16 MiB", append(self.held, values=[1]))
+        self.assertEqual(column(read(self.queue), "kind"), ["start"] + ["value"] * 256)
+
+    def test_invalid_items_are_rejected(self):
+        self.assertIn("tracked", append(self.queue.start(None), values=[1]))
+        for fields in ({}, {"values": [], "lines": []}, {"values": [LARGEST + "x"]},
+                       {"values": [1], "seq": 0}, {"values": [1], "step": ""}, {"lines": ["text"]},
+                       {"lines": [{"level": "loud"}]}, {"lines": [{"at": 10**18}]}):
+            self.assertEqual(broker.status("POST", "/output", items=[{**fence(self.held), "seq": 1, **fields}]), 400)
+        too_many = {**fence(self.held), "seq": 1, "values": [1] * 1001}
+        self.assertEqual(broker.status("POST", "/output", items=[too_many]), 413)
+        self.assertEqual(broker.status("GET", self.queue.job_path() + "/output?after=x"), 400)
+        self.assertFalse(self.queue.job()["hasOutput"])
+
+
+class Lifetime(OutputCase):
+    def rows(self):
+        return int(broker.sql(f"select count(*) from queen.job_output where lease = '{self.held['leaseId']}'"))
+
+    def test_the_rows_are_encrypted_and_are_deleted_with_the_job(self):
+        append(self.held, values=["sesame"])
+        append(self.held, lines=[{"text": "sesame"}])
+        broker.ack(self.held)
+        self.assertEqual(broker.sql("select count(*) from queen.job_output where position('sesame' in value) > 0"), "0")
+        self.assertEqual(self.rows(), 3)
+        broker.forget(self.queue)
+        self.assertEqual(self.rows(), 0)
+        self.assertEqual(broker.status("GET", self.queue.job_path() + "/log"), 404)
+
+    def test_an_offset_of_an_earlier_job_with_the_id_skips_nothing(self):
+        append(self.held, values=[1] * 100)
+        broker.ack(self.held)
+        last = read(self.queue)[-1]["offset"]
+        append(self.queue.start(), values=[2])
+        self.assertEqual([sequence(self.queue), sequence(self.queue, last)], [["start None", 2]] * 2)
+
+    def test_a_debounced_replacement_starts_empty(self):
+        append(self.held, values=[1])
+        broker.ack(self.held, "failed", delayMs=HOUR)
+        self.queue.push(debounceKey="k", delayMs=1)
+        self.queue.take()
+        self.assertEqual((read(self.queue), self.rows()), ([], 0))
+
+    def test_a_cancelled_job_ends_when_its_worker_lets_go(self):
+        self.queue.cancel()
+        self.assertEqual(append(self.held, values=["goodbye"]), "stored")
+        self.assertFalse(broker.get(self.queue.job_path() + "/output")["ended"])
+        broker.ack(self.held, "postponed")
+        self.assertTrue(broker.get(self.queue.job_path() + "/output")["ended"])
+        self.assertEqual(sequence(self.queue), ["start None", "goodbye"])
+
+    def test_a_shared_poll_returns_only_the_jobs_with_news(self):
+        def poll(*ids):
+            jobs = [{"queue": self.queue.name, "jobId": each} for each in ids]
+            return broker.post("/output/read", jobs=jobs, timeoutMs=60_000)["results"]
+
+        self.queue.push("idle")
+        self.assert_has(*poll("idle", "unknown"), index=1, status=404)
+        with ThreadPoolExecutor() as pool:
+            waiting = pool.submit(poll, "idle", "j")
+            append(self.held, values=[1])
+            self.assert_has(*waiting.result(), index=1, entries=read(self.queue), ended=False)
+        self.queue.purge()
+        self.assert_has(*poll("idle"), index=0, entries=[], ended=True)
+
+
+class Logs(OutputCase):
+    def test_a_line_is_cut_between_characters_and_the_newest_mib_stays(self):
+        for n in range(0, 400, 8):
+            append(self.held, lines=[{"text": f"{each:03}" + "é" * 5000} for each in range(n, n + 8)])
+        texts = column(read(self.queue, "log"), "text")
+        self.assertIn(len(texts), range(120, 160))
+        self.assertEqual(texts, [f"{each:03}" + "é" * 4094 for each in range(400 - len(texts), 400)])
+
+    def test_queenctl_follows_a_log_and_shows_its_text_as_text(self):
+        append(self.held, lines=[{"at": 0, "level": "error", "step": "s", "text": "\x1b[2J\0one\ntwo"}])
+        self.assertEqual(broker.ctl("jobs", "log", self.queue.name, "j").stdout,
+                         "1970-01-01T00:00:00.000000Z #1 error [s] \\x1b[2J\\x00one\n    two\n")
+        with ThreadPoolExecutor() as pool:
+            following = pool.submit(broker.ctl, "jobs", "log", self.queue.name, "j", "--follow", "--json")
+            since = broker.sql("select now()")
+            eventually(lambda: broker.sql(f"select pid from pg_stat_activity where query_start > '{since}' "
+                                          "and query ~ 'read_output_v[0-9]'"))
+            append(self.held, lines=[{"text": "last"}])
+            broker.ack(self.held)
+            lines = [json.loads(each) for each in following.result().stdout.splitlines()]
+        self.assertEqual(lines, read(self.queue, "log"))
+        self.assert_has(lines[1], text="last", level="info", step=None, attempt=1, worker="w")
+
+
+class Durations(OutputCase):
+    def test_a_job_counts_from_its_first_start_to_its_end_or_to_now(self):
+        def select(ms):
+            return sorted(column(broker.get(f"/jobs/{self.queue.name}", minDurationMs=ms)["jobs"], "jobId"))
+
+        for job in "quick", "slow":
+            broker.ack(self.queue.start(job))
+        self.queue.push("waiting")
+        broker.sql("update queen.jobs set started_at = started_at - interval '2 h' where job_id = 'slow'")
+        self.assertEqual([select(0), select(HOUR)], [["j", "quick", "slow"], ["slow"]])
+        self.assertEqual(broker.ctl("jobs", self.queue.name, f"--min-duration-ms={HOUR}", "--count").stdout, "1\n")
+        for ms in None, "", -1, "1h":
+            self.assertEqual(broker.status("POST", f"/jobs/{self.queue.name}", action="delete", minDurationMs=ms), 400)
+        broker.post(f"/jobs/{self.queue.name}", action="delete", minDurationMs=HOUR)
+        self.assertEqual(select(0), ["j", "quick"])
