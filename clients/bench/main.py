@@ -12,6 +12,7 @@ from statistics import median, quantiles
 import keys
 import light_load
 import measure
+import output
 import servers
 import soak
 import steps
@@ -47,6 +48,8 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--memory", action="store_true",
                         help=f"also measure memory over {MEMORY_JOBS:,} jobs, and over "
                              f"{FAILING_JOBS:,} that fail")
+    parser.add_argument("--output", action="store_true",
+                        help="measure stored logs, and the lag of streamed values")
     parser.add_argument("--tracked", action="store_true",
                         help="only compare a backlog of tracked jobs with one of untracked jobs")
     parser.add_argument("--what-if", action="store_true",
@@ -227,6 +230,8 @@ def main() -> None:
             if arguments.memory:
                 report_memory(streams.with_large_messages(broker, database), "backlog",
                               streams.LARGE_JOBS)
+        elif arguments.output:
+            output.report(broker, database, arguments.jobs, arguments.rounds)
         elif arguments.tracked:
             both: list[System] = [Queen("Tracked", "node", broker, database, track=True),
                                   Queen("Untracked", "node", broker, database)]

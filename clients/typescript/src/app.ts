@@ -18,7 +18,7 @@ import {
   type TaskOptionsWithSchema,
   type WorkflowDeclaration,
 } from './client/task.js';
-import { HANDLER, toPolicy, type Batch, type BatchJob, type HandlerOptions, type RunningJob } from './jobs/job.js';
+import { HANDLER, toPolicy, type Batch, type BatchJob, type HandlerOptions, type JobWithOutput } from './jobs/job.js';
 import type { EnqueueMiddleware, RunMiddleware } from './jobs/middleware.js';
 import { HOOK, type EndedJobHook, type HookOptions } from './jobs/notices.js';
 import { Registry, type Hook } from './jobs/registry.js';
@@ -50,6 +50,8 @@ export interface AppOptions<Track extends boolean = false> extends TransportOpti
   strict?: boolean;
   /** If false, only `job.race` withdraws a losing `receive`, and `Promise` stays untouched. New programs should set it. */
   guessRaces?: boolean;
+  /** Stores what the handlers of tracked jobs log through `console` or pino, with each job. */
+  storeLogs?: boolean;
   /** Options for every task and workflow that does not give its own. */
   taskDefaults?: TaskDefaults;
 }
@@ -66,7 +68,7 @@ export interface EmbeddedWorker {
   stop(): Promise<void>;
 }
 
-type Handle<Args, Result = unknown> = (args: Args, job: RunningJob) => Result | PromiseLike<Result>;
+type Handle<Args, Result = unknown> = (args: Args, job: JobWithOutput) => Result | PromiseLike<Result>;
 type HandleBatch<Args, Results> = (jobs: BatchJob<unknown, Args>[]) => Results | PromiseLike<Results>;
 type BatchTaskOptions<Args, Own> = Omit<TaskOptions<Args>, 'track' | 'saveFailures' | 'atMostOnce'> & {
   batch: Batch;
@@ -96,6 +98,7 @@ const APP: Table<AppOptions> = {
   logger: 'other',
   strict: 'boolean',
   guessRaces: 'boolean',
+  storeLogs: 'boolean',
   taskDefaults: 'object',
 };
 
@@ -127,6 +130,7 @@ export class App<Track extends boolean = false> {
       producer,
       log,
       warnOfGuess,
+      storesLogs: options.storeLogs,
       ownership: { owner: name, retentionMs: Math.ceil(retentionMs) },
     };
     Object.defineProperty(this, INTERNALS, { value: this.#parts });
@@ -215,7 +219,7 @@ export class App<Track extends boolean = false> {
   consumer<Payload = unknown>(
     queue: string,
     options: ConsumerOptions,
-    handler: (job: RunningJob<Payload>) => unknown,
+    handler: (job: JobWithOutput<Payload>) => unknown,
   ): void;
   consumer(queue: string, options: ConsumerOptions, handler: (jobs: never) => unknown): void {
     const { warn } = this.#parts.producer;
@@ -224,7 +228,7 @@ export class App<Track extends boolean = false> {
   }
 
   /** Declares a handler for every job of a task queue that no task here takes. A tracked job stores its return value. */
-  fallback(queue: string, options: HandlerOptions, handler: (job: RunningJob) => unknown): void {
+  fallback(queue: string, options: HandlerOptions, handler: (job: JobWithOutput) => unknown): void {
     const { warn } = this.#parts.producer;
     const policy = toPolicy(checkOptions(`the fallback of queue ${queue}`, options, HANDLER, warn));
     this.#parts.registry.addFallback(queue, { run: handler, declared: handler, policy, storesResult: true, warn });

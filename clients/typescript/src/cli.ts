@@ -42,6 +42,7 @@ With --exec or --http:
   --retries N          how often a failed job is retried (the queue's limit)
   --group NAME         consumes a stream in this consumer group, and changes no option of the queue
   --start POSITION     where a new group begins: all, new, or an ISO time with a zone
+  --store-logs         stores a command's standard error as the log of its tracked job
   --secret-file PATH   requests carry its content as a bearer token (QUEEN_HANDLER_SECRET)
 
 The exit status is 0 after a signal or a drain, 1 after a failure, and 2 for invalid arguments.`;
@@ -72,6 +73,7 @@ function parse(): { target: string | ForeignHandler; options: Checked<WorkOption
       group: text,
       start: text,
       'secret-file': text,
+      'store-logs': { type: 'boolean' },
       queue: { type: 'string', multiple: true },
       label: { type: 'string', multiple: true },
       grace: text,
@@ -92,7 +94,7 @@ function parse(): { target: string | ForeignHandler; options: Checked<WorkOption
   if (values.help) return USAGE;
   if (values.version) return `queen-broker ${VERSION}`;
   const [command, ...args] = positionals;
-  const { exec, http, timeout, retries, group, start, 'secret-file': secretFile } = values;
+  const { exec, http, timeout, retries, group, start, 'secret-file': secretFile, 'store-logs': storeLogs } = values;
   if (command !== 'worker' || !(exec || http || (args[0] && args.length === 1)))
     throw new UsageError('expected: worker MODULE');
   const number = (name: keyof typeof values, form = /^[1-9]\d*$/, factor = 1) => {
@@ -104,6 +106,7 @@ function parse(): { target: string | ForeignHandler; options: Checked<WorkOption
     parseDuration(values[name]) ?? number(name, /^\d+(\.\d+)?$/, 1000);
   if ((duration('gather') ?? 0) > MAX_GATHER_MS) throw new UsageError('--gather must be at most 1s, such as 25ms');
   if (values['max-memory'] && !values.processes) throw new UsageError('--max-memory needs --processes');
+  if (storeLogs && !exec) throw new UsageError('--store-logs needs --exec; a module gives its App storeLogs');
   const readyPath = values['ready-path'];
   if (readyPath !== undefined && !(readyPath.startsWith('/') && values['health-port']))
     throw new UsageError('--ready-path must begin with a slash, and needs --health-port');
@@ -126,7 +129,7 @@ function parse(): { target: string | ForeignHandler; options: Checked<WorkOption
   };
   if (exec || http) {
     const policy = { timeoutMs: duration('timeout'), retries: number('retries', /^\d+$/) };
-    return { target: { exec, args, http, secretFile, policy, group, start }, options };
+    return { target: { exec, args, http, secretFile, storeLogs, policy, group, start }, options };
   }
   if (timeout ?? retries ?? group ?? start ?? secretFile)
     throw new UsageError('--timeout, --retries, --group, --start and --secret-file need --exec or --http');

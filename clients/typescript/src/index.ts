@@ -23,7 +23,14 @@ export {
 export type { Logger } from './base/logger.js';
 export type { ConsumerOptions } from './client/consumer.js';
 export type { DeadLetter, Group, GroupCounts, Position } from './client/group.js';
-export type { JobHandle, RescheduleOptions, ResultOptions, SendOptions, StatusOptions } from './client/handle.js';
+export type {
+  JobHandle,
+  OutputOptions,
+  RescheduleOptions,
+  ResultOptions,
+  SendOptions,
+  StatusOptions,
+} from './client/handle.js';
 export type {
   FindOptions,
   FoundJob,
@@ -55,6 +62,7 @@ export {
   type HandlerOptions,
   type Interruption,
   type Job,
+  type JobWithOutput,
   type RunningJob,
 } from './jobs/job.js';
 export type { EnqueueMiddleware, RunMiddleware } from './jobs/middleware.js';
@@ -73,6 +81,7 @@ export type {
   Winner,
 } from './jobs/steps/api.js';
 export type { Debounce, OutgoingJob, PushOptions, Receipt } from './protocol/message.js';
+export type { LogLine, OutputEntry } from './protocol/output.js';
 export type { Limit, QueueOptions } from './protocol/queues.js';
 export type { ScheduleOptions } from './protocol/schedules.js';
 export type { SqlConnection, SqlFunction } from './protocol/sql.js';

@@ -25,6 +25,7 @@ import { MAX_WAIT_MS, type StepResponse } from './protocol/steps.js';
 import { CapturedDelivery, type DeliveryAccess } from './testing/delivery.js';
 import { CapturedGroups } from './testing/groups.js';
 import type { CapturedJob } from './testing/job.js';
+import { capturedSource } from './testing/output.js';
 import { CapturedQueue } from './testing/queue.js';
 import { recurrenceError } from './testing/recurrence.js';
 import { CapturedSteps, countChildren, isFinished, type Item } from './testing/steps.js';
@@ -117,6 +118,12 @@ class Capture {
       queue: (name) => this.#queue(name),
       job: (...call) => this.#report(...call),
       post: (...call) => this.#post(...call),
+      output: capturedSource({
+        find: (...name) => this.#find(...name),
+        outputOf: (job) => this.#steps.get(job)!.output,
+        advance: (job) => this.#advance(job),
+        isFinished,
+      }),
     };
   }
 

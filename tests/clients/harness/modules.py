@@ -27,8 +27,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { App } from 'queen-broker';
 export const app = new App(), queue = process.env.QUEUE;
 const { pid } = process, cell = new Int32Array(new SharedArrayBuffer(4));
-const emit = (event, fields) =>
-  void writeSync(1, JSON.stringify({ event, pid, ...fields }) + '\\n');
+function emit(event, fields) {
+  for (; ; Atomics.wait(cell, 0, 0, 5)) {
+    try {
+      return void writeSync(1, JSON.stringify({ event, pid, ...fields }) + '\\n');
+    } catch (error) {
+      if (error.code !== 'EAGAIN') throw error; // Node has made the shared pipe non-blocking
+    }
+  }
+}
 function block(gate) { while (!existsSync(gate)) Atomics.wait(cell, 0, 0, 20); }
 async function wait(gate) { while (!existsSync(gate)) await sleep(20); }
 """}
@@ -48,10 +55,13 @@ class ModuleScenario(Scenario):
         (self.folder / "node_modules/queen-broker").symlink_to(WORK / "typescript")
         (self.folder / "node_modules/.bin/queen-broker").symlink_to("../queen-broker/dist/cli.js")
 
+    def header(self):
+        return HEADERS[self.language]
+
     def write(self, **sources):
         """Takes the module's source in each language."""
         file = self.folder / COMMANDS[self.language][-1]
-        file.write_text(HEADERS[self.language] + dedent(sources[self.language]))
+        file.write_text(self.header() + dedent(sources[self.language]))
 
     def work(self, *options, via=None, **sources):
         self.write(**sources)

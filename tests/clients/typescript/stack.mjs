@@ -77,6 +77,30 @@ async function bundle(t, file, format) {
 }
 
 export default function () {
+  it('stores what a handler logs through pino', NEEDS_NODE_20, async (t) => {
+    const written = [];
+    const log = load('pino')(
+      { redact: ['password'], base: null, timestamp: false },
+      { write: (line) => written.push(line) },
+    );
+    const app = createApp(t, { storeLogs: true });
+    const task = app.task('noisy', { queue: await broker.queue(), track: true }, () => {
+      log.debug('hidden');
+      log.child({ user: 1 }).warn('asking %d', 2);
+      log.info({ password: 'sesame' });
+      log.error(Object.assign(new Error('hung up'), { stack: 'its stack' }));
+    });
+    const handle = await task.enqueue({});
+    await app.work({ drain: true });
+    const lines = (await handle.logs()).filter(({ event }) => !event).map(({ level, text }) => `${level} ${text}`);
+    assert.deepEqual(lines, [
+      'warning asking 2',
+      'info {"level":30,"password":"[Redacted]"}',
+      'error hung up\nits stack',
+    ]);
+    assert.equal(written.length, 3);
+  });
+
   it("runs only the newest code under Vite, with the manual's recipe", NEEDS_NODE_20, async (t) => {
     const [, recipe] = /```js\n(.*?)```/s.exec(readFileSync(`${ROOT}/docs/workers/reloading.md`, 'utf8'));
     const queue = await broker.queue({ leaseTime: 5 });

@@ -4,6 +4,7 @@ from .app import App, TaskDefaults
 from .client.admin import Group, Queue
 from .client.groups import DeadLetter, GroupCounts
 from .client.handle import ChildCounts, JobHandle, JobState, JobStatus, UnreadMessage
+from .client.output import LogLine, OutputEntry
 from .client.queue_state import FoundJob, ListedJob, QueueCounts, Removal, WorkerInfo
 from .client.schedules import Schedules, StoredSchedule
 from .client.task import Task
@@ -42,11 +43,11 @@ __all__ = [
     "ChildFailedError", "ChildOutcome", "Children", "DeadLetter", "Debounce", "FailedJob",
     "FoundJob", "Group", "GroupCounts", "Interrupted", "Interruption", "InvokedChild", "Job",
     "JobFailedError", "JobHandle", "JobNotFoundError", "JobState", "JobStatus", "Limit",
-    "ListedJob", "NewJob", "PermanentError", "Postpone", "QueenError", "Queue", "QueueCounts",
-    "Receipt", "ReceivedMessage", "Removal", "Retry", "Schedules", "Signal", "StepError",
-    "StepOverrunError", "StepTimeoutError", "StoredSchedule", "Task", "TaskDefaults", "Throttled",
-    "UnavailableError", "UnreadMessage", "ValidationError", "WaitTimeoutError", "Winner", "Worker",
-    "WorkerInfo", "__version__", "current_job",
+    "ListedJob", "LogLine", "NewJob", "OutputEntry", "PermanentError", "Postpone", "QueenError",
+    "Queue", "QueueCounts", "Receipt", "ReceivedMessage", "Removal", "Retry", "Schedules", "Signal",
+    "StepError", "StepOverrunError", "StepTimeoutError", "StoredSchedule", "Task", "TaskDefaults",
+    "Throttled", "UnavailableError", "UnreadMessage", "ValidationError", "WaitTimeoutError",
+    "Winner", "Worker", "WorkerInfo", "__version__", "current_job",
 ]
 
 moved.keep_old_paths()

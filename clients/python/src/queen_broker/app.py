@@ -73,6 +73,7 @@ class _Parts:
         headers: Mapping[str, str] | None = None, push_timeout: Duration = 30,
         max_buffer_bytes: int = 64 * 2**20, track: bool = False,
         task_defaults: TaskDefaults | None = None, strict: bool = False, guess_races: bool = True,
+        store_logs: bool = False,
     ) -> None:
         self._mistakes = Mistakes(strict)
         self._task_defaults: dict[str, Any] = {**_TASK_DEFAULTS, **(task_defaults or {})}
@@ -82,8 +83,9 @@ class _Parts:
         self._track = track
         self._guess_races = guess_races
         self._brokers = Brokers(url, token, tenant, tls, headers)
-        self._registry = Registry(name, self._mistakes,
-                                  lambda *emitted: self._producer.prepare_emitted(*emitted))
+        self._registry = Registry(
+            name, self._mistakes, lambda *emitted: self._producer.prepare_emitted(*emitted),
+            store_logs)
         self._producer: Producer = Producer(
             self._brokers, self._registry, limit("push_timeout", push_timeout), max_buffer_bytes)
         self.queues = Queues(self._producer, self._registry)
@@ -111,6 +113,7 @@ class App(_Parts):
     task_defaults: Options for every task and workflow that does not give its own.
     strict: Raises TypeError instead of logging a warning about an option or an argument.
     guess_races: If False, only `Job.race` withdraws a losing `receive`. New programs should set it.
+    store_logs: Stores what the handlers of tracked jobs log through `logging`, with each job.
     """
 
     if TYPE_CHECKING:
@@ -121,6 +124,7 @@ class App(_Parts):
             headers: Mapping[str, str] | None = ..., push_timeout: Duration = ...,
             max_buffer_bytes: int = ..., task_defaults: TaskDefaults | None = ...,
             strict: bool = ..., guess_races: bool = ..., track: Literal[True],
+            store_logs: bool = ...,
         ) -> "_TrackingApp": ...
 
         @overload
@@ -130,6 +134,7 @@ class App(_Parts):
             headers: Mapping[str, str] | None = ..., push_timeout: Duration = ...,
             max_buffer_bytes: int = ..., task_defaults: TaskDefaults | None = ...,
             strict: bool = ..., guess_races: bool = ..., track: bool = ...,
+            store_logs: bool = ...,
         ) -> AnyApp: ...
 
         def __new__(cls, *args: Any, **options: Any) -> Any: ...

@@ -8,11 +8,13 @@ export interface Logger {
   error(message: string): void;
 }
 
+export const PREFIX = 'queen-broker: ';
+
 /** Writes warnings and errors to standard error, and leaves standard output to the application. */
 export const defaultLogger: Logger = {
   info: () => undefined,
-  warn: (message) => console.warn(`queen-broker: ${message}`),
-  error: (message) => console.error(`queen-broker: ${message}`),
+  warn: (message) => console.warn(PREFIX + message),
+  error: (message) => console.error(PREFIX + message),
 };
 
 /** How many warnings are remembered. A guess. */

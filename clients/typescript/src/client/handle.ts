@@ -1,7 +1,7 @@
 // Follows and controls a tracked job.
 import { randomUUID } from 'node:crypto';
 import { toTime, type Duration, type Time } from '../base/durations.js';
-import { checkRange, JobFailedError, JobNotFoundError, WaitTimeoutError } from '../base/errors.js';
+import { checkInteger, checkRange, JobFailedError, JobNotFoundError, WaitTimeoutError } from '../base/errors.js';
 import { reject } from '../base/logger.js';
 import { checkOptions, type Table } from '../base/options.js';
 import { MAX_TIMER_MS, now, pause } from '../base/time.js';
@@ -9,6 +9,7 @@ import { isEnvelope } from '../jobs/task-queue.js';
 import { messagesOf } from '../protocol/compat.js';
 import type { RequestOptions } from '../protocol/http/transport.js';
 import { checkJobId, checkName, toStored, type Receipt } from '../protocol/message.js';
+import { toLine, type LogLine, type OutputEntry } from '../protocol/output.js';
 import {
   toStatus,
   type JobAction,
@@ -37,6 +38,14 @@ export interface ResultOptions {
   signal?: AbortSignal;
 }
 
+/** The options of `JobHandle.output`. */
+export interface OutputOptions {
+  /** The offset of the last entry that the caller has. */
+  after?: number;
+  /** Ends the reading, which then throws its reason. */
+  signal?: AbortSignal;
+}
+
 /** The options of `JobHandle.status`. */
 export interface StatusOptions {
   /** Adds the job's `args`. */
@@ -60,6 +69,8 @@ export interface SendOptions {
 const STAGED = { state: 'staged', held: false, suspended: false, hookRan: false, attempts: 0, errors: [] } as const;
 
 const RESULT: Table<ResultOptions> = { timeoutMs: 'ms', signal: 'object' };
+
+const OUTPUT: Table<OutputOptions> = { after: 'number', signal: 'object' };
 
 const RETRY: Table<RetryOptions> = { forget: 'list', children: 'boolean', restart: 'boolean', force: 'boolean' };
 
@@ -107,20 +118,37 @@ export class JobHandle<Result = unknown> {
     const { timeoutMs = Infinity, signal } = checkOptions('result', options, RESULT, this.#producer.warn);
     const limited = timeoutMs !== Infinity;
     if (limited) checkRange('timeoutMs', timeoutMs, 0, MAX_TIMER_MS - LAST_RESPONSE_MS);
-    // AbortSignal.any would leave a reference in the long-lived signals for each call.
-    const wait = new AbortController();
-    const signals = [signal, this.#producer.closed];
-    const abort = () => wait.abort(signals.find((each) => each?.aborted)?.reason);
-    const giveUp = () => wait.abort(new WaitTimeoutError(`no broker reported the state of ${this.toString()} in time`));
-    for (const each of signals) each?.throwIfAborted();
-    for (const each of signals) each?.addEventListener('abort', abort);
-    const timer = limited ? setTimeout(giveUp, timeoutMs + LAST_RESPONSE_MS) : undefined;
-    try {
-      return await this.#waitForResult(now() + timeoutMs, wait.signal);
-    } finally {
-      clearTimeout(timer);
-      for (const each of signals) each?.removeEventListener('abort', abort);
+    return this.#abortable(signal, (wait) => {
+      const giveUp = () =>
+        wait.abort(new WaitTimeoutError(`no broker reported the state of ${this.toString()} in time`));
+      const timer = limited ? setTimeout(giveUp, timeoutMs + LAST_RESPONSE_MS) : undefined;
+      return this.#waitForResult(now() + timeoutMs, wait.signal).finally(() => clearTimeout(timer));
+    });
+  }
+
+  /** Yields the entries of `job.write` as they come, and ends with the job, however it ends. */
+  async *output<Value = unknown>(options: OutputOptions = {}): AsyncGenerator<OutputEntry<Value>, void> {
+    const { after = 0, signal } = checkOptions('output', options, OUTPUT, reject);
+    checkInteger('after', after, 0, Number.MAX_SAFE_INTEGER);
+    const { output } = this.#producer;
+    const position = { queue: this.queue, jobId: this.jobId, after };
+    await this.#abortable(signal, async ({ signal }) => {
+      await this.#untilQueued(Infinity, { signal });
+      if (!(await output.open(position, signal))) this.#notFound();
+    });
+    for (;;) {
+      const { entries, ended } = await this.#abortable(signal, (wait) => output.next(position, wait.signal));
+      position.after = entries.at(-1)?.offset ?? position.after;
+      yield* entries as OutputEntry<Value>[];
+      if (ended) return;
     }
+  }
+
+  /** Returns the lines that workers with `storeLogs` have stored, oldest first. */
+  async logs(): Promise<LogLine[]> {
+    const options = this.#producer.requestOptions();
+    await this.#untilQueued(options.deadline, options);
+    return ((await this.#producer.output.lines(this.queue, this.jobId)) ?? this.#notFound()).map(toLine);
   }
 
   /**
@@ -195,6 +223,23 @@ export class JobHandle<Result = unknown> {
 
   #notFound(): never {
     throw new JobNotFoundError(`${this.toString()} is not tracked, or has been forgotten`);
+  }
+
+  /** `wait` is aborted with `signal` and with the App. AbortSignal.any would leave a reference in those for each call. */
+  async #abortable<Value>(
+    signal: AbortSignal | undefined,
+    run: (wait: AbortController) => Promise<Value>,
+  ): Promise<Value> {
+    const wait = new AbortController();
+    const signals = [signal, this.#producer.closed];
+    const abort = () => wait.abort(signals.find((each) => each?.aborted)?.reason);
+    for (const each of signals) each?.throwIfAborted();
+    for (const each of signals) each?.addEventListener('abort', abort);
+    try {
+      return await run(wait);
+    } finally {
+      for (const each of signals) each?.removeEventListener('abort', abort);
+    }
   }
 
   async #post(...post: JobPost): Promise<boolean> {

@@ -8,6 +8,7 @@ export interface Internals {
   readonly registry: Registry;
   readonly producer: Producer;
   readonly log: Logger;
+  readonly storesLogs?: boolean;
   readonly ownership: Ownership;
   /** Missing if the App does not guess the losers of races. */
   readonly warnOfGuess?: Warn;

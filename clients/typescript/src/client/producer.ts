@@ -6,7 +6,7 @@ import type { Logger, Warn } from '../base/logger.js';
 import type { Checked } from '../base/options.js';
 import { now } from '../base/time.js';
 import type { Registry } from '../jobs/registry.js';
-import { featuresOf, isNotFound, requireFeature, requireRepair } from '../protocol/compat.js';
+import { featuresOf, ignoreUnknownJob, requireFeature, requireRepair } from '../protocol/compat.js';
 import { objectWith } from '../protocol/http/shapes.js';
 import { MAX_CONNECTIONS, type Request, type RequestOptions, type Transport } from '../protocol/http/transport.js';
 import {
@@ -18,12 +18,14 @@ import {
   type PushOptions,
   type Receipt,
 } from '../protocol/message.js';
+import type { OutputSource } from '../protocol/output.js';
 import { Queues } from '../protocol/queues.js';
 import { checkTransactional, stage, toFunction, type SqlConnection } from '../protocol/sql.js';
 import type { JobAction, JobPost, JobReport, JobRequest } from '../protocol/status.js';
 import { MAX_WAIT_MS, type ChildRow, type StepResponse } from '../protocol/steps.js';
 import { Tenant } from '../protocol/tenant.js';
 import { Outbox } from './outbox.js';
+import { OutputReader } from './output.js';
 import { QueueChecks } from './queue-checks.js';
 import type { QueueBackend } from './queue-state.js';
 
@@ -39,6 +41,7 @@ export interface ProducerOptions {
 
 /** Takes the place of the brokers in the test mode. */
 export interface Interceptor {
+  readonly output: OutputSource;
   store(message: Message, job: OutgoingJob): Receipt | Promise<Receipt>;
   queue(name: string): QueueBackend;
   timers(path: string, body?: string): Promise<unknown>;
@@ -60,6 +63,7 @@ export class Producer {
   readonly #outboxes = new Map<string, Outbox>();
   readonly #checks: QueueChecks;
   readonly #closed = new AbortController();
+  readonly #output: OutputReader;
   #bytes = 0;
   #waits = 0;
 
@@ -77,12 +81,17 @@ export class Producer {
     this.#timeoutMs = options.pushTimeoutMs ?? 30_000;
     this.#maxBytes = options.maxBufferBytes ?? 64 * 2 ** 20;
     this.#tenant = new Tenant(transport);
+    this.#output = new OutputReader(transport, () => this.requestOptions());
     setMaxListeners(0, this.closed); // every request about a job listens
   }
 
   /** Aborted by `close`. */
   get closed(): AbortSignal {
     return this.#closed.signal;
+  }
+
+  get output(): OutputSource {
+    return this.interceptor?.output ?? this.#output;
   }
 
   /** The options for a request about a job. */
@@ -281,11 +290,6 @@ function toOutgoing(
   // A spread that is followed by new properties would triple the cost of encoding a job.
   const copy = Object.assign({}, options, { id, partition, at, headers: { ...options.headers } });
   return { queue, task, payload, options: copy };
-}
-
-function ignoreUnknownJob(error: unknown): undefined {
-  if (isNotFound(error)) return undefined;
-  throw error;
 }
 
 /** Only the broker knows its limit, and its error does not name the option. */

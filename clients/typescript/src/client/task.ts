@@ -13,7 +13,7 @@ import {
   type Batch,
   type Handler,
   type HandlerOptions,
-  type RunningJob,
+  type JobWithOutput,
   type Workflow,
 } from '../jobs/job.js';
 import { HOOK, type DeclaredHook, type EndedJobHook, type HookOptions } from '../jobs/notices.js';
@@ -148,7 +148,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     options: DeclaredOptions,
     registry: Registry,
     producer: Producer,
-    handle?: (args: never, job: RunningJob) => unknown,
+    handle?: (args: never, job: JobWithOutput) => unknown,
     errors?: WorkflowDeclaration['errors'],
   ) {
     const { queue = 'default', key, aliases = [], otherQueues = [], formerQueues = [], retryOn, noRetryOn } = options;
@@ -314,17 +314,17 @@ function checkLists(lists: Record<string, unknown>, type: 'string' | 'function')
 
 function toHandler(
   name: string,
-  handle: (args: never, job: RunningJob) => unknown,
+  handle: (args: never, job: JobWithOutput) => unknown,
   options: DeclaredOptions,
   workflow?: Workflow,
 ): Omit<Handler, 'warn'> {
   const { schema, track, retryOn, noRetryOn } = options;
-  const argsOf = (job: RunningJob) => (job.payload as Envelope).args;
+  const argsOf = (job: JobWithOutput) => (job.payload as Envelope).args;
   const converted = schema && argumentsOf(name, schema, workflow !== undefined);
   const runOne = converted
-    ? async (job: RunningJob) => handle((await converted(job as Attempt, argsOf(job))) as never, job)
-    : (job: RunningJob) => handle(argsOf(job) as never, job);
-  const runBatch = async (call: RunningJob) => {
+    ? async (job: JobWithOutput) => handle((await converted(job as Attempt, argsOf(job))) as never, job)
+    : (job: JobWithOutput) => handle(argsOf(job) as never, job);
+  const runBatch = async (call: JobWithOutput) => {
     const jobs = await withArguments(call as Attempt, converted && ((job) => converted(job, argsOf(job))));
     return jobs.length > 0 ? handle(jobs as never, call) : undefined;
   };

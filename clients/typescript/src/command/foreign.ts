@@ -19,6 +19,7 @@ export interface ForeignHandler {
   args: string[];
   http?: string;
   secretFile?: string;
+  storeLogs?: boolean;
   policy: HandlerOptions;
   /** With either of these, the handler is a stream's consumer, and declares nothing. */
   group?: string;
@@ -26,13 +27,13 @@ export interface ForeignHandler {
 }
 
 export async function workWith(given: ForeignHandler, options: Checked<WorkOptions>): Promise<App> {
-  const { policy, group, start } = given;
+  const { policy, group, start, storeLogs } = given;
   if (!options.queues) throw new UsageError('--exec and --http need --queue');
   if (options.processes) throw new UsageError('--exec and --http take --slots instead of --processes');
   checkGroup(given);
   const handler = toHandler(given, options);
   const call = (job: RunningJob) => handler.call(job);
-  const app = new App({ guessRaces: false });
+  const app = new App({ guessRaces: false, storeLogs });
   for (const queue of new Set(options.queues)) {
     if (group ?? start) app.consumer(queue, { ...policy, group, start }, call);
     else app.fallback(queue, policy, call);

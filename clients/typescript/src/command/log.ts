@@ -1,6 +1,7 @@
 // Writes a handler's text to the worker's log. That text may quote a payload, so it must not control a terminal.
 import type { Readable } from 'node:stream';
 import { defaultLogger } from '../base/logger.js';
+import { storedLog } from '../jobs/stored-log.js';
 
 /** A line that grows beyond this is written in parts. A guess. */
 const MAX_LINE_LENGTH = 64 * 1024;
@@ -34,15 +35,20 @@ function writeOrDrop(lines: string[], prefix: string): void {
   droppedLines += lines.length;
 }
 
-/** Copies standard error in whole lines, so that those of concurrent commands do not mix. */
+/** Copies standard error in whole lines, so that those of concurrent commands do not mix. Call it in the job's context. */
 export function copyToLog(stream: Readable, prefix: string): void {
+  const store = storedLog();
+  const write = (lines: string[]) => {
+    writeOrDrop(lines, prefix);
+    for (const line of lines) store(line);
+  };
   const decoder = new TextDecoder();
   let unwritten = '';
   stream.on('data', (chunk: Buffer) => {
     // A final CR may be the first half of a CRLF.
     const lines = (unwritten + decoder.decode(chunk, { stream: true })).split(/\r?\n|\r(?!$)/);
     unwritten = lines.at(-1)!.length > MAX_LINE_LENGTH ? '' : lines.pop()!;
-    writeOrDrop(lines, prefix);
+    write(lines);
   });
-  stream.on('close', () => writeOrDrop([unwritten + decoder.decode()].filter(Boolean), prefix));
+  stream.on('close', () => write([unwritten + decoder.decode()].filter(Boolean)));
 }

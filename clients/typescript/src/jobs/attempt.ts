@@ -14,8 +14,9 @@ import {
   type Handler,
   type Interruption,
   type Job,
-  type RunningJob,
+  type JobWithOutput,
 } from './job.js';
+import { JobOutput } from './output.js';
 import {
   JOIN,
   PROGRESS,
@@ -86,7 +87,7 @@ export type JobData = Omit<Job, 'signal' | 'enqueuedAt' | 'idempotencyKey' | 'ba
   > & { readonly batch?: readonly JobData[] };
 
 /** One attempt to run a job. Handlers see it as a `Job`. */
-export class Attempt implements RunningJob, BatchJob {
+export class Attempt implements JobWithOutput, BatchJob {
   readonly id: string;
   /** The broker's id of the job's first message. */
   readonly origin?: string;
@@ -139,6 +140,7 @@ export class Attempt implements RunningJob, BatchJob {
   #call?: Attempt;
   #resets?: Resets;
   #steps?: Steps;
+  #output?: JobOutput;
   #dialect?: StepDialect;
   /** Created on first use, because it costs more than the rest of an empty job. */
   #controller?: AbortController;
@@ -180,6 +182,11 @@ export class Attempt implements RunningJob, BatchJob {
   /** Undefined until a task's handler uses steps, unless the job has some. */
   get steps(): Steps | undefined {
     return this.#steps;
+  }
+
+  /** Undefined until the job has any. */
+  get output(): JobOutput | undefined {
+    return this.#output;
   }
 
   get dialect(): StepDialect {
@@ -231,6 +238,16 @@ export class Attempt implements RunningJob, BatchJob {
     // The handler may change the payload afterwards.
     const options = { partition, headers: { ...headers } };
     this.emitted.push({ queue, payload: toJson(payload ?? null, queue, call.#handler.warn), options });
+  }
+
+  write(value: unknown): void {
+    if (this.#call ?? this.batch) throw new StepError('a batch handler cannot write');
+    if (this.jobId === undefined) throw new StepError('only a tracked job can write; give its task track: true');
+    this.withOutput().write(value);
+  }
+
+  withOutput(): JobOutput {
+    return (this.#output ??= new JobOutput(this, this.#link));
   }
 
   fail(error: unknown): void {

@@ -68,7 +68,7 @@ export interface EmitOptions {
   headers?: Record<string, unknown>;
 }
 
-/** The job that a handler receives. */
+/** A job in its handler, which receives it as a `JobWithOutput`. */
 export interface RunningJob<Payload = unknown> extends Job<Payload> {
   /** Pushes a message in the transaction that completes this job, or not at all. */
   emit(queue: string, payload: unknown, options?: EmitOptions): void;
@@ -79,6 +79,15 @@ export interface RunningJob<Payload = unknown> extends Job<Payload> {
    * next wait or child.
    */
   race<Branches extends RaceBranches>(name: string, branches: Branches): Promise<Winner<Branches>>;
+}
+
+/** The job that a handler receives. */
+export interface JobWithOutput<Payload = unknown> extends RunningJob<Payload> {
+  /**
+   * Appends a JSON value for `JobHandle.output`. The worker stores it in the background.
+   * @throws StepError for a value over 64 KiB, past 16 MiB in all, in an untracked job, and in a workflow outside its steps
+   */
+  write(value: unknown): void;
 }
 
 /** One of the jobs that a batch handler receives. It has no steps. */
@@ -143,7 +152,7 @@ export interface Workflow {
 }
 
 export interface Handler {
-  readonly run: (job: RunningJob) => unknown;
+  readonly run: (job: JobWithOutput) => unknown;
   /** The application's function, which `run` calls. */
   readonly declared?: unknown;
   readonly policy: Policy;

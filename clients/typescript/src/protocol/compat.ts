@@ -23,6 +23,7 @@ const FEATURES = {
   limits: ['keyed', 'maxRunning', 'rate', 'rateBurst', 'partitionRate', 'partitionRateBurst'],
   liveWorkers: [],
   notices: [],
+  output: [],
   ownedChildren: [],
   refunds: [],
   removeUnfinished: [],
@@ -395,4 +396,9 @@ export interface Description {
     readonly slots?: number;
     readonly failedInARow?: number;
   }[];
+}
+
+export function ignoreUnknownJob(error: unknown): undefined {
+  if (isNotFound(error)) return undefined;
+  throw error;
 }

@@ -73,6 +73,9 @@ export interface StepResponse extends Partial<Entry>, Resets {
   messages?: UnreadMessage[];
   /** The job is cancelled, and the listing may be that of its successor. */
   holderCancelled?: boolean;
+  hasLog?: boolean;
+  /** The size of the values that the saved steps have written. */
+  outputBytes?: number;
   uncertain?: string[];
   timedOut?: string[];
   /** The lists of children in a listing of steps, and otherwise a page of one list. */
@@ -86,10 +89,19 @@ export type ChildRow = Omit<ChildOutcome, 'state'> & { outcome: ChildOutcome['st
  * `write` and `create` have the members of a JSON object, and `read` has what follows the job's path.
  * `overrun` makes the worker time the attempt out with this error.
  * `progress` is a write whose response does not wait for the broker.
+ * `line` adds a JSON object to the log, and `value` has a step and a value as two lines of JSON; without a value, the
+ * step restarts. Nothing waits for those two.
  */
-export type StepRequest = [kind: 'write' | 'progress' | 'create' | 'read' | 'overrun', text: string];
+export type StepRequest = [kind: 'write' | 'progress' | 'create' | 'read' | 'overrun' | 'line' | 'value', text: string];
 /** Makes a request for one job. A failure is a response too. */
 export type StepLink = (...request: StepRequest) => Promise<StepResponse>;
+
+/** What a link returns for output. */
+export const NO_RESPONSE: Promise<StepResponse> = Promise.resolve({});
+
+export function isOutput([kind]: StepRequest): boolean {
+  return kind === 'line' || kind === 'value';
+}
 
 export function members(object: object): string {
   return JSON.stringify(object).slice(1, -1);

@@ -66,6 +66,7 @@ export class CapturedDelivery {
       };
       const { job, handler, outcome: refusal } = this.#admit(captured, steps.failures, link);
       if (refusal?.errorType === UNKNOWN_TASK) return 'waiting';
+      steps.startAttempt(job.attempt);
       const outcome = handler ? await this.#call(captured, job, handler, overrun) : refusal;
       held = false;
       const state = this.#apply(captured, job, outcome, steps);

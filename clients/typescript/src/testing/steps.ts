@@ -14,6 +14,7 @@ import {
   type Wait,
 } from '../protocol/steps.js';
 import type { CapturedJob } from './job.js';
+import { CapturedOutput } from './output.js';
 
 const MAX_TOTAL_BYTES = 64 * 2 ** 20; // the broker's limit
 
@@ -71,6 +72,7 @@ export function countChildren(children: CapturedJob[]): NonNullable<JobStatus['c
 export class CapturedSteps {
   /** The id that a broker would have given the job's message. */
   readonly origin = randomUUID();
+  readonly output = new CapturedOutput();
   readonly children = new Map<string, CapturedJob[]>();
   /** The retries that the job has used. */
   failures = 0;
@@ -203,11 +205,16 @@ export class CapturedSteps {
     this.failures = 0;
   }
 
+  startAttempt(attempt: number): void {
+    this.output.startAttempt(attempt, this.#entries);
+  }
+
   respond(...[kind, text]: StepRequest): StepResponse {
+    if (kind === 'line' || kind === 'value') return this.output.add(kind, text);
     if (kind === 'read') {
       const name = new URLSearchParams(text.split('?')[1]).get('name');
       if (name !== null) return { children: this.#outcomes.get(name) };
-      return this.listing;
+      return { ...this.listing, ...this.output.facts };
     }
     const write = JSON.parse(`{${text}}`) as Write;
     const { op, name, value, forget } = write;

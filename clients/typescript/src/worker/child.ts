@@ -7,7 +7,7 @@ import { Attempt, type JobData } from '../jobs/attempt.js';
 import type { Interruption } from '../jobs/job.js';
 import { RELEASED, type Outcome } from '../jobs/outcome.js';
 import type { Started } from '../jobs/registry.js';
-import type { StepLink, StepRequest, StepResponse } from '../protocol/steps.js';
+import { isOutput, type StepLink, type StepRequest, type StepResponse } from '../protocol/steps.js';
 import { Channel } from './channel.js';
 import { execute } from './execution.js';
 import { STOP_SIGNALS } from './signals.js';
@@ -90,8 +90,12 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
       if (hasCrashed) return { outcome: RELEASED, isSpent: true };
       supervisor.notify('received');
       // A handler may outlive its job, and must not write to the next one.
-      const link: StepLink = async (...request) =>
-        job === current ? supervisor.call('step', ...request) : { status: 'lost' };
+      const link: StepLink = async (...request) => {
+        if (job !== current) return { status: 'lost' };
+        if (!isOutput(request)) return supervisor.call('step', ...request);
+        supervisor.notify('step', ...request);
+        return {};
+      };
       const job: Attempt = data.batch
         ? Attempt.ofBatch(data.batch.map((each) => new Attempt(each, link)))
         : new Attempt(data, link);

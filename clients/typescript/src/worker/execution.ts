@@ -9,6 +9,7 @@ import type { Handler, Interruption, Subscription } from '../jobs/job.js';
 import { failedTaskOf, type Notice } from '../jobs/notices.js';
 import { COMPLETED, RELEASED, UNDECRYPTABLE, type Outcome } from '../jobs/outcome.js';
 import type { Started } from '../jobs/registry.js';
+import { withStoredLog } from '../jobs/stored-log.js';
 import type { Envelope } from '../jobs/task-queue.js';
 import { ALL_FEATURES, countsFailures, type Features } from '../protocol/compat.js';
 import { originOf } from '../protocol/identity.js';
@@ -18,6 +19,7 @@ import { runAtMostOnce } from './at-most-once.js';
 import { outcomesOf } from './batch-call.js';
 import { completion, encodeEmitted, failureOf } from './endings.js';
 import { expiryOf } from './expiry.js';
+import { endingOf } from './job-log.js';
 
 /** The `errorType` of a job that is postponed because a newer worker may know its task. */
 export const UNKNOWN_TASK = 'UnknownTask';
@@ -125,7 +127,20 @@ export function execute(app: Internals, { context }: Started, job: Attempt, hand
 
 /** Calls a handler in a copy of the current context. Before Node 24, `enterWith` writes to the current resource. */
 export function callIsolated(app: Internals, job: Attempt, handler: Handler, done: Done): void {
-  new AsyncResource('queen-broker.job').runInAsyncScope(callHandler, undefined, app, job, handler, done);
+  const storesLog = app.storesLogs && job.jobId !== undefined && !job.batch && job.features.includes('output');
+  const call = storesLog ? callLogged : callHandler;
+  new AsyncResource('queen-broker.job').runInAsyncScope(call, undefined, app, job, handler, done);
+}
+
+function callLogged(app: Internals, job: Attempt, handler: Handler, done: Done): void {
+  const output = job.withOutput();
+  const end: Done = (outcome, error) => {
+    const isLate = job.interruption === 'timeout' && outcome.status !== 'completed';
+    output.endAttempt(isLate ? 'failed' : endingOf(outcome));
+    done(outcome, error);
+  };
+  output.startAttempt();
+  withStoredLog(output, () => callHandler(app, job, handler, end));
 }
 
 /** Calls a handler through the middleware. A callback reports the end one microtask sooner than a promise would. */

@@ -20,7 +20,7 @@ export class JobLog {
   }
 }
 
-function endingOf({ status, wait, delayMs }: Outcome): string {
+export function endingOf({ status, wait, delayMs }: Outcome): string {
   if (status !== 'postponed') return status === 'completed' ? status : 'failed';
   if (wait) return 'began to wait';
   return delayMs === undefined ? 'was released' : 'was postponed';

@@ -7,7 +7,14 @@ import { MAX_TIMER_MS, now, pause, within } from '../base/time.js';
 import type { Internals } from '../client/internals.js';
 import { INTERRUPT_MS } from '../jobs/attempt.js';
 import type { Subscription } from '../jobs/job.js';
-import { featuresOf, requireFeature, supportedDescription, watchUpgrade, type Features } from '../protocol/compat.js';
+import {
+  featuresOf,
+  requireFeature,
+  supportedDescription,
+  tooOldFor,
+  watchUpgrade,
+  type Features,
+} from '../protocol/compat.js';
 import { IMPLICIT_QUEUE } from '../protocol/queues.js';
 import { Declarations } from './declarations.js';
 import { Drain } from './drain.js';
@@ -248,6 +255,8 @@ export class Worker {
       for (const pool of this.#pools) pool.features = features;
     };
     use(await featuresOf(transport, { signal }));
+    if (this.#app.storesLogs && !this.#features.includes('output'))
+      this.#app.registry.warn(tooOldFor('storeLogs, so no log is stored'));
     for (const { subscription } of this.#pools) {
       const { queue, noticesOf, hasWorkflows, hasAtMostOnce, compensates } = subscription;
       if (noticesOf) requireFeature(this.#features, 'notices', `failure hooks, which queue ${noticesOf} has`);

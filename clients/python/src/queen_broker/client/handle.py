@@ -1,7 +1,16 @@
 """Follows and controls a tracked job."""
 import asyncio
 import math
-from collections.abc import Awaitable, Callable, Collection, Coroutine, Mapping, Sequence
+from collections.abc import (
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Collection,
+    Coroutine,
+    Iterator,
+    Mapping,
+    Sequence,
+)
 from concurrent.futures import Future
 from contextvars import ContextVar
 from dataclasses import dataclass
@@ -22,6 +31,7 @@ from ..jobs.steps.states import ATTEMPT
 from ..protocol import compat
 from ..protocol.message import Receipt, check_name, job_path
 from ..protocol.transport import Transport
+from .output import LogLine, OutputEntry, entries_of, to_line
 from .producer import Producer
 
 R = TypeVar("R", covariant=True)
@@ -41,6 +51,8 @@ _LAST_RESPONSE = 1  # how long after its timeout `result` still waits for a brok
 # A wait in the broker holds a connection, so further callers share a number of polls per second.
 _MAX_LONG_POLLS = 32
 _POLL_RATE = 200
+_MAX_OFFSET = 2**53
+_MAX_LOG_PAGES = 64  # more than a stored log has, but a running job may add them without end
 
 BEFORE_BLOCKING: ContextVar[Callable[[Future[Any]], None]] = ContextVar(
     "queen_broker.before_blocking", default=lambda _: None
@@ -135,6 +147,19 @@ def _due_time(delay: Duration | None, at: Time | None) -> dict[str, Any]:
     if at is not None and delay is None:
         return {"deliverAt": to_time("at", at).isoformat()}
     raise TypeError("reschedule needs either delay or at")
+
+
+def _block_on(future: Future[T], before: Callable[[Future[T]], None] = lambda _: None) -> T:
+    try:
+        before(future)
+        return wait_for(future)
+    finally:
+        future.cancel()  # after a KeyboardInterrupt
+
+
+def _check_offset(after: object) -> None:
+    if type(after) is not int or not 0 <= after <= _MAX_OFFSET:
+        raise ValueError(f"after must be the offset of an entry, or 0, not {after!r}")
 
 
 def _unread(listing: Any) -> list[UnreadMessage]:
@@ -279,6 +304,69 @@ class JobHandle(Generic[R]):
     async def unread_async(self) -> list[UnreadMessage]:
         return _unread(await asyncio.wrap_future(self._listing()))
 
+    def output(self, after: int = 0) -> Iterator[OutputEntry]:
+        """Yields the entries of `Job.write` as they come, and ends with the job, however it ends.
+
+        after: The offset of the last entry that the caller has.
+        """
+        _check_offset(after)
+        self._open_output()
+        while True:
+            page = _block_on(self._next_output(after))
+            for entry in entries_of(page):
+                after = entry.offset
+                yield entry
+            if page["ended"]:
+                return
+
+    async def output_async(self, after: int = 0) -> AsyncIterator[OutputEntry]:
+        _check_offset(after)
+        await self._open_output_async()
+        while True:
+            page = await asyncio.wrap_future(self._next_output(after))
+            for entry in entries_of(page):
+                after = entry.offset
+                yield entry
+            if page["ended"]:
+                return
+
+    def logs(self) -> list[LogLine]:
+        """Returns the lines that workers with `store_logs` have stored, oldest first."""
+        return wait_for(self._logs())
+
+    async def logs_async(self) -> list[LogLine]:
+        return await asyncio.wrap_future(self._logs())
+
+    def _open_output(self) -> None:
+        _block_on(self._producer.call(self._check_output))
+
+    async def _open_output_async(self) -> None:
+        await asyncio.wrap_future(self._producer.call(self._check_output))
+
+    async def _check_output(self, transport: Transport) -> None:
+        """A job that cannot be read must not fail the poll that it would share."""
+        compat.require(await compat.features(transport), "output", "output")
+        await self._until_queued(transport, math.inf)
+        await self._fetch(transport, f"/output?after={_MAX_OFFSET}", "entries")
+
+    def _next_output(self, after: int) -> Future[Any]:
+        return self._producer.next_output(self.queue, self.job_id, after)
+
+    def _logs(self) -> Future[list[LogLine]]:
+        async def read(transport: Transport, deadline: float) -> list[LogLine]:
+            compat.require(await compat.features(transport, deadline), "output", "logs")
+            lines: list[Any] = []
+            for _ in range(_MAX_LOG_PAGES):
+                after = lines[-1]["offset"] if lines else 0
+                page = await self._fetch(transport, f"/log?after={after}", "lines",
+                                         deadline=deadline)
+                lines += page["lines"]
+                if not page["more"]:
+                    break
+            return list(map(to_line, lines))
+
+        return self._when_queued(read)
+
     def _signal(self, name: str, value: object) -> Future[bool]:
         check_name("the name of a signal", name)
         return self._post("signals", name, f'{{"value":{to_stored(value)}}}')
@@ -350,11 +438,7 @@ class JobHandle(Generic[R]):
 
     def _wait(self, timeout: Duration | None) -> JobStatus:
         future = self._producer.call(lambda transport: self._outcome(transport, timeout))
-        try:
-            BEFORE_BLOCKING.get()(future)
-            return wait_for(future)
-        finally:
-            future.cancel()  # after a KeyboardInterrupt
+        return _block_on(future, BEFORE_BLOCKING.get())
 
     async def _wait_async(self, timeout: Duration | None) -> JobStatus:
         future = self._producer.call(lambda transport: self._outcome(transport, timeout))

@@ -151,6 +151,9 @@ class Producer:
     def call(self, function: Callable[[Transport], Awaitable[T]]) -> Future[T]:
         return self._sender().call(function)
 
+    def next_output(self, queue: str, job_id: str, after: int) -> Future[Any]:
+        return self._sender().next_output(queue, job_id, after)
+
     def close(self) -> None:
         atexit.unregister(self.close)
         for place in list(self._senders):

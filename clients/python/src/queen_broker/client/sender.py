@@ -18,6 +18,7 @@ from ..protocol.compat import DEFAULT_TENANT, tenant_of
 from ..protocol.message import Message, Receipt
 from ..protocol.transport import Transport
 from .outbox import Entry, Outbox
+from .output import OutputPoll
 from .queue_checks import QueueChecks
 
 T = TypeVar("T")
@@ -91,6 +92,9 @@ class Sender:
         """Runs other requests than pushes. `close` ends them with an error."""
         return asyncio.run_coroutine_threadsafe(self._call(function), self._loop)
 
+    def next_output(self, queue: str, job_id: str, after: int) -> Future[Any]:
+        return self.call(lambda _: self._output.next_page(queue, job_id, after))
+
     def close(self) -> None:
         """Waits until every push has succeeded or failed, and ends the thread."""
         closed = asyncio.run_coroutine_threadsafe(self._close(), self._loop)
@@ -105,6 +109,10 @@ class Sender:
     @cached_property
     def _transport(self) -> Transport:
         return Transport(self._brokers)
+
+    @cached_property
+    def _output(self) -> OutputPoll:
+        return OutputPoll(self._transport.request)
 
     def _free(self, size: int) -> None:
         with self._lock:

@@ -21,7 +21,7 @@ from ..base.background import Threads
 from ..errors import Interrupted
 from ..jobs.job import Handler, Job, as_batch
 from ..jobs.registry import Registry
-from ..jobs.steps.journal import new_response
+from ..jobs.steps.journal import NO_RESPONSE, OUTPUT_KINDS, new_response
 from ..worker.channel import Channel
 from ..worker.execution import Execution
 from ..worker.host import run_as_main
@@ -103,9 +103,16 @@ async def _serve(registry: Registry, connection: socket.socket, main_thread: _Ma
 
     def link(job: Job, kind: str, text: str) -> Future[Any]:
         """The supervisor makes the requests, so that the jobs of all processes share them."""
+        if kind in OUTPUT_KINDS:
+            loop.call_soon_threadsafe(forward_output, job, kind, text)
+            return NO_RESPONSE
         response = new_response()
         loop.call_soon_threadsafe(forward, job, kind, text, response)
         return response
+
+    def forward_output(job: Job, kind: str, text: str) -> None:
+        if execution and execution.job is job:
+            channel.send((None, kind, text))
 
     def forward(job: Job, kind: str, text: str, response: Future[Any]) -> None:
         if execution and execution.job is job:

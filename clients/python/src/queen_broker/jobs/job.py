@@ -21,6 +21,7 @@ from ..protocol.identity import Resets, idempotency_key
 from ..protocol.message import Call, Id, NewJob, check_priority
 from ..protocol.queues import QueueSettings
 from .batch import Batch
+from .output import Output
 from .steps.children import Children
 from .steps.races import Winner
 from .steps.rules import TASK, WORKFLOW, Rules
@@ -188,6 +189,20 @@ class Job:
         return getattr(self, "_used_steps", None)  # `vars` would give every job a dictionary
 
     @property
+    def _output(self) -> Output | None:
+        """None until the job has any."""
+        return getattr(self, "_used_output", None)
+
+    def _with_output(self) -> Output:
+        if self._is_in_batch or self.batch:
+            raise StepError("a batch handler cannot write")
+        if self._attempt is None:
+            raise StepError("only a tracked job can write; give its task track=True")
+        output: Output = self._output or vars(self).setdefault(
+            "_used_output", Output(self, self._attempt))
+        return output
+
+    @property
     def _mistakes(self) -> Mistakes | None:
         return self._attempt.handler.mistakes if self._attempt else None
 
@@ -317,6 +332,14 @@ class Job:
 
     async def progress_async(self, value: object, *, wait: bool = False) -> None:
         await self._tracked().progress(value, wait)
+
+    def write(self, value: object) -> None:
+        """Appends a JSON value for `JobHandle.output`. The worker stores it in the background.
+
+        Raises StepError for a value over 64 KiB, past 16 MiB in all, in an untracked job, and in a
+        workflow outside its steps.
+        """
+        self._with_output().write(value)
 
     def wait_for(self, name: str, timeout: Duration = MAX_WAIT) -> Any:
         """Suspends until `JobHandle.signal`, and returns its value. Raises StepTimeoutError."""

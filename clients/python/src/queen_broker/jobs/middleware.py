@@ -19,6 +19,7 @@ from ..protocol.message import Message, NewJob
 from . import tracing
 from .context import own_locale
 from .job import Job
+from .stored_log import capture_logs
 
 Hook = Callable[[Any], Any]
 """Takes a NewJob or a Job, and returns a context manager, plain or async."""
@@ -84,19 +85,22 @@ async def _around(hooks: Sequence[Hook], job: object, is_async: bool) -> AsyncIt
 class RunHooks:
     hooks: Sequence[Hook]
     encode: Encode
+    stores_logs: bool
     scope: Callable[[Job], AbstractContextManager[object]] = nullcontext
     """Surrounds the hooks and the log of a failure, which an error tracker turns into an event."""
 
 
-def run_hooks(declared: Sequence[Hook], encode: Encode) -> RunHooks:
+def run_hooks(declared: Sequence[Hook], encode: Encode, stores_logs: bool = False) -> RunHooks:
     """Adds the hooks for the libraries that the application uses."""
     hooks: list[Hook] = [tracing.process_span] if tracing.available() else []
     if (django := sys.modules.get("django.conf")) and django.settings.configured:
         hooks += [own_locale, import_module("..django.connections", __package__).CheckedConnections]
     hooks += declared
+    if stores_logs:
+        capture_logs()
     if "sentry_sdk" in sys.modules:
-        return RunHooks(hooks, encode, _sentry_scope)
-    return RunHooks(hooks, encode)
+        return RunHooks(hooks, encode, stores_logs, _sentry_scope)
+    return RunHooks(hooks, encode, stores_logs)
 
 
 @contextmanager

@@ -12,7 +12,7 @@ from ..protocol.message import check_name, check_priority
 from ..protocol.queues import TASK_QUEUE, Declaration
 from . import notices
 from .job import DeclaredHook, Handler, task_name
-from .middleware import Encode, Hook
+from .middleware import Encode, Hook, RunHooks, run_hooks
 
 _TIME_ZONE = re.compile(r"(CRON_)?TZ=|[A-Za-z]+/[A-Za-z]|UTC|GMT")
 
@@ -118,6 +118,7 @@ class Registry:
     name: str | None
     mistakes: Mistakes
     encode: Encode
+    stores_logs: bool = False
     queues: dict[str, Declaration] = field(default_factory=dict)
     task_queues: dict[str, Subscription] = field(default_factory=dict)
     consumers: list[Subscription] = field(default_factory=list)
@@ -144,6 +145,9 @@ class Registry:
     def subscriptions(self) -> list[Subscription]:
         return [*self.task_queues.values(), *self.consumers,
                 *filter(None, map(self.notices, list(self.queues)))]
+
+    def run_hooks(self) -> RunHooks:
+        return run_hooks(self.around_run, self.encode, self.stores_logs)
 
     def notices(self, queue: str) -> Subscription | None:
         """Returns None if the queue has no failure hook."""

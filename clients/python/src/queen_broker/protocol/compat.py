@@ -35,6 +35,7 @@ ALL_FEATURES: Features = frozenset([
     "limits",
     "liveWorkers",
     "notices",
+    "output",
     "ownedChildren",
     "refunds",
     "removeUnfinished",

@@ -20,7 +20,6 @@ from ..client.handle import JobHandle
 from ..client.producer import resolved
 from ..errors import BrokerError, JobFailedError, StepError, UnknownTask, describe
 from ..jobs.job import Handler, Job, as_batch
-from ..jobs.middleware import run_hooks
 from ..jobs.notices import NO_HOOK, SUFFIX
 from ..jobs.registry import Subscription
 from ..protocol.compat import ALL_FEATURES
@@ -107,7 +106,7 @@ class Recorder:
         It skips delays, but a job that is postponed or given a delay meanwhile waits for the next
         call. With `raise_errors`, it raises the error of a job that becomes a dead letter.
         """
-        hooks = run_hooks(self._registry.around_run, self._registry.encode)
+        hooks = self._registry.run_hooks()
         for recorded, execution in self._executions():
             if execution.handler.is_async:
                 outcome = _wait(execution, execution.run_async(hooks))
@@ -117,7 +116,7 @@ class Recorder:
 
     async def run_async(self, *, raise_errors: bool = True) -> None:
         """Like `run`, for async tests. Async handlers run in the caller's event loop."""
-        hooks = run_hooks(self._registry.around_run, self._registry.encode)
+        hooks = self._registry.run_hooks()
         for recorded, execution in self._executions():
             if execution.handler.is_async:
                 outcome = await asyncio.create_task(execution.run_async(hooks))
@@ -220,6 +219,9 @@ class Recorder:
             job._overrun = text
             delivery._interrupt("timeout")
             return resolved({})
+        if kind in ("line", "value"):
+            job._output.add(kind, text, delivery.attempt)
+            return resolved({})
         try:
             with self._lock:
                 return resolved(json.loads(json.dumps(self._respond(job, kind, text))))
@@ -236,7 +238,7 @@ class Recorder:
                     "children": ended._child_rows(name[0]) if name else lists}
         if kind == "read":
             return ({"next": None, "children": job._outcomes.get(name[0], [])} if name
-                    else job._steps.listing(self._now))
+                    else job._steps.listing(self._now) | job._output.facts())
         write = json.loads(text)
         if job.state == "cancelled" and write.get("op") == "save":
             return self._save_late(job, write)
@@ -431,6 +433,7 @@ class Recorder:
             jobs = self._batch(first, handler, due) if handler.batch else [first]
             for job in jobs:
                 job.state, job.attempts = "running", job.attempts + 1
+                job._output.discard_unsaved(job._steps.entries, job.attempts)
             deliveries = [self._delivery(job, handler, json.loads(json.dumps(job.payload)))
                           for job in jobs]
             call = as_batch(deliveries) if handler.batch else deliveries[0]

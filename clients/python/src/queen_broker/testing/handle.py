@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from ..base.durations import MAX_WAIT, Duration, timestamp
 from ..client.handle import JobHandle, JobStatus
+from ..client.output import LogLine
 from ..client.producer import resolved
 from ..errors import BrokerError, JobNotFoundError, WaitTimeoutError
 from ..jobs.job import task_name
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class RecordedHandle(JobHandle[Any]):
-    """Its `result` runs the recorded jobs, because nothing else would."""
+    """Its `result` and `output` run the recorded jobs, because nothing else would."""
 
     recorder: "Recorder"
 
@@ -80,14 +81,29 @@ class RecordedHandle(JobHandle[Any]):
         job.delay = delay
         return self._status()
 
-    def _wait(self, timeout: Duration | None) -> JobStatus:
+    def _open_output(self) -> None:
         if self._job().state in UNFINISHED:
             self.recorder.run(raise_errors=False)
+
+    async def _open_output_async(self) -> None:
+        if self._job().state in UNFINISHED:
+            await self.recorder.run_async(raise_errors=False)
+
+    def _next_output(self, after: int) -> Future[Any]:
+        entries = [each for each in self._job()._output.entries if each["offset"] > after]
+        if not entries:
+            self._finished()
+        return resolved({"entries": deepcopy(entries), "ended": not entries})
+
+    def _logs(self) -> Future[list[LogLine]]:
+        return resolved(list(self._job()._output.lines))
+
+    def _wait(self, timeout: Duration | None) -> JobStatus:
+        self._open_output()
         return self._finished()
 
     async def _wait_async(self, timeout: Duration | None) -> JobStatus:
-        if self._job().state in UNFINISHED:
-            await self.recorder.run_async(raise_errors=False)
+        await self._open_output_async()
         return self._finished()
 
     def _finished(self) -> JobStatus:

@@ -13,6 +13,7 @@ from ..jobs.notices import SUFFIX
 from ..jobs.steps.children import COUNTS
 from .calls import cancel_running
 from .memory import StoredSteps
+from .output import StoredOutput
 
 DUE = ("waiting", "retrying")
 UNFINISHED = (*DUE, "scheduled", "running")
@@ -56,6 +57,7 @@ class RecordedJob:
 
     def __post_init__(self) -> None:
         self._steps = StoredSteps(self._join, self._stop_step)
+        self._output = StoredOutput()
         self._origin = str(uuid4())
         self._delivery: Job | None = None
         self._overrun: str | None = None

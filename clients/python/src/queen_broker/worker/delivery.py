@@ -15,6 +15,9 @@ from .lease import Lease
 class Delivery(Job):
     """Adds what the worker needs to what handlers see."""
 
+    output_error: str | None = None
+    """Why some of its values are lost. It then must neither save a step nor complete."""
+
     def __init__(
         self, queue: str, message: dict[str, Any], lease: Lease, settings: QueueSettings
     ) -> None:

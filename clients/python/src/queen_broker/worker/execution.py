@@ -12,6 +12,7 @@ from ..jobs.job import CURRENT_JOB, Handler, Interruption, Job
 from ..jobs.middleware import RunHooks, around
 from ..jobs.steps.states import ATTEMPT, Attempt, Link
 from .at_most_once import run_at_most_once
+from .job_log import ending_of
 from .outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, completed_with, raised
 
 CLEANUP_TIME = 3
@@ -49,9 +50,21 @@ class Execution:
         return complete(self.run_async(hooks, wait))
 
     def run_async(self, hooks: RunHooks, wait: Wait | None = None) -> Coroutine[Any, Any, Outcome]:
+        run = self._run_logged if hooks.stores_logs and self._can_log() else self._run
         if self.handler.at_most_once and self.job._message_id:
-            return run_at_most_once(self.job, self._link, not wait, lambda: self._run(hooks, wait))
-        return self._run(hooks, wait)
+            return run_at_most_once(self.job, self._link, not wait, lambda: run(hooks, wait))
+        return run(hooks, wait)
+
+    def _can_log(self) -> bool:
+        return self.job._attempt is not None and "output" in self.job._settings.features
+
+    async def _run_logged(self, hooks: RunHooks, wait: Wait | None) -> Outcome:
+        output = self.job._with_output()
+        output.start_attempt()
+        outcome = await self._run(hooks, wait)
+        is_late = self.job.interruption == "timeout" and outcome["status"] != "completed"
+        output.end_attempt("failed" if is_late else ending_of(outcome))
+        return outcome
 
     async def _run(self, hooks: RunHooks, wait: Wait | None) -> Outcome:
         job, attempt, result = self.job, self.job._attempt, None

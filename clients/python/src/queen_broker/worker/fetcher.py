@@ -47,6 +47,7 @@ class Fetcher:
         self.has_started = False
         self._state = state
         self._pool = pool
+        self._registry = registry
         self._queue = pool.subscription.queue
         self._declared = registry.queue(pool.subscription.source or self._queue)
         self._has_hooks = bool(registry.notices(self._declared.queue))
@@ -72,6 +73,8 @@ class Fetcher:
                 compat.require(self._settings.features, "workflows", f"workflows, such as {name}")
             if handler.at_most_once:
                 compat.require(self._settings.features, "workflows", "at_most_once")
+        if self._registry.stores_logs and "output" not in self._settings.features:
+            self._registry.mistakes.warn(compat.too_old_for("store_logs, so no log is stored"))
         if self._settings.ordered and self._declared.merged.get("ordering") == "none":
             log.warning("queue %s is ordered, so each of its partitions runs one job at a time",
                         self._queue)

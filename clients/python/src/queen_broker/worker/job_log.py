@@ -23,8 +23,11 @@ def started(job: Job) -> None:
 
 
 def ended(job: Job, outcome: Outcome, seconds: float) -> None:
-    ending = "was released" if outcome == RELEASED else _ENDINGS[outcome["status"]]
-    _write(f"{job} {ending} after {seconds:.3f} s")
+    _write(f"{job} {ending_of(outcome)} after {seconds:.3f} s")
+
+
+def ending_of(outcome: Outcome) -> str:
+    return "was released" if outcome == RELEASED else _ENDINGS[outcome["status"]]
 
 
 def _write(line: str) -> None:

@@ -12,7 +12,6 @@ from ..base.background import Mailbox, Threads
 from ..jobs.context import call_hook
 from ..jobs.generators import is_unfinished
 from ..jobs.job import Interruption
-from ..jobs.middleware import run_hooks
 from ..jobs.registry import Registry
 from .execution import Execution, OnReturn
 from .executor_calls import ExecutorCalls
@@ -27,7 +26,7 @@ class LocalRunner:
     def __init__(
         self, registry: Registry, control_loop: asyncio.AbstractEventLoop, threads: Threads
     ) -> None:
-        self._hooks = run_hooks(registry.around_run, registry.encode)
+        self._hooks = registry.run_hooks()
         self._context, self._task_context = copy_context(), copy_context()
         self._loop = asyncio.get_running_loop()
         self._calls = ExecutorCalls.of(self._loop)

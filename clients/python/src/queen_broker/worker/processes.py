@@ -91,7 +91,9 @@ class _Child:
         # A new process has no earlier job that could have ended it.
         is_cause = await self.channel.receive() == "received" or not self._jobs
         while isinstance(message := await self.channel.receive(), tuple):  # a request of a step
-            link(job, *message[1:]).add_done_callback(partial(self._respond, execution, message[0]))
+            response = link(job, *message[1:])
+            if message[0] is not None:
+                response.add_done_callback(partial(self._respond, execution, message[0]))
         outcome: Outcome | None = message
         if watcher:
             watcher.cancel()

@@ -16,10 +16,11 @@ from ..base.background import Mailbox
 from ..client.outbox import take
 from ..errors import BrokerError, UnavailableError, is_invalid
 from ..jobs.job import Job
-from ..jobs.steps.journal import lacks_key, new_response
+from ..jobs.steps.journal import NO_RESPONSE, OUTPUT_KINDS, lacks_key, new_response
 from ..protocol.compat import too_old_for
 from ..protocol.message import job_path
 from .delivery import Delivery
+from .output import OutputWriter
 from .progress import Progress, is_progress
 from .state import LEASE_PAUSE, WorkerState
 
@@ -41,6 +42,7 @@ class _Write(NamedTuple):
 class StepRequests:
     def __init__(self, state: WorkerState) -> None:
         self.progress = Progress(state, self._submit)
+        self.output = OutputWriter(state)
         self.on_overrun: list[Callable[[Job, str], None]] = []
         """Each receives a job whose step does not stop, and its error."""
         self._state = state
@@ -62,6 +64,10 @@ class StepRequests:
     def link(self, job: Job, kind: str, text: str) -> Future[Any]:
         """A `Link`. Any thread may call it."""
         assert isinstance(job, Delivery)
+        if kind in OUTPUT_KINDS:
+            if not self._closed:
+                self.output.add(job, kind, text)
+            return NO_RESPONSE
         response = new_response()
         self._open.add(response)
         response.add_done_callback(self._open.discard)
@@ -121,7 +127,12 @@ class StepRequests:
         """A write outlasts any outage. The broker takes it unless another worker has the job."""
         while self._unsent:
             self._oldest = min(write.arrived_at for write in self._unsent)
-            await self._write(take(self._unsent, lambda write: len(write.item)))
+            batch = take(self._unsent, lambda write: len(write.item))
+            await self.output.flush(write.job for write in batch)
+            for write in filter(_lacks_values, batch):
+                write.response.set_result({"status": "failed", "error": write.job.output_error})
+            if batch := [write for write in batch if not _lacks_values(write)]:
+                await self._write(batch)
         self._sending, self._oldest = False, math.inf
 
     async def _write(self, batch: list[_Write]) -> None:
@@ -166,6 +177,12 @@ class StepRequests:
             return {"status": "rejected" if is_invalid(error) else "failed", "error": str(error),
                     "code": error.code, "tooLarge": error.status == 413,
                     "notFound": error.status == 404}
+
+
+def _lacks_values(write: _Write) -> bool:
+    """A saved step does not run again, so nothing would replace its lost values."""
+    return bool(write.job.output_error) and write.item.startswith(
+        f'{{{write.job.fence},"op":"save","value"')
 
 
 def _must_resend(write: _Write, result: Any) -> bool:

@@ -1,7 +1,7 @@
 // Calls the function of a step, with its span and its timeout.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { clearTimeout, setTimeout } from 'node:timers';
-import { StepError, StepOverrunError } from '../../base/errors.js';
+import { isPostpone, StepError, StepOverrunError } from '../../base/errors.js';
 import { now } from '../../base/time.js';
 import type { Attempt } from '../attempt.js';
 import { isGeneratorFunction, isGeneratorObject, neverRan } from '../generators.js';
@@ -37,6 +37,11 @@ export class Functions {
     return scope?.job === this.#job ? scope : undefined;
   }
 
+  /** Whether the caller is a workflow's handler that has yet to reach where it has been before. */
+  get isReplaying(): boolean {
+    return this.#journal.ahead.size > 0 && !this.scope?.step;
+  }
+
   /** The signal of the nearest enclosing step that has a timeout. */
   get signal(): AbortSignal | undefined {
     let step = this.scope?.step;
@@ -58,13 +63,18 @@ export class Functions {
     step.inner = step.timeoutError = undefined;
     step.move('running');
     const cancelTimer = timeoutMs === undefined ? undefined : this.#startTimer(step, timeoutMs);
+    const output = step.sort === 'step' ? job.output : undefined;
+    output?.startStep(step.name);
     try {
       if (step.sort === 'step' && isGeneratorFunction(run)) throw new StepError(neverRan(`step ${step.name}`));
       const value = await scopes.run({ job, step }, tracedStep(job, step, run));
       if (step.sort === 'step' && isGeneratorObject(value))
         job.warn('a step has returned a generator, which nothing runs');
+      output?.endStep(step.name, 'completed');
       return value;
     } catch (cause) {
+      const isCutOff = job.interruption ?? this.#replay.halted?.outcome;
+      output?.endStep(step.name, isCutOff ? 'was cut off' : isPostpone(cause) ? 'was postponed' : 'failed');
       throw await this.#toFailure(step, cause, willRetry);
     } finally {
       cancelTimer?.();

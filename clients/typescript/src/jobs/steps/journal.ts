@@ -54,6 +54,7 @@ export class Journal {
     if (listing.status === 'rejected') return replay.halt(new StepError(listing.error));
     if (listing.holderCancelled) return job.interrupt('cancelled');
     job.dialect.learn(listing);
+    if (listing.outputBytes !== undefined) job.withOutput().resume(listing);
     if (resumes && job.dialect.workflowError) return replay.halt(job.dialect.workflowError);
     for (const entry of listing.steps!) {
       // A failure may have been saved before the task had its option.

@@ -77,8 +77,10 @@ export class Acks {
       const batch = takeBatch(this.#unsent, lengthOf);
       const hasRest = this.#unsent.length > 0; // it has waited already
       await this.#context.progress.flush(batch);
+      await this.#context.output.flush(batch);
       const waits = batch.some(({ outcome }) => outcome.wait);
       let acks = waits ? (await Promise.all(batch.map((ack) => this.#suspend(ack)))).flat() : batch;
+      if (acks.some(({ lease }) => lease.lostValues.size > 0)) acks = acks.map(unlessValuesAreLost);
       this.#warnOfMissingKey(acks);
       if (acks.some(({ outcome, lease }) => outcome.emits ?? lease.stopped.size)) acks = await this.#commit(acks);
       if (acks.length > 0) await this.#send(acks);
@@ -228,6 +230,11 @@ export class Acks {
     const { jobId, transactionId } = lease.messages[index]!;
     return `job ${jobId ?? transactionId} of queue ${this.#queue}`;
   }
+}
+
+function unlessValuesAreLost(ack: Ack): Ack {
+  const failure = ack.outcome.status === 'completed' && ack.lease.lostValues.get(ack.index);
+  return failure ? { ...ack, outcome: failure } : ack;
 }
 
 function longWaitOf({ lease, index, outcome, next }: Ack): number {

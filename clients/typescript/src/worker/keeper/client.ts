@@ -4,7 +4,7 @@ import { now } from '../../base/time.js';
 import type { PoppedMessage } from '../../jobs/attempt.js';
 import type { Policy } from '../../jobs/job.js';
 import { RELEASED, type Outcome } from '../../jobs/outcome.js';
-import type { StepLink } from '../../protocol/steps.js';
+import { isOutput, NO_RESPONSE, type StepLink } from '../../protocol/steps.js';
 import type { GroupReport } from '../../protocol/workers.js';
 import { Channel } from '../channel.js';
 import { MAX_WAIT_MS } from '../prefetch.js';
@@ -37,6 +37,8 @@ export interface Delivery {
   readonly receivedAt: number;
   /** Only a subscription with batches has this. */
   readonly arrival?: Arrival;
+  /** Its outcome must follow those messages to the keeper, which a cell would overtake. */
+  hasOutput?: true;
 }
 
 /** The jobs that a pop took from an ordered partition, or a single job. */
@@ -154,14 +156,21 @@ export class KeeperClient {
     Atomics.store(cells, index, HELD);
   }
 
-  linkOf({ leaseId, index }: Delivery): StepLink {
-    // A handler may outlive its worker.
-    return (...request) => this.channel.call('step', leaseId, index, ...request).catch(() => ({ status: 'lost' }));
+  linkOf(delivery: Delivery): StepLink {
+    return (...request) => {
+      const { leaseId, index, cells } = delivery;
+      // A handler may outlive its worker.
+      if (!isOutput(request))
+        return this.channel.call('step', leaseId, index, ...request).catch(() => ({ status: 'lost' }));
+      delivery.hasOutput = true;
+      this.channel.notify('addOutput', leaseId, index, cells[index]!, ...request);
+      return NO_RESPONSE;
+    };
   }
 
   /** Has a job acknowledged, and `rest` released. Returns false if the keeper has reported its timeout already. */
   finish(
-    { leaseId, cells, times, index }: Delivery,
+    { leaseId, cells, times, index, hasOutput }: Delivery,
     outcome: Outcome,
     rest: readonly Delivery[],
     durationMs = 0,
@@ -169,7 +178,8 @@ export class KeeperClient {
   ): boolean {
     times[2 * index + 1] = durationMs;
     const cell = cells[index]!;
-    const plain = cell !== ENDED && outcome.status === 'completed' && !(outcome.result ?? outcome.emits ?? refill);
+    const plain =
+      cell !== ENDED && outcome.status === 'completed' && !(outcome.result ?? outcome.emits ?? refill ?? hasOutput);
     if (cell === HELD || cell === REVOKED) {
       Atomics.store(cells, index, plain ? DONE : ENDED); // the keeper does not end the job of a batch
     } else if (

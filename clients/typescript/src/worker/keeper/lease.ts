@@ -9,6 +9,7 @@ import type { Channel } from '../channel.js';
 import { MAX_WAIT_MS } from '../prefetch.js';
 import type { WorkerState } from '../state.js';
 import type { Ack, Acks } from './acks.js';
+import type { OutputWriter } from './output.js';
 import type { Progress } from './progress.js';
 import {
   DONE,
@@ -37,6 +38,16 @@ export interface Position {
   readonly offset: number;
 }
 
+/** A job, by its place in its pop. */
+export interface Held {
+  readonly lease: Lease;
+  readonly index: number;
+}
+
+export function keyOf({ lease, index }: Held): string {
+  return `${lease.id} ${index}`;
+}
+
 /** What leases and acks need from the keeper. */
 export interface Context {
   readonly host: Channel<ClientApi>;
@@ -44,6 +55,7 @@ export interface Context {
   readonly transport: Transport;
   readonly steps: StepRequests;
   readonly progress: Progress;
+  readonly output: OutputWriter;
   readonly policies: ReadonlyMap<number, Policy>;
   readonly holdMs: number;
   /** Whether acks may wait for `gatherMs`. */
@@ -75,6 +87,8 @@ export class Lease {
   readonly receivedAt = now();
   /** The indexes of the jobs that must not complete. */
   readonly stopped = new Set<number>();
+  /** The failures of the jobs whose values are lost, by index. Those must neither save a step nor complete. */
+  readonly lostValues = new Map<number, Outcome>();
   /** How many of its jobs the broker has rejected as no longer held, in transactions. */
   rejections = 0;
   unacknowledged: number;
@@ -190,6 +204,12 @@ export class Lease {
   timeoutOf(index: number): number | undefined {
     const policy = this.#context.policies.get(this.cells[index]!);
     return policy && Math.ceil(policy.timeoutMs);
+  }
+
+  /** The members of a request that name the job and this lease. */
+  fenceOf(index: number): string {
+    const { partitionId, offset } = this.messages[index]!;
+    return `"partitionId":"${partitionId}","offset":${offset},"leaseId":"${this.id}"`;
   }
 
   /** The members of an ack that name the job and this lease, and describe its run. */

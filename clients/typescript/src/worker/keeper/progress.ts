@@ -1,15 +1,10 @@
 // Writes the progress of jobs in the background, so that no handler has to wait for the broker.
 import { within } from '../../base/time.js';
 import type { StepRequest, StepResponse } from '../../protocol/steps.js';
-import type { Context, Lease } from './lease.js';
+import { keyOf, type Context, type Held } from './lease.js';
 
 /** How long an ack waits. A guess. */
 const FLUSH_MS = 2000;
-
-interface Held {
-  readonly lease: Lease;
-  readonly index: number;
-}
 
 interface Unsent {
   readonly write: string;
@@ -61,8 +56,4 @@ export class Progress {
     }
     this.#writers.delete(key);
   }
-}
-
-function keyOf({ lease, index }: Held): string {
-  return `${lease.id} ${index}`;
 }

@@ -116,6 +116,7 @@ export interface KeeperApi {
   /** Begins to report the worker to the broker, or changes what is reported. */
   describe(description: Description): void;
   step(leaseId: string, index: number, ...request: StepRequest): Promise<StepResponse>;
+  addOutput(leaseId: string, index: number, policyId: number, ...request: StepRequest): void;
   /** Resolves when the acks so far, or those of one subscription, have been confirmed or given up. */
   flush(only?: Pick<PopRequest, 'queue' | 'group'>): Promise<void>;
   /** Makes the open pop of one subscription return no jobs. */

@@ -8,7 +8,7 @@ import { objectWith } from '../../protocol/http/shapes.js';
 import { jobPath } from '../../protocol/message.js';
 import { sendHalves, takeBatch } from '../../protocol/request-size.js';
 import { RENEW, type StepRequest, type StepResponse } from '../../protocol/steps.js';
-import type { Context, Lease } from './lease.js';
+import type { Context, Held, Lease } from './lease.js';
 
 /** How long a write waits for those of a busy host. A guess. */
 const GATHER_MS = 5;
@@ -17,8 +17,9 @@ const OVERDUE_MS = 500;
 /** How often, and for how many leases, a workflow's save is resent after an error. These are guesses. */
 const RESEND_MS = 1000;
 const RESEND_LEASES = 10;
+const LOST_VALUES = 'lost_values';
 
-interface Write {
+interface Write extends Held {
   readonly arrivedAt: number;
   readonly item: string;
   resolve(response: StepResponse): void;
@@ -44,7 +45,7 @@ export class StepRequests {
 
   /** Never rejects. */
   send(lease: Lease, index: number, ...[kind, text]: StepRequest): Promise<StepResponse> {
-    const { partitionId, offset, jobId } = lease.messages[index]!;
+    const { jobId } = lease.messages[index]!;
     if (kind === 'overrun') {
       lease.timeOut(index, text);
       return Promise.resolve({});
@@ -52,9 +53,9 @@ export class StepRequests {
     const deadline = now() + lease.lengthMs; // the job must then run again anyway
     if (kind === 'read')
       return this.#request(deadline, jobPath(lease.queue, jobId!) + text, text ? 'children' : 'state');
-    const item = `{"partitionId":"${partitionId}","offset":${offset},"leaseId":"${lease.id}",${text}}`;
+    const item = `{${lease.fenceOf(index)},${text}}`;
     if (kind === 'create') return this.#request(deadline, 'steps/children', 'status', item);
-    const written = this.#add(item);
+    const written = this.#add(lease, index, item);
     if (!text.endsWith(RENEW)) return written; // only the saves of a workflow have that
     return written.then((response) => (mayPass(response) ? this.#resend(lease, index, item, response) : response));
   }
@@ -68,15 +69,15 @@ export class StepRequests {
     this.#failing++;
     while (mayPass(response) && now() < deadline) {
       await pause(RESEND_MS, closed.signal);
-      response = await this.#add(item);
+      response = await this.#add(lease, index, item);
     }
     this.#failing--;
     return mayPass(response) ? { ...response, status: 'rejected' } : response;
   }
 
-  #add(item: string): Promise<StepResponse> {
+  #add(lease: Lease, index: number, item: string): Promise<StepResponse> {
     return new Promise((resolve) => {
-      this.#unsent.push({ arrivedAt: now(), item, resolve });
+      this.#unsent.push({ lease, index, arrivedAt: now(), item, resolve });
       if (!this.#sending) void this.#run();
     });
   }
@@ -89,7 +90,11 @@ export class StepRequests {
       // a later ping. Without this wait, the jobs would split into two groups that take turns.
       await setImmediate();
       await within(GATHER_MS, this.#context.host.call('ping'));
-      await this.#write(takeBatch(this.#unsent, ({ item }) => item.length));
+      const batch = takeBatch(this.#unsent, ({ item }) => item.length);
+      await this.#context.output.flush(batch);
+      for (const write of batch.filter(lacksValues))
+        write.resolve({ status: 'failed', code: LOST_VALUES, error: write.lease.lostValues.get(write.index)!.error });
+      if (!batch.every(lacksValues)) await this.#write(batch.filter((write) => !lacksValues(write)));
     }
     this.#sending = false;
     this.#oldest = Infinity;
@@ -123,7 +128,14 @@ export class StepRequests {
   }
 }
 
+/** A saved step does not run again, so nothing would replace its lost values. */
+function lacksValues({ lease, index, item }: Write): boolean {
+  if (!lease.lostValues.has(index)) return false;
+  const { op, kind } = JSON.parse(item) as { op: string; kind?: string };
+  return op === 'save' && kind !== 'interrupted';
+}
+
 /** Whether a request has had an error such as 500 or 403, which says nothing about its content. */
 function mayPass(response: StepResponse): boolean {
-  return response.status === 'failed' && !lacksKey(response);
+  return response.status === 'failed' && !lacksKey(response) && response.code !== LOST_VALUES;
 }

@@ -18,6 +18,7 @@ import { WorkerState } from '../state.js';
 import { Acks } from './acks.js';
 import { reportHealth } from './health.js';
 import { Lease, type Context, type Pop, type Position } from './lease.js';
+import { OutputWriter } from './output.js';
 import { isProgress, Progress } from './progress.js';
 import type { ClientApi, Health, KeeperApi, KeeperOptions, PopBody, PopRequest, PopResult } from './protocol.js';
 import { Reports } from './reports.js';
@@ -56,6 +57,7 @@ class Keeper implements KeeperApi, Context {
   readonly transport: Transport;
   readonly steps: StepRequests = new StepRequests(this);
   readonly progress: Progress = new Progress(this);
+  readonly output: OutputWriter = new OutputWriter(this);
   readonly policies = new Map<number, Policy>();
   readonly holdMs: number;
   readonly consumerId: string;
@@ -211,6 +213,11 @@ class Keeper implements KeeperApi, Context {
     const lease = this.#leases.get(leaseId) ?? this.#leftBehind.get(`${leaseId}/${index}`);
     if (lease && isProgress(request[1])) return this.progress.add({ lease, index }, ...request);
     return lease ? this.steps.send(lease, index, ...request) : { status: 'lost' };
+  }
+
+  addOutput(leaseId: string, index: number, policyId: number, ...request: StepRequest): void {
+    const lease = this.#leases.get(leaseId);
+    if (lease) this.output.add({ lease, index }, this.policies.get(policyId), request);
   }
 
   async flush(only?: Pick<PopRequest, 'queue' | 'group'>): Promise<void> {

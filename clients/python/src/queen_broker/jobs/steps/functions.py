@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ...base.background import running_loop
-from ...errors import StepError, StepOverrunError, Unwind, causes
+from ...errors import Postpone, StepError, StepOverrunError, Unwind, causes, decisive
 from ..generators import is_generator, is_unfinished, never_ran
 from ..tracing import step_span
 from .journal import Journal
@@ -54,6 +54,9 @@ class Functions:
         step.move("running")
         timer = None if timeout is None else _Timer(self, step, timeout)
         token = ENCLOSING.set(step)
+        ending = "was cut off"
+        if output := step.sort == "step" and self._job._output:
+            output.start_step(step.name)
         try:
             try:
                 with step_span(self._job, step):
@@ -67,15 +70,19 @@ class Functions:
                 step.error = step.timeout_error or error
                 if step.error is not error:
                     step.error.__cause__ = error
+            ending = _ending_of(step.error)
             if step.inner and step.error and (will_retry or step.timeout_error):
                 await self._join(step, step.error)
         except Detached:
+            ending = "was left running"
             raise
         except BaseException:
             self.cut_off(step)
             raise
         finally:
             ENCLOSING.reset(token)
+            if output:
+                output.end_step(step.name, ending)
             if timer:
                 timer.cancel_after(self._replay.detached.get(step))
         self.leave(step)
@@ -196,6 +203,12 @@ class _Timer:
         if self.function:
             _cancel_after_threads(self.function)
         self._pending = self._after(_STOP_TIME, lambda: self._functions.give_up(step))
+
+
+def _ending_of(error: BaseException | None) -> str:
+    if error is None:
+        return "completed"
+    return "was postponed" if isinstance(decisive(error), Postpone) else "failed"
 
 
 def _check_that_it_ran(step: Operation, function: object, value: object) -> None:

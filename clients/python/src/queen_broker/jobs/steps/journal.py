@@ -17,6 +17,10 @@ from .states import Attempt, Halt, Operation
 
 MAX_NAMES = 1000  # of a job; the broker's limit
 FAILURES = ("failure", "abandoned")
+OUTPUT_KINDS = ("line", "value")
+NO_RESPONSE: Future[Any] = Future()
+"""What a `Link` returns for those."""
+NO_RESPONSE.set_result({})
 
 
 class Journal:
@@ -58,6 +62,8 @@ class Journal:
         if listing.get("holderCancelled"):
             self._interrupt("cancelled")
         self.dialect.learn(listing)
+        if "outputBytes" in listing:
+            self._job._with_output().resume(listing)
         self.unreached = {each["name"]: {"seq": None, **each} for each in listing["steps"]}
         for each in () if self._handler.saves_failures else listing["steps"]:
             if each["kind"] in FAILURES:  # it was saved before the task had that option

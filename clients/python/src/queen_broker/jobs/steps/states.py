@@ -14,6 +14,8 @@ Link = Callable[[Any, str, str], Future[Any]]
 """Makes a request for a job from any thread: "write" or "create" with a JSON object, or "read" with
 the end of a path; "notice" reads the steps for a failure hook; "overrun" makes the worker time the
 attempt out with this error; "progress" is a write whose response does not wait for the broker.
+"line" adds a JSON object to the log, and "value" has a step and a value as two lines of JSON;
+without a value, the step restarts. Nothing waits for those two.
 A failure is a response too, with a `status` and an `error`."""
 
 Phase = Literal[

@@ -1,0 +1,117 @@
+"""What one attempt adds to the log and the values of its job."""
+import threading
+from time import monotonic, time
+from typing import Any
+
+from ..base.arguments import to_json, to_stored
+from ..errors import StepError, describe
+from ..protocol.compat import too_old_for
+from .steps.states import Attempt, Operation
+
+# The broker's limits.
+_MAX_LINE = 8192
+_MAX_BYTES = 16 * 2**20
+
+_counting = threading.Lock()
+
+
+class Output:
+    """Any thread may use it. Nothing here waits for the broker."""
+
+    def __init__(self, job: Any, attempt: Attempt) -> None:
+        self.stores_log = False
+        self._job = job
+        self._attempt = attempt
+        self._bytes = 0
+        self._bytes_of: dict[str | None, int] = {}  # by step
+        self._started_at: dict[str | None, float] = {}
+        self._held: list[str] | None = []
+        """The worker's own lines, while the job has no log that they could add to."""
+
+    def write(self, value: object) -> None:
+        if "output" not in self._job._settings.features:
+            raise StepError(too_old_for("write"))
+        step = self._step()
+        if step is None and self._attempt.handler.is_workflow:
+            raise StepError("a workflow can write only inside a step, because it replays the rest")
+        try:
+            text = to_stored(value)
+        except Exception as error:
+            raise StepError(f"the value of write cannot be stored: {describe(error)}") from None
+        size = len(text.encode())
+        with _counting:
+            if self._bytes + size > _MAX_BYTES:
+                raise StepError("the values of a job can hold at most 16 MiB")
+            self._bytes += size
+            self._bytes_of[step] = self._bytes_of.get(step, 0) + size
+        self._attempt.link(self._job, "value", f"{to_json(step)}\n{text}")
+
+    def log(self, level: str, text: str) -> None:
+        """Stores a line of the handler, unless that is replaying."""
+        steps = self._job._steps
+        if not (steps and steps.journal.ahead and not steps.replay.enclosing()):
+            self._open_log()
+            self._add(level, text, self._step())
+
+    def resume(self, listing: Any) -> None:
+        """Takes the broker's listing of the job's steps."""
+        self._bytes += listing.get("outputBytes", 0)
+        if listing.get("hasLog"):
+            self._open_log()
+
+    def start_attempt(self) -> None:
+        """Begins to store the log."""
+        self.stores_log = True
+        if self._job.attempt > 1:
+            self._open_log()
+        self._start("attempt", None)
+
+    def end_attempt(self, ending: str) -> None:
+        self._end("attempt", None, ending)
+        self.stores_log = False
+
+    def start_step(self, name: str) -> None:
+        if name in self._bytes_of:
+            with _counting:
+                self._bytes -= self._bytes_of.pop(name)
+            self._attempt.link(self._job, "value", f"{to_json(name)}\n")
+        if self.stores_log:
+            self._start("step", name)
+
+    def end_step(self, name: str, ending: str) -> None:
+        if self.stores_log:
+            self._end("step", name, ending)
+
+    def _start(self, subject: str, step: str | None) -> None:
+        self._started_at[step] = monotonic()
+        self._add("info", f"{subject} started", step, f',"event":"{subject}Started"')
+
+    def _end(self, subject: str, step: str | None, ending: str) -> None:
+        if ending == "failed":
+            self._open_log()
+        ms = round((monotonic() - self._started_at[step]) * 1000)
+        self._add("error" if ending == "failed" else "info", f"{subject} {ending} after {ms} ms",
+                  step, f',"event":"{subject}Ended","durationMs":{ms}')
+
+    def _add(self, level: str, text: str, step: str | None, members: str = "") -> None:
+        text = text[:_MAX_LINE].encode(errors="replace").decode()  # it may have lone surrogates
+        if step is not None:
+            members += f',"step":{to_json(step)}'
+        line = f'{{"at":{int(time() * 1000)},"level":"{level}","text":{to_json(text)}{members}}}'
+        if (held := self._held) is None:
+            self._attempt.link(self._job, "line", line)
+        else:
+            held.append(line)
+
+    def _open_log(self) -> None:
+        held, self._held = self._held, None
+        for line in held or ():
+            self._attempt.link(self._job, "line", line)
+
+    def _step(self) -> str | None:
+        """The nearest step whose function has led to the current call."""
+        steps = self._job._steps
+        step: Operation | None = steps.replay.enclosing() if steps else None
+        while step and step.sort != "step":
+            step = step.parent
+        return step.name if step else None
