@@ -90,7 +90,7 @@ describe('tasks in the console', () => {
     await fill('video', jobs(3, 'encode', completed), jobs(1, 'encode', dead('OSError')), jobs(9, 'scan', completed));
     await tab.open('tasks', { queue: 'video' });
     await tab.sees('OSError', page.locator('tbody tr').first());
-    assert.deepEqual(await cells(tab.row('encode')), ['25%', '1', '3', '175 ms', '198 ms', '–', '–']);
+    assert.deepEqual(await cells(tab.row('encode')), ['25%', '1', '3', '175 ms', '198 ms', '200 ms', '–', '–']);
     await tab.sees(/^scan [\d.]+\/s$/, page.getByRole('figure', { name: 'Throughput' }));
     await tab.sees('encode 25%', page.getByRole('figure', { name: 'Failure rate' }));
     await tab.sees('scan 200 ms', page.getByRole('figure', { name: 'Mean duration' }));

@@ -1,4 +1,4 @@
-"""The libraries import in one direction, by the layers of clients/README.md."""
+"""The libraries import by the layers of clients/README.md. They and the console have no cycles."""
 import os
 import re
 import unittest
@@ -8,6 +8,7 @@ from pathlib import Path
 
 CLIENTS = Path(__file__).resolve().parents[2] / "clients"
 PYTHON, TYPESCRIPT = CLIENTS / "python/src/queen_broker", CLIENTS / "typescript/src"
+CONSOLE = CLIENTS.parent / "console/src"
 README = (CLIENTS / "README.md").read_text()
 LAYERS = {subject: int(number)
           for number, subjects in re.findall(r"(?m)^\| (\d+) \| (.*?) \|", README)
@@ -27,11 +28,13 @@ def python_imports() -> Iterator[Import]:
                 yield file, next(filter(Path.exists, files)), bool(indent)
 
 
-def typescript_imports() -> Iterator[Import]:
-    for file in TYPESCRIPT.rglob("*.ts"):
+def typescript_imports(root: Path) -> Iterator[Import]:
+    for file in root.rglob("*.ts*"):
         for is_type, path in re.findall(
-                r"(?m)^(?:im|ex)port (type )?[^;]*? from '(\..*)\.js'", file.read_text()):
-            yield file, Path(os.path.normpath(file.parent / f"{path}.ts")), bool(is_type)
+                r"(?m)^(?:im|ex)port (type )?[^;]*? from '(\..*?)(?:\.js)?'", file.read_text()):
+            base = os.path.normpath(file.parent / path)
+            files = [Path(f"{base}.ts"), Path(f"{base}.tsx")]
+            yield file, next(filter(Path.exists, files)), bool(is_type)
 
 
 class Layers(unittest.TestCase):
@@ -39,8 +42,11 @@ class Layers(unittest.TestCase):
         def layer(file: Path) -> int:
             return LAYERS[file.relative_to(root).with_suffix("").parts[0]]
 
-        self.assertGreater(len(imports), 100)
         self.assertEqual([f"{a} imports {b}" for a, b, _ in imports if layer(a) < layer(b)], [])
+        self.check_no_cycles(imports)
+
+    def check_no_cycles(self, imports: list[Import]) -> None:
+        self.assertGreater(len(imports), 100)
         order = TopologicalSorter[Path]()
         for file, imported, is_type in imports:
             order.add(file, *([] if is_type else [imported]))
@@ -50,4 +56,7 @@ class Layers(unittest.TestCase):
         self.check(PYTHON, list(python_imports()))
 
     def test_typescript(self) -> None:
-        self.check(TYPESCRIPT, list(typescript_imports()))
+        self.check(TYPESCRIPT, list(typescript_imports(TYPESCRIPT)))
+
+    def test_console(self) -> None:
+        self.check_no_cycles(list(typescript_imports(CONSOLE)))

@@ -1,6 +1,6 @@
 // Reads lists of jobs, tracked or not, and searches them by their arguments.
 import { useEffect, useState } from 'preact/hooks';
-import type { JobStatus } from '../pages/job';
+import type { JobStatus } from '../pages/job-model';
 import { PAGE_SIZE } from '../ui/table';
 import { request } from './api';
 import { parseExact } from './json';

@@ -7,14 +7,10 @@ import { query, v1 } from '../lib/url';
 import { ErrorSummary } from '../ui/failure';
 import { Card, JobLink, Loaded, Preview } from '../ui/layout';
 import { PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
-import { StateBadge, type JobName, type State } from './job';
-import { SendSignal } from './job-actions';
-
-export interface FanOut {
-  name: string;
-  created: number;
-  finished: number;
-}
+import type { ChildCounts, JobName, State } from './job-model';
+import { SendSignal } from './job-signal';
+import { StateBadge } from './job-state';
+import type { FanOut } from './step-listing';
 
 interface Child {
   /** Null if the queue was deleted. */
@@ -43,8 +39,6 @@ const columns: Column<Child>[] = [
 ];
 
 const OUTCOMES = ['Unfinished', 'Completed', 'Dead', 'Cancelled', 'Removed'];
-
-export type ChildCounts = Partial<Record<string, number>>;
 
 export function describeChildren(counts: ChildCounts) {
   const outcomes = OUTCOMES.map((label) => label.toLowerCase()).filter((outcome) => counts[outcome]);

@@ -22,7 +22,7 @@ import {
   type MessageAddress,
 } from '../ui/layout';
 import { PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
-import { argumentsOf } from './job';
+import { argumentsOf } from './job-model';
 import { BROWSING } from './messages';
 
 interface DeadLetter extends MessageAddress {

@@ -7,7 +7,6 @@ import { href, useParams } from '../lib/router';
 import { query, v1 } from '../lib/url';
 import { ErrorText } from '../ui/failure';
 import {
-  Badge,
   Card,
   Empty,
   Facts,
@@ -20,93 +19,16 @@ import {
   Preview,
   QueueLink,
   TaskLink,
-  type Tone,
 } from '../ui/layout';
-import { describeChildren, type ChildCounts } from './children';
+import { describeChildren } from './children';
 import { JobActions } from './job-actions';
+import { JobLog } from './job-log';
+import { argumentsOf, UNFINISHED, type Failure, type JobDetail, type State } from './job-model';
+import { StateBadge } from './job-state';
 import { BROWSING } from './messages';
 import { Steps } from './steps';
 import { TimerPayload, type TimerContent } from './timers';
-import { WorkerLink, type WorkerName } from './workers';
-
-export const STATES = {
-  scheduled: { label: 'Scheduled' },
-  suspended: { label: 'Suspended' },
-  waiting: { label: 'Waiting' },
-  running: { label: 'Running', tone: 'info' },
-  retrying: { label: 'Retrying', tone: 'warn' },
-  completed: { label: 'Completed', tone: 'good' },
-  finished: { label: 'Finished' },
-  dead: { label: 'Dead', tone: 'bad' },
-  cancelled: { label: 'Cancelled' },
-  removed: { label: 'Removed', tone: 'warn' },
-} as const;
-
-export type State = keyof typeof STATES;
-
-export const UNFINISHED = ['scheduled', 'suspended', 'waiting', 'running', 'retrying'];
-
-interface Failure {
-  at: string;
-  attempt: number | null;
-  error: string | null;
-}
-
-export type JobName = Record<'queue' | 'jobId', string>;
-
-export interface JobStatus extends JobName, Record<'createdAt' | 'runAt' | 'startedAt' | 'finishedAt', string | null> {
-  state: State;
-  priority: number | null;
-  transactionId: string | null;
-  partition: string | null;
-  partitionId: string | null;
-  offset: number | null;
-  attempts: number | null;
-  taskName: string | null;
-  lastError: string | null;
-  /** The step for which the job is suspended until `runAt`. */
-  waitsFor?: string | null;
-  suspended?: boolean;
-  /** How often the step has failed whose retry the job waits for. */
-  stepFailures?: number | null;
-  /** Oldest first. Lists omit them. */
-  errors?: Failure[] | null;
-}
-
-export interface JobDetail extends JobStatus {
-  hasSteps?: boolean;
-  hookRan?: boolean;
-  compensation?: 'compensating' | 'compensated' | null;
-  waitsForPredecessor?: boolean;
-  staysDead?: boolean;
-  hookState?: State | null;
-  timerKey?: string | null;
-  progress?: unknown;
-  /** `jobId` is null once another job has taken the parent's id. */
-  parent?: { queue: string; jobId: string | null } | null;
-  givenUpBy?: { queue: string | null; jobId: string | null } | null;
-  children?: ChildCounts | null;
-  worker?: WorkerName | null;
-  result?: unknown;
-}
-
-type HasState = Pick<JobStatus, 'state' | 'suspended'>;
-
-/** The `state` of a suspended job is `scheduled`. */
-export const stateOf = ({ state, suspended }: HasState) => (suspended ? 'suspended' : state);
-
-export function StateBadge({ job }: { job: HasState }) {
-  const { label, tone }: { label: string; tone?: Tone } = STATES[stateOf(job)];
-  return <Badge tone={tone}>{label}</Badge>;
-}
-
-/** Returns the payload if it is the call of a task, as the libraries write it. */
-export function taskCall(data: unknown) {
-  const { task, args } = (data ?? {}) as { task?: unknown; args?: unknown };
-  return typeof task === 'string' && args !== undefined ? { task, args } : undefined;
-}
-
-export const argumentsOf = (data: unknown) => taskCall(data)?.args ?? data;
+import { WorkerLink } from './workers';
 
 /** The payload is in the job's message, or in its timer while the job waits for a time. */
 function payloadUrl({ queue, partitionId, transactionId, offset, timerKey }: JobDetail) {
@@ -231,6 +153,7 @@ export function Job() {
               </div>
             </div>
             <Errors errors={job.errors ?? []} />
+            <JobLog job={job} />
             {job.hasSteps && <Steps job={job} />}
           </>
         )}

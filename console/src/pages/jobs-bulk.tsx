@@ -8,7 +8,7 @@ import { Action, type Progress } from '../ui/dialog';
 import { HookWarning } from '../ui/failure';
 import { Check, type Values } from '../ui/form';
 import { Loaded } from '../ui/layout';
-import type { State } from './job';
+import type { State } from './job-model';
 import { canRemove } from './jobs-removal';
 
 interface Selected {

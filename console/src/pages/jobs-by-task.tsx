@@ -7,7 +7,7 @@ import { query, v1 } from '../lib/url';
 import { Card, Loaded, TaskLink } from '../ui/layout';
 import { Table, type Column } from '../ui/table';
 import { useFailures } from './failures';
-import { taskCall } from './job';
+import { taskCall } from './job-model';
 import { BROWSING, type MessageList } from './messages';
 import { useReport } from './tasks';
 

@@ -8,7 +8,7 @@ import { v1 } from '../lib/url';
 import { Action, type Progress } from '../ui/dialog';
 import type { Values } from '../ui/form';
 import { Facts, Loaded } from '../ui/layout';
-import { STATES } from './job';
+import { STATES } from './job-model';
 
 const REMOVABLE = ['waiting', 'scheduled', 'retrying', 'suspended'] as const;
 const TOTALS = ['removed', 'cancelled', 'started', 'scheduled', 'unreadable'] as const;

@@ -1,6 +1,6 @@
 // One list of tracked and untracked jobs, for a queue or for all task queues.
 import { useCallback } from 'preact/hooks';
-import { count, NONE, plural, time, toIso } from '../lib/format';
+import { count, NONE, plural, since, time, toIso } from '../lib/format';
 import {
   fillPage,
   MAX_MATCHES,
@@ -20,8 +20,9 @@ import { Field, Filters } from '../ui/form';
 import { Badge, Card, JobLink, Loaded, MessageLink, Page, Preview, QueueLink, TaskLink } from '../ui/layout';
 import { SearchTable } from '../ui/search-table';
 import { numeric, PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
-import { argumentsOf, StateBadge, STATES, taskCall, type State } from './job';
-import { SendSignal } from './job-actions';
+import { argumentsOf, STATES, taskCall, UNFINISHED, type State } from './job-model';
+import { SendSignal } from './job-signal';
+import { StateBadge } from './job-state';
 import { BulkActions, type Counts } from './jobs-bulk';
 import { JobsByTask } from './jobs-by-task';
 import { RemoveUnfinished } from './jobs-removal';
@@ -76,6 +77,21 @@ function JobName({ queue, jobId, partitionId, transactionId, offset }: ListedJob
   return <MessageLink to={{ partitionId, transactionId, offset: offset ?? undefined }} />;
 }
 
+/** The time from the job's first start to its end, or to now. */
+function durationOf({ state, startedAt, finishedAt }: ListedJob) {
+  if (finishedAt) return since(startedAt, finishedAt);
+  return UNFINISHED.includes(state) ? since(startedAt) : NONE;
+}
+
+function Created({ createdAt }: ListedJob) {
+  const [day, clock] = time(createdAt).split(' ');
+  return (
+    <div class="lines">
+      <small>{day}</small> {clock}
+    </div>
+  );
+}
+
 function JobTable({ jobs, isStream, empty }: { jobs: ListedJob[]; isStream: boolean; empty: string }) {
   const namesQueue = !useParams().queue;
   const columns: Column<ListedJob>[] = [
@@ -118,7 +134,8 @@ function JobTable({ jobs, isStream, empty }: { jobs: ListedJob[]; isStream: bool
       ),
     },
     { title: 'Attempts', kind: 'number', cell: (row) => count(row.stepFailures ?? row.attempts) },
-    { title: 'Created', cell: (row) => time(row.createdAt) },
+    { title: 'Duration', kind: 'number', cell: durationOf, neededFor: (row) => durationOf(row) !== NONE },
+    { title: 'Created', cell: (row) => <Created {...row} /> },
     {
       title: '',
       kind: 'controls',
@@ -193,7 +210,7 @@ const queueColumns: Column<{ name: string } & Record<'pending' | 'processing' | 
 ];
 
 function RareFields() {
-  const { partition, idPrefix, parent, waitsFor, from, to } = useParams();
+  const { partition, idPrefix, parent, waitsFor, minDurationMs, from, to } = useParams();
   return (
     <>
       <FailureFields />
@@ -201,6 +218,7 @@ function RareFields() {
       <Field label="Id starts with" name="idPrefix" defaultValue={idPrefix} />
       <Field label="Parent" name="parent" defaultValue={parent} placeholder="queue/job id" />
       <Field label="Waits for" name="waitsFor" defaultValue={waitsFor} />
+      <Field label="Minimum duration (ms)" name="minDurationMs" type="number" min={0} defaultValue={minDurationMs} />
       <Field label="Created from" name="from" type="datetime-local" defaultValue={from} />
       <Field label="Created before" name="to" type="datetime-local" defaultValue={to} />
     </>
@@ -209,8 +227,8 @@ function RareFields() {
 
 export function Jobs() {
   const { queue, state, taskName, args, ...params } = useParams();
-  const { errorType, errorPlace, error, partition, idPrefix, parent, waitsFor, from, to } = params;
-  const fields = { errorType, errorPlace, error, partition, idPrefix, parent, waitsFor };
+  const { errorType, errorPlace, error, partition, idPrefix, parent, waitsFor, minDurationMs, from, to } = params;
+  const fields = { errorType, errorPlace, error, partition, idPrefix, parent, waitsFor, minDurationMs };
   const rare = args ? {} : select({ ...fields, from: toIso(from), to: toIso(to) });
   const view = { selection: { ...select({ state, taskName }), ...rare }, onlyTracked: Object.keys(rare).length > 0 };
   const scope = useScope(queue);

@@ -1,45 +1,13 @@
 // The timeline of a job's steps and waits, and the choice of steps to forget.
 import { plural, since, time } from '../lib/format';
-import { parseExact } from '../lib/json';
-import { usePoll } from '../lib/poll';
-import { v1 } from '../lib/url';
 import { Action } from '../ui/dialog';
 import { ErrorSummary } from '../ui/failure';
 import { Check } from '../ui/form';
 import { Badge, Card, Facts, Json, Loaded, Preview, type Tone } from '../ui/layout';
 import { Table, type Column } from '../ui/table';
-import { Children, describeChildren, type ChildCounts, type FanOut } from './children';
-import type { JobName, JobStatus } from './job';
-
-interface Step {
-  name: string;
-  kind: string;
-  value?: unknown;
-  startedAt?: string | null;
-  /** When it ended. */
-  at?: string;
-  /** The step in which it is nested. */
-  parent?: string | null;
-  attempts?: number | null;
-  /** The signal that a wait took. */
-  signal?: string | null;
-  /** The signals that end a pending wait, unless its deadline comes first. */
-  signals?: string[];
-  topic?: string;
-  topics?: string[];
-  deadline?: string | null;
-}
-
-interface Listing extends Record<'steps' | 'pending' | 'signals', Step[]> {
-  failedStep: string | null;
-  children: FanOut[];
-  messages?: { topic: string; value: unknown; at: string }[];
-  uncertain?: string[];
-}
-
-/** Steps can have megabytes in total. */
-export const useSteps = ({ queue, jobId }: JobName, atLeast = Infinity) =>
-  usePoll<Listing>(v1`jobs/${queue}/${jobId}/steps?version=2&sagas=true`, { parse: parseExact, atLeast });
+import { Children, describeChildren } from './children';
+import type { ChildCounts, JobName, JobStatus } from './job-model';
+import { useSteps, type Listing, type Step } from './step-listing';
 
 const KINDS: Record<string, [label: string, tone?: Tone]> = {
   step: ['Step', 'good'],

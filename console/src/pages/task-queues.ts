@@ -3,7 +3,7 @@ import { QUEUE_MODE } from '../lib/format';
 import { read, type JobPage } from '../lib/job-search';
 import { usePoll } from '../lib/poll';
 import { query, v1 } from '../lib/url';
-import { taskCall } from './job';
+import { taskCall } from './job-model';
 
 /** A browser has six connections to a host, and the rest of the page needs some. */
 const PARALLEL_REQUESTS = 4;

@@ -1,5 +1,5 @@
 // What each task has done lately, according to the acks of its workers.
-import { count, duration, percent, perSecond, time } from '../lib/format';
+import { count, duration, NONE, percent, perSecond, time } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href, setParams, useParams } from '../lib/router';
 import { query, v1 } from '../lib/url';
@@ -121,6 +121,15 @@ function allTasks({ tasks, suspended = [], truncated }: Report): TaskRow[] {
   return rows;
 }
 
+/** The worker times a run and the database times a job, so the filter leaves a margin. A guess. */
+const NEARLY = 0.9;
+
+function LongestRun({ queue, taskName, longestMs }: TaskRow) {
+  if (longestMs === null) return <span class="muted">{NONE}</span>;
+  const minDurationMs = Math.floor(NEARLY * longestMs);
+  return <a href={href('jobs', { queue, taskName, minDurationMs })}>{duration(longestMs)}</a>;
+}
+
 const columns: Column<TaskRow>[] = [
   {
     title: 'Task',
@@ -143,6 +152,7 @@ const columns: Column<TaskRow>[] = [
   numeric('Completed', 'completed'),
   numeric('p50 run', 'durationP50Ms', duration),
   numeric('p95 run', 'durationP95Ms', duration),
+  { title: 'Longest run', kind: 'number', cell: (row) => <LongestRun {...row} /> },
   numeric('p50 wait', 'waitP50Ms', duration),
   numeric('p95 wait', 'waitP95Ms', duration),
   { title: 'Last completed', cell: (row) => time(row.lastCompletedAt).replace(/^\d+-(.*):00$/, '$1') },
@@ -214,7 +224,7 @@ export function Task() {
                 items={{
                   'Median run': duration(task.durationP50Ms),
                   'p95 run': duration(task.durationP95Ms),
-                  'Longest run': duration(task.longestMs),
+                  'Longest run': <LongestRun {...task} />,
                   'Median wait': duration(task.waitP50Ms),
                   'p95 wait': duration(task.waitP95Ms),
                 }}
