@@ -1064,6 +1064,8 @@ CREATE TABLE job_output (
     lease text NOT NULL,
     source text NOT NULL,
     value bytea,
+    run integer NOT NULL DEFAULT 0,
+    is_gap boolean,
     PRIMARY KEY (output_id, is_log, last)
 ) WITH (vacuum_truncate=false);
 
@@ -1090,6 +1092,7 @@ CREATE TABLE job_steps (
     place integer,
     expired boolean,
     ownership text,
+    has_won boolean,
     PRIMARY KEY (run_id, name)
 ) WITH (vacuum_truncate=false);
 
@@ -1136,6 +1139,11 @@ CREATE TABLE jobs (
     output_id uuid,
     output_lease text,
     output_steps text[],
+    is_entity boolean,
+    earlier_runs integer,
+    first_priority integer,
+    output_from bigint,
+    output_kept bigint,
     CHECK (((("offset" IS NULL) <> (timer_key IS NULL)) AND (outcome = ANY (ARRAY['completed'::text, 'dead'::text, 'cancelled'::text, 'removed'::text])))) NOT VALID,
     UNIQUE (queue_id, job_id)
 ) WITH (fillfactor=42);
@@ -1575,6 +1583,23 @@ CREATE TABLE log_withdrawn (
     FOREIGN KEY (partition_id) REFERENCES log_partition_keys(id) ON DELETE CASCADE,
     PRIMARY KEY (partition_id, "offset")
 ) WITH (vacuum_truncate=false);
+
+CREATE TABLE mailboxes (
+    run_id uuid NOT NULL,
+    queue_id uuid NOT NULL,
+    left_at timestamp with time zone,
+    priority integer,
+    was_active boolean NOT NULL DEFAULT false,
+    encrypted boolean,
+    partition text,
+    task text,
+    producer_sub text,
+    payload bytea,
+    read_ids uuid[] NOT NULL DEFAULT '{}'::uuid[],
+    PRIMARY KEY (run_id)
+) WITH (fillfactor=70,
+        vacuum_truncate=false);
+CREATE INDEX mailboxes_queue ON queen.mailboxes USING btree (queue_id, left_at);
 
 CREATE TABLE maintenance_leases (
     task text NOT NULL,

@@ -182,6 +182,7 @@ cases:
   - {request: GET /api/v1/jobs/small/j/steps, before: [*jobs, *job], after: [*drop]}
   - {request: 'GET /api/v1/jobs/small/j/children?name=n', before: [*jobs, *job], after: [*drop]}
   - {request: 'POST /api/v1/jobs/small/j/messages/n {"value":1}', before: [*jobs, *job], after: [*drop]}
+  - {request: 'POST /api/v1/jobs/small/j/start/n {"value":1,"start":{"payload":1}}', before: [*jobs], after: [*drop]}
   - {request: 'POST /api/v1/jobs/small/j/signals/n {"value":1}', before: [*jobs, *job], after: [*drop]}
   - request: POST /api/v1/steps {"items":[{"partitionId":"${held.partitionId}","leaseId":"${held.leaseId}","offset":0,"op":"wait","name":"n"}]}
     before: [*jobs, *job, &hold 'held = GET /api/v1/pop/queue/small?wait=true']

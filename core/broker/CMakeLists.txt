@@ -106,6 +106,7 @@ queen_library(broker
     jobs/payload_scan.cpp
     jobs/notices.cpp
     jobs/output.cpp
+    jobs/entities.cpp
     jobs/repair.cpp
     jobs/steps.cpp
     maintenance/lease_purge.cpp

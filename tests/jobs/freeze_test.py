@@ -60,6 +60,7 @@ class Freeze(Case):
                 ("PUT", "/kv/ns/key", {"value": 1, "forever": True}), ("POST", "/dlq/replay", {"queue": queue.name}),
                 ("POST", queue.job_path() + "/signals/s", {}),
                 ("POST", queue.job_path() + "/messages/m", {}),
+                ("POST", queue.job_path() + "/start/m", {"start": {"payload": 1}}),
                 ("POST", "/steps/children", {**fence(running), "name": "c", "items": [queue.item("x")]})]:
             with self.subTest(path, body=body):
                 status, response = moving.call(method, path, body)

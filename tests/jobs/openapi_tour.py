@@ -101,6 +101,7 @@ def workflows(broker: Broker) -> None:
     broker.step(message, "progress", value=1)
     queue.signal("approved")
     broker.post(queue.job_path() + "/messages/clicks", value=1)
+    broker.post(queue.job_path() + "/start/clicks", value=1, start={"payload": 1})
     broker.post("/steps/children", **fence(message), name="rows", items=[Queue(broker).item()])
     broker.step(message, "await", suspend=True, waits=[{"name": "review", "signals": ["yes"]}])
     broker.get(queue.job_path() + "/steps", version=2, sagas="true")

@@ -40,9 +40,10 @@ struct OutputRead {
 /// The entries of one write. Some may precede the position that was asked for.
 struct OutputBatch {
     std::int64_t first; ///< the offset
-    std::int32_t attempt;
+    std::int32_t run, attempt;
     std::string source;
-    std::optional<std::string> json; ///< an array; absent for a start
+    bool is_gap;                     ///< it stands for deleted values
+    std::optional<std::string> json; ///< an array; absent for a start or a gap
 };
 
 struct OutputPage {

@@ -10,6 +10,7 @@
 #include "broker/push/encryption.hpp"
 #include "broker/stats/event_reporter.hpp"
 #include "broker/timers/timers.hpp"
+#include "model/headers.hpp"
 #include "model/names.hpp"
 #include "store/database.hpp"
 
@@ -51,6 +52,10 @@ const Query<std::vector<StepRow>(Tenant, std::vector<StepArgument>)> kWriteSteps
     {.lane = Lane::ack, .growth = Growth::dead_letters}};
 const Query<std::optional<TaskOfJob>(Uuid partition, Offset)> kTaskOfJob{
     "task_of_job", "select * from queen.task_of_job_v1($1, $2)", {.lane = Lane::ack}};
+const Query<bool(Tenant, Uuid partition)> kIsPartitionEncrypted{
+    "is_partition_encrypted",
+    "select queen.is_partition_encrypted_v1($1, $2)",
+    {.lane = Lane::ack, .repeat = Repeat::once}};
 const Query<std::optional<Signalled>(Tenant, Text queue, Text id, Text name, Bytea, bool encrypted)>
     kSignalJob{"job_signal",
                "select * from queen.signal_job_v1($1, $2, $3, $4, $5, $6)" QUEEN_REPLICATED,
@@ -134,6 +139,12 @@ private:
             argument.encrypted = message.encrypted;
             argument.message_id = message.message_id;
             argument.producer = message.producer_sub;
+            if (request.kind == "continue") {
+                QUEEN_TRY(const bool is_replaced, replace_payload(i, message, argument));
+                if (!is_replaced) {
+                    co_return {};
+                }
+            }
         } else if (const Cipher* cipher = engine_.encryption.cipher()) { // as for a result
             argument.value = sealed_.emplace_back(cipher->seal(request.value));
             argument.encrypted = true;
@@ -141,6 +152,28 @@ private:
         arguments_.push_back(std::move(argument));
         positions_.push_back(i);
         co_return {};
+    }
+
+    /// Gives a continuation its payload, with the headers and the options of the job's message.
+    /// @return false if the request has its result instead
+    Task<Result<bool>> replace_payload(std::size_t i, const FailedMessage& message,
+                                       StepArgument& argument) {
+        std::string stored(message.payload.text);
+        if (const auto clear = decrypt_value(engine_, {}, stored, message.encrypted); !clear) {
+            results_[i] = {std::string(kUndecryptableStep), clear.error().message};
+            co_return false;
+        }
+        const Content content = detach_headers(stored);
+        std::string next = attach_headers(requests_[i].value, content.headers, content.options);
+        argument.encrypted = false;
+        if (const Cipher* cipher = engine_.encryption.cipher()) {
+            QUEEN_TRY(argument.encrypted,
+                      engine_.database.run(
+                          kIsPartitionEncrypted(tenant_, message.partition_id).owned_by(tenant_)));
+            next = argument.encrypted ? cipher->seal(next) : next;
+        }
+        argument.value = sealed_.emplace_back(std::move(next));
+        co_return true;
     }
 
     /// A step that is retried by itself sends no ack that would count its failure.

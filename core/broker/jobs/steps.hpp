@@ -32,7 +32,7 @@ struct StepRequest {
     bool renews = false;
     std::vector<StepWait> waits{};
 
-    bool may_suspend() const { return kind == "suspend" || kind == "wait"; }
+    bool may_suspend() const { return kind == "suspend" || kind == "wait" || kind == "continue"; }
 };
 
 /// An entry, a pending record, a signal or a message; see sql/functions/steps/records.sql.

@@ -14,7 +14,7 @@ using broker::OutputBatch;
 using broker::OutputPage;
 using broker::OutputRead;
 
-/// @param stored absent for a start
+/// @param stored absent for a start or a gap
 void write_output_entry(json::Writer& out, const OutputBatch& batch, bool is_log,
                         std::int64_t offset, BodyValue stored) {
     out.begin_object().key("offset").integer(offset).key("attempt").integer(batch.attempt);
@@ -25,7 +25,8 @@ void write_output_entry(json::Writer& out, const OutputBatch& batch, bool is_log
             out.key(member.name).raw(member.value.bytes());
         }
     } else {
-        out.key("run").integer(0).key("kind").string(stored.exists() ? "value" : "start");
+        out.key("run").integer(batch.run);
+        out.key("kind").string(stored.exists() ? "value" : batch.is_gap ? "gap" : "start");
         out.key("value").raw(stored.exists() ? stored.bytes() : "null");
     }
     out.end_object();

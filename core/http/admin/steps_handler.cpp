@@ -1,6 +1,7 @@
 // The steps, signals, messages and children of tracked jobs.
 #include "base/await.hpp"
 #include "broker/jobs/children.hpp"
+#include "broker/jobs/entities.hpp"
 #include "http/admin/steps_reader.hpp"
 #include "http/admin/steps_writer.hpp"
 #include "http/messaging/job_reader.hpp"
@@ -70,6 +71,22 @@ Response post_job_message(Call& call) {
     co_return json_reply(stored ? R"({"stored":true})" : R"({"stored":false})");
 }
 
+/// It has its own route, because an older broker would store the message and ignore `start`.
+Response post_starting_message(Call& call) {
+    QUEEN_TRY(const auto job, job_in_path(call));
+    QUEEN_CHECK(check_name("the topic", call.parameter("name")));
+    QUEEN_TRY(const auto message, bad_body(read_job_message(call.request().body)));
+    QUEEN_TRY(auto item, bad_body(read_start_call(call.request().body, job, &call.check())));
+    const broker::StartCall start{std::move(item), std::string(call.subject())};
+    QUEEN_TRY(const auto sent, broker::send_or_start(call.engine(), job.tenant,
+                                                     call.parameter("name"), message, start));
+    std::string body;
+    json::Writer out(body);
+    out.begin_object().key("stored").boolean(sent.stored).key("started").boolean(sent.started);
+    out.end_object();
+    co_return json_reply(std::move(body));
+}
+
 Result<std::optional<Uuid>> read_uid(const Query& query) {
     return query.text("uid").and_then([](const auto& text) -> Result<std::optional<Uuid>> {
         if (!text) {
@@ -131,6 +148,7 @@ constexpr Route kStepRoutes[] = {
     {"GET", "/api/v1/jobs/:queue/:jobId/children", Level::follow, get_children},
     {"POST", "/api/v1/jobs/:queue/:jobId/signals/:name", Level::write_only, post_signal},
     {"POST", "/api/v1/jobs/:queue/:jobId/messages/:name", Level::write_only, post_job_message},
+    {"POST", "/api/v1/jobs/:queue/:jobId/start/:name", Level::write_only, post_starting_message},
 };
 
 } // namespace

@@ -3,7 +3,10 @@
 #include "base/text/text.hpp"
 #include "broker/produce/delayed_push.hpp"
 #include "http/messaging/ack_fields.hpp"
+#include "http/messaging/job_options.hpp"
+#include "http/messaging/message_headers.hpp"
 #include "http/parsing/body_object.hpp"
+#include "http/parsing/request_names.hpp"
 #include "model/names.hpp"
 
 #include <algorithm>
@@ -137,14 +140,17 @@ Result<StepRequest> read_step_request(BodyValue item) {
             return read_step_wait(value).map(
                 [&](broker::StepWait wait) { request.waits.push_back(std::move(wait)); });
         });
+    } else if (op == "continue") {
+        request.value = read_step_value(fields, kMaxStepBytes);
+        request.wait = milliseconds(0);
     } else if (op == "fail") {
         request.kind = fields.boolean("forget", false) ? "forget" : op;
     } else if (op == "hook") {
         request.kind = fields.boolean("compensates", false) ? "compensate" : op;
     } else if (op != "wait" && op != "release") {
-        fields.reject("op must be save, progress, await, wait, release, fail or hook");
+        fields.reject("op must be save, progress, await, wait, continue, release, fail or hook");
     }
-    if (op != "progress" && op != "await") {
+    if (op != "progress" && op != "await" && op != "continue") {
         request.name = read_step_name(fields);
     }
     return fields.finish(std::move(request));
@@ -205,6 +211,35 @@ Result<broker::JobMessage> read_job_message(std::string_view body) {
         message.id = read_step_name(fields, "id");
     }
     return fields.finish(std::move(message));
+}
+
+Result<broker::PushItem> read_start_call(std::string_view body, const broker::JobName& job,
+                                         RequestCheck* check) {
+    constexpr std::string_view kOnce = "$once:";
+    const BodyObject root(body, {"start"});
+    if (!root["start"].is(json::Kind::object)) {
+        return fail(Errc::invalid_argument, "start must be an object");
+    }
+    JobOptionReader options(check);
+    BodyObject fields(root["start"], {"payload", "partition", "headers", "transactionId"},
+                      options.collector());
+    broker::PushItem item{.queue = std::string(job.queue),
+                          .partition = fields.string("partition"),
+                          .payload = fields["payload"].bytes(),
+                          .headers = fields.check(read_headers(fields["headers"].bytes()))};
+    item.partition = item.partition.empty() ? kDefaultPartition : item.partition;
+    fields.check(check_name("partition", item.partition));
+    fields.check(check_fit(job.tenant, job.queue, {}, item.partition));
+    fields.check(options.read(item));
+    if (!fields["payload"].exists() || item.payload.size() > kMaxStepBytes) {
+        fields.reject("start needs a payload of at most 1 MiB");
+    } else if (broker::is_delayed(item)) {
+        fields.reject("a start call cannot be delayed or debounced; let the job sleep instead");
+    } else if (fields.string("transactionId").starts_with(kOnce)) {
+        fields.reject("a start call must be able to reuse its job id");
+    }
+    item.job.id = job.id;
+    return fields.finish(std::move(item));
 }
 
 } // namespace queen::http

@@ -42,6 +42,7 @@ constexpr RoutePolicy kPolicies[] = {
     {"GET", "/api/v1/jobs/:queue/:jobId/children", path_queue},
     {"POST", "/api/v1/jobs/:queue/:jobId/signals/:name", path_queue},
     {"POST", "/api/v1/jobs/:queue/:jobId/messages/:name", path_queue},
+    {"POST", "/api/v1/jobs/:queue/:jobId/start/:name", path_queue},
     {"GET", "/api/v1/jobs/:queue/:jobId/output", path_queue},
     {"GET", "/api/v1/jobs/:queue/:jobId/log", path_queue},
     {"POST", "/api/v1/output", checked},

@@ -82,7 +82,8 @@ Response get_capabilities(Call& call) {
         R"("weights","slidingWindows","refunds","sagas","declarations","jobCounts","allJobs",)"
         R"("liveWorkers","groups","stoppedChildren","jobSearch","workerHealth",)"
         R"("ownedChildren","replayToGroup","interruptions","seekToOffset","workerGroups",)"
-        R"("workerLabels","gather","removeUnfinished","jobData","reschedule","output"]})");
+        R"("workerLabels","gather","removeUnfinished","jobData","reschedule","output",)"
+        R"("entities"]})");
 }
 
 constexpr Route kIdentityRoutes[] = {

@@ -145,6 +145,7 @@ DECLARE
     v_cursor queen.log_consumers;
     v_ended  text[];
 BEGIN
+    PERFORM queen._end_succession(p_jobs[i]) FROM generate_subscripts(p_jobs, 1) i WHERE (p_jobs[i]).is_entity;
     SELECT coalesce(array_agg(s.job) FILTER (WHERE queen._is_unfinished(s.state)), '{}'),
            array_agg((s.job).job_id) FILTER (WHERE NOT queen._is_unfinished(s.state) AND (s.job).run_id IS NOT NULL)
     INTO p_jobs, v_ended FROM queen._with_states(p_jobs) s;

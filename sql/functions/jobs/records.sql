@@ -3,6 +3,23 @@
 CREATE OR REPLACE FUNCTION queen._step(p_run uuid, p_name text) RETURNS SETOF queen.job_steps
 LANGUAGE sql STABLE AS $$ SELECT * FROM queen.job_steps s WHERE s.run_id = p_run AND s.name = p_name COLLATE "C" $$;
 
+CREATE OR REPLACE FUNCTION queen._with_run(INOUT p_job queen.jobs)
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF p_job.run_id IS NULL THEN
+        UPDATE queen.jobs j SET run_id = gen_random_uuid()
+        WHERE j.queue_id = p_job.queue_id AND j.job_id = p_job.job_id RETURNING j.run_id INTO p_job.run_id;
+    END IF;
+END $$;
+
+-- Whether a job has a message of the kind `read` or `unread`.
+CREATE OR REPLACE FUNCTION queen._has_messages(p_uid uuid, p_kind text) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM queen.job_steps s
+                   WHERE s.run_id = p_uid AND s.name > chr(3) AND s.name < chr(4) AND s.kind = p_kind);
+END $$;
+
 CREATE OR REPLACE FUNCTION queen._is_entry(p_kind text) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
     SELECT (p_kind IN ('step', 'failure', 'abandoned', 'unstorable',

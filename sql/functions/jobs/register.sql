@@ -40,6 +40,7 @@ DECLARE
     v_finished   tid[] := '{}';
     v_resumed    queen.jobs[];
     v_revived    queen.jobs[];
+    v_entities   queen.jobs[];
     v_follows    jsonb;
     v_count      integer;
 BEGIN
@@ -64,6 +65,9 @@ BEGIN
             v_continued := array_append(v_continued, v_old.tid);
         ELSIF starts_with(v_old.transaction_id, '$once:') AND NOT queen._is_past_retention(v_job, p_queue, v_now) THEN
             v_duplicates := array_append(v_duplicates, v_old.frame);
+        ELSIF queen._hands_over(v_job, p_queue) THEN
+            v_displaced := array_append(v_displaced, v_old.tid);
+            v_entities := array_append(v_entities, v_job);
         ELSIF queen._outlasts_its_id(v_job) THEN
             v_displaced := array_append(v_displaced, v_old.tid);
         ELSIF v_old.tid IS NOT NULL THEN
@@ -112,6 +116,9 @@ BEGIN
         UPDATE queen.jobs j SET follows = ARRAY(SELECT jsonb_array_elements_text(v_follows -> j.job_id))
         WHERE j.ctid = ANY (ARRAY(
             SELECT r.tid FROM queen._job_rows(p_queue, ARRAY(SELECT jsonb_object_keys(v_follows))) r));
+    END IF;
+    IF v_entities IS NOT NULL THEN
+        PERFORM queen._hand_over(v_entities[i]) FROM generate_subscripts(v_entities, 1) i;
     END IF;
     RETURN '{}';
 END $$;

@@ -78,7 +78,7 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._is_past_retention(j queen.jobs, q queen.queues, p_now timestamptz) RETURNS boolean
 LANGUAGE sql STABLE AS $$
     SELECT (j.finished_at + make_interval(secs => q.job_retention_seconds) < p_now) IS TRUE
-           AND queen._dead_letter_of(j) IS NULL
+           AND queen._dead_letter_of(j) IS NULL AND NOT queen._keeps_messages(j)
 $$;
 
 CREATE OR REPLACE FUNCTION queen._has_unfinished_jobs(p_qid uuid) RETURNS boolean

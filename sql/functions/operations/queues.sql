@@ -169,6 +169,7 @@ BEGIN
             EXIT;
         END IF;
     END LOOP;
+    PERFORM queen._purge_mailboxes(v_qid, p_key, until) WHERE next IS NULL;
     IF p_key IS NOT NULL AND next IS NULL THEN  -- sources would wait for the leases that have ended
         PERFORM queen._note_repair(p_tenant, p_queue, g, p_key, 'resumed')
         FROM unnest(ARRAY(SELECT c.consumer_group FROM queen.log_consumers c WHERE c.partition_id = v_page[1]

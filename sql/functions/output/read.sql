@@ -9,7 +9,8 @@
 --
 -- A finished job stays readable for a minute past its retention, so that its readers get to the end.
 CREATE OR REPLACE FUNCTION queen.read_output_v1(p_tenant uuid, p_is_log boolean, p_positions queen.output_position[])
-RETURNS TABLE (n integer, state text, first bigint, attempt integer, source text, value bytea, encrypted boolean)
+RETURNS TABLE (n integer, state text, first bigint, run integer, attempt integer, source text, is_gap boolean,
+               value bytea, encrypted boolean)
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
@@ -43,11 +44,11 @@ BEGIN
                 EXIT;
             END IF;
             v_size := v_size + v_row.bytes + v_row.entries * (c_entry + octet_length(v_row.source));
-            RETURN QUERY SELECT n, NULL::text, v_row.last - v_row.entries + 1, v_row.attempt, v_row.source, v_row.value,
-                                v_row.encrypted;
+            RETURN QUERY SELECT n, NULL::text, v_row.last - v_row.entries + 1, v_row.run, v_row.attempt, v_row.source,
+                                v_row.is_gap IS TRUE, v_row.value, v_row.encrypted;
         END LOOP;
         IF v_size > 0 OR state <> 'open' THEN
-            RETURN QUERY SELECT n, state, 0::bigint, 0, '', NULL::bytea, false;
+            RETURN QUERY SELECT n, state, 0::bigint, 0, 0, '', false, NULL::bytea, false;
         END IF;
         v_room := v_room - v_size;
         EXIT WHEN v_room <= 0;
@@ -66,6 +67,6 @@ BEGIN
     IF v_job.output_id IS NOT NULL THEN
         v_saved := queen._saved_output_steps(v_job);
         RETURN QUERY SELECT EXISTS (SELECT FROM queen._last_output(v_job.output_id, true)), coalesce(sum(r.bytes), 0)
-                     FROM queen._value_rows(v_job.output_id) r WHERE NOT r.is_discarded AND r.step = ANY (v_saved);
+                     FROM queen._value_rows(v_job) r WHERE NOT r.is_discarded AND r.step = ANY (v_saved);
     END IF;
 END $$;

@@ -20,19 +20,20 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._append_output(j queen.jobs, p_run queen.log_runs, w queen.output_write) RETURNS text
 LANGUAGE plpgsql AS $$
 DECLARE
-    c_values CONSTANT integer := 16 << 20;
     c_log    CONSTANT integer := 1 << 20;
     c_trim   CONSTANT integer := 1 << 17;  -- bytes of a log between two deletions
+    v_run    integer := coalesce(j.earlier_runs, 0);
     v_last   bigint;
     v_total  bigint;
     v_resent boolean;
 BEGIN
     IF j.output_id IS NULL THEN
         j.output_id := gen_random_uuid();
-        UPDATE queen.jobs k SET output_id = j.output_id WHERE k.partition_id = j.partition_id AND k."offset" = j."offset";
+        UPDATE queen.jobs k SET output_id = j.output_id
+        WHERE k.partition_id = j.partition_id AND k."offset" = j."offset";
     ELSE
-        SELECT o.last, o.total, o.lease = w.lease AND o.seq >= w.seq INTO v_last, v_total, v_resent
-        FROM queen._last_output(j.output_id, w.is_log) o;
+        SELECT o.last, CASE WHEN w.is_log OR o.run = v_run THEN o.total END, o.lease = w.lease AND o.seq >= w.seq
+        INTO v_last, v_total, v_resent FROM queen._last_output(j.output_id, w.is_log) o;
     END IF;
     v_total := coalesce(v_total, 0) + w.bytes;
     IF v_resent THEN
@@ -43,22 +44,22 @@ BEGIN
         END IF;
         PERFORM queen._start_values(j, p_run, w);
         v_last := (SELECT o.last FROM queen._last_output(j.output_id, false) o);
-        IF v_total > c_values THEN
+        IF v_total > queen._max_value_bytes() THEN
             DELETE FROM queen.job_output o WHERE o.output_id = j.output_id AND NOT o.is_log AND o.last = ANY (ARRAY(
-                SELECT r.last FROM queen._value_rows(j.output_id) r WHERE r.is_discarded));
-            v_total := (SELECT sum(r.bytes) + w.bytes FROM queen._value_rows(j.output_id) r);
+                SELECT r.last FROM queen._value_rows(j) r WHERE r.is_discarded));
+            v_total := (SELECT sum(r.bytes) + w.bytes FROM queen._value_rows(j) r);
         END IF;
-        IF v_total > c_values THEN
+        IF v_total > queen._max_value_bytes() THEN
             RETURN 'the values of a job can hold at most 16 MiB';
         END IF;
     ELSIF v_total > c_log AND v_total / c_trim > (v_total - w.bytes) / c_trim THEN
         DELETE FROM queen.job_output o WHERE o.output_id = j.output_id AND o.is_log AND o.total <= v_total - c_log;
     END IF;
     IF w.entries > 0 THEN
-        INSERT INTO queen.job_output (output_id, is_log, last, total, lease, seq, entries, bytes, attempt, encrypted,
-                                      source, value)
-        VALUES (j.output_id, w.is_log, queen._output_base(v_last) + w.entries, v_total, w.lease, w.seq, w.entries,
-                w.bytes, p_run.attempts + coalesce(j.earlier_attempts, 0), w.encrypted, w.source, w.value);
+        INSERT INTO queen.job_output (output_id, is_log, run, last, total, lease, seq, entries, bytes, attempt,
+                                      encrypted, source, value)
+        VALUES (j.output_id, w.is_log, v_run, queen._output_base(v_last) + w.entries, v_total, w.lease, w.seq,
+                w.entries, w.bytes, p_run.attempts + coalesce(j.earlier_attempts, 0), w.encrypted, w.source, w.value);
     ELSIF NOT w.is_log THEN  -- so that its resend is recognized
         UPDATE queen.job_output o SET seq = w.seq, lease = w.lease
         WHERE o.output_id = j.output_id AND NOT o.is_log AND o.last = v_last;

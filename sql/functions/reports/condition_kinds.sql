@@ -41,6 +41,8 @@ LANGUAGE sql IMMUTABLE AS $$
      'Add consumers, or keep messages for longer.'),
     ('dead_letters', true, NULL, 'Messages are dead-lettered. They stay there until they are replayed.',
      'Read their errors, and replay or delete them.'),
+    ('messages_unread', true, NULL, 'Entities have ended with messages that no job has received.',
+     'Retry a dead job. Otherwise check the topics, and enqueue the job again, or delete it with its messages.'),
     ('weights_ignored', true, '2 minutes', 'The queue has weights, and its candidate source ignores them.',
      'Give its tasks a key and let fairshare serve it, or remove the weights.'),
     ('source_paused', true, '2 minutes', 'The candidate source was paused for slow calls, so its order and the '

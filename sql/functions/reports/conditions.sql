@@ -121,6 +121,15 @@ LANGUAGE sql STABLE AS $$
                      WHERE f.backlog > f.processing) END
 $$;
 
+-- The id of the entity that has had unread messages for the longest time since it ended.
+CREATE OR REPLACE FUNCTION queen._first_left_entity(p_qid uuid) RETURNS text
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT j.job_id FROM queen.jobs j WHERE j.run_id = (
+                SELECT m.run_id FROM queen.mailboxes m WHERE m.queue_id = p_qid AND m.left_at IS NOT NULL
+                ORDER BY m.left_at LIMIT 1));
+END $$;
+
 -- progress/levels.sql defines the outcomes. `since` is null where it would cost a lookup, which onsets.sql then makes.
 CREATE OR REPLACE FUNCTION queen._current_conditions(p_qids uuid[], p_now timestamptz)
 RETURNS TABLE (queue_id uuid, reason text, outcome text, consumer_group text, messages bigint, at timestamptz,
@@ -236,6 +245,11 @@ LANGUAGE sql STABLE AS $$
            concat(' The source is ', e.consumer_group, '.', ' Its error: ' || e.error), NULL, NULL
     FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind
     WHERE e.queue_id = ANY (p_qids) AND starts_with(e.kind, 'source_') AND e.at > p_now - k.lasts
+    UNION ALL
+    SELECT m.queue_id, 'messages_unread', NULL, NULL, NULL, NULL, min(m.left_at),
+           format(' Their number is %s, and the first has the job id %s.', count(*),
+                  queen._first_left_entity(m.queue_id)), NULL, NULL
+    FROM queen.mailboxes m WHERE m.queue_id = ANY (p_qids) AND m.left_at IS NOT NULL GROUP BY m.queue_id
     UNION ALL
     SELECT q.id, 'crashing', NULL, NULL, m.failed, NULL, NULL, ' The task is ' || m.task || '.', m.task, 'LeaseExpired'
     FROM with_failures q, queen._crashing_tasks(q.id, p_now) m

@@ -1,7 +1,7 @@
 -- Describes one job, and counts the jobs of a queue.
 
 -- There is no row for an unknown or forgotten job. A cancelled job is not `finished` while a worker holds it. A caller
--- that only polls passes p_polls, which leaves out the counts of an unfinished job's children.
+-- that only polls passes p_polls, which leaves out the counts of an unfinished job's children and messages.
 CREATE OR REPLACE FUNCTION queen.job_v2(p_tenant uuid, p_queue text, p_id text, p_polls boolean DEFAULT false)
 RETURNS TABLE (finished boolean, job jsonb, result bytea, encrypted boolean, progress bytea, progress_encrypted boolean)
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
@@ -10,6 +10,8 @@ BEGIN
     SELECT NOT queen._is_unfinished(s.state) AND o.json -> 'held' = 'false',
            o.json || jsonb_build_object('worker', CASE
                WHEN NOT p_polls AND o.json -> 'held' = 'true' THEN queen._lease_holder(p_tenant, p_queue, (s.run).lease)
+           END, 'unreadMessages', CASE WHEN NOT (p_polls AND queen._is_unfinished(s.state)) THEN (
+               SELECT count(*) FROM queen.job_steps m WHERE m.run_id = j.run_id AND m.kind = 'unread')
            END, 'children', (
                SELECT queen._child_counts(j.run_id, array_agg(f.name)) FROM unnest(queen._fan_outs(j.run_id)) f
                WHERE j.run_id IS NOT NULL AND NOT (p_polls AND queen._is_unfinished(s.state)) HAVING count(*) > 0)),
@@ -58,7 +60,7 @@ BEGIN
         'queue', q.name, 'jobId', j.job_id, 'taskName', j.task, 'state', p_state, 'held', v_held,
         'priority', j.priority, 'transactionId', j.transaction_id, 'partitionId', j.partition_id, 'offset', j."offset",
         'partition', queen._job_partition(q, j), 'hasSteps', j.run_id IS NOT NULL, 'timerKey', j.timer_key,
-        'hasOutput', j.output_id IS NOT NULL,
+        'hasOutput', j.output_id IS NOT NULL, 'run', coalesce(j.earlier_runs, 0), 'entity', j.is_entity IS TRUE,
         'hookRan', CASE WHEN v_open OR q.notices_until IS NULL THEN false ELSE queen._hook_ran(q, j) END,
         'hookState', CASE WHEN NOT v_open AND q.notices_until IS NOT NULL THEN queen._hook_state(q, j) END,
         'compensation', CASE WHEN p_state <> 'dead' THEN NULL WHEN v_stop <> 'given_up' THEN v_stop

@@ -65,6 +65,7 @@ LANGUAGE sql STABLE AS $$
       -- _job_json hides the others.
       AND ((j.finished_at < (SELECT p_now - make_interval(secs => q.job_retention_seconds))) IS NOT TRUE
            OR l.waiting @> j."offset" AND j.outcome <> 'cancelled'
+           OR j.is_entity AND queen._has_messages(j.run_id, 'unread')
            OR j.outcome = 'dead' AND EXISTS (SELECT FROM queen._dead_letters_at(j.partition_id, j."offset") OFFSET 0))
 $$;
 

@@ -14,6 +14,7 @@ BEGIN
                   -- the steps of both. One that is undone or stays dead has to keep a seek from delivering its message.
                   ((j.outcome IS NULL OR j.outcome = 'cancelled' OR j.run_id IS NOT NULL) AND queen._is_needed(j)
                    OR j.outcome = 'dead' AND queen._dead_letter_of(j) IS NOT NULL
+                   OR j.outcome IS NOT NULL AND queen._keeps_messages(j)
                    OR j.run_id IS NOT NULL AND j.outcome <> 'completed'
                       AND queen._is_hook_owed(j.queue_id, queen._ending_of(j))
                    OR (j.undone OR queen._stays_dead(j.outcome, j.stays_dead, j.parent_run)) AND j."offset" >= (

@@ -4,7 +4,7 @@
 --
 --   with timer_key  a timer of the queue was locked when it should have become due
 --   with offsets    the partition `subject` has lost these messages without an ack
---   otherwise       the job whose uid is `subject` may have to wake, or its children may need something
+--   otherwise       the job whose uid is `subject` may have to wake or be followed, or its children may need something
 --
 -- Checks that wake come before those for `cleanup`, and tenants and their queues take turns in both. Nothing that only
 -- waits has a check. Maintenance visits each job now and then, and ends one whose end has gone unnoticed.
@@ -33,7 +33,12 @@ BEGIN
     IF OLD.blocks IS NOT NULL THEN
         PERFORM queen._make_due(OLD.queue_id, k) FROM unnest(OLD.blocks) k;
     END IF;
+    IF NEW.is_entity THEN
+        PERFORM queen._return_unseen_message(NEW) WHERE OLD.outcome IS NULL AND v_outcome = 'cancelled';
+        PERFORM queen._review_mailbox(NEW);
+    END IF;
     IF OLD.run_id IS NOT NULL AND v_deleted THEN
+        DELETE FROM queen.mailboxes m WHERE m.run_id = OLD.run_id;
         DELETE FROM queen.job_steps s WHERE s.run_id = OLD.run_id;
         PERFORM queen._ask_for_check(OLD.queue_id, OLD.run_id, true) FROM queen.job_children c
         WHERE c.run_id = OLD.run_id LIMIT 1;
@@ -80,6 +85,10 @@ DECLARE
     v_started integer;
     v_join    record;
 BEGIN
+    IF j.waits_for = queen._continuation_wait() AND j.awaits = '{}' AND NOT queen._is_stopping(j.run_id, NULL) THEN
+        PERFORM queen._make_due(j.queue_id, j.timer_key);
+        o_woken := true;
+    END IF;
     FOR v_step IN SELECT * FROM queen.job_steps s
                   WHERE s.run_id = j.run_id AND s.started IS NOT NULL AND s.list IS NOT NULL LOOP
         CONTINUE WHEN v_step.started >= queen._children_created(j.run_id, v_step.name);
@@ -157,6 +166,9 @@ BEGIN
             WHERE k.at IS NOT NULL AND (l.cleanup, l.queue_id) = (false, v_job.queue_id) AND l.at > queen._clock()
               AND l.at >= k.at - interval '150 ms' AND l.at <= k.at AND l.subject = k.subject;
             k.queue_id := v_job.queue_id;
+        END IF;
+        IF queen._needs_successor(v_job) THEN
+            v_woken := queen._start_successor(v_job) OR v_woken;
         END IF;
         INSERT INTO queen.job_checks SELECT (k).* WHERE k.at IS NOT NULL ON CONFLICT DO NOTHING;
     END IF;

@@ -244,7 +244,8 @@ BEGIN
 END $$;
 
 -- Forgets some children of a step whose list is discarded, or whose job is gone. One that has not started is deleted,
--- and the others go on without a parent. Returns whether there were any.
+-- unless the job has continued from a list that had won. The others go on without a parent. Returns whether there were
+-- any.
 CREATE OR REPLACE FUNCTION queen._discard_children(p_uid uuid, p_step text) RETURNS boolean
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -260,10 +261,13 @@ BEGIN
     v_at := queen._lock_children(p_uid, p_step);
     IF v_at.o_rows IS NULL THEN
         DELETE FROM queen.job_steps s WHERE s.run_id = p_uid AND s.name = p_step COLLATE "C" AND s.kind = 'list';
-        UPDATE queen.job_steps s SET list = NULL WHERE s.run_id = p_uid AND s.name = p_step COLLATE "C";
+        UPDATE queen.job_steps s SET list = NULL, has_won = NULL WHERE s.run_id = p_uid AND s.name = p_step COLLATE "C";
         RETURN false;
     END IF;
     DELETE FROM queen.job_children c WHERE c.ctid = ANY (v_at.o_rows);
+    UPDATE queen.log_timers t SET parked = NULL, deliver_at = queen._clock()
+    WHERE t.ctid = ANY (queen._timer_rows(v_at.o_queue, v_at.o_jobs)) AND t.parked
+      AND (SELECT s.has_won FROM queen._step(p_uid, p_step) s);
     WITH gone AS (
         DELETE FROM queen.log_timers t WHERE t.ctid = ANY (queen._timer_rows(v_at.o_queue, v_at.o_jobs)) AND t.parked
         RETURNING t.job_id)

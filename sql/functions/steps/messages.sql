@@ -1,7 +1,8 @@
 -- Messages to a job. They are stored like signals, but a topic can have many, and each ends one wait.
 
+-- A message without an id gets a new one.
 CREATE OR REPLACE FUNCTION queen._message_key(p_id text) RETURNS text
-LANGUAGE sql IMMUTABLE AS $$ SELECT chr(3) || p_id $$;
+LANGUAGE sql AS $$ SELECT chr(3) || coalesce(p_id, gen_random_uuid()::text) $$;
 
 -- Names a topic in the `awaits` of a suspended job.
 CREATE OR REPLACE FUNCTION queen._topic_key(p_topic text) RETURNS text
@@ -48,6 +49,34 @@ BEGIN
     END IF;
 END $$;
 
+CREATE OR REPLACE FUNCTION queen._knows_message(j queen.jobs, p_key text) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM queen._step(j.run_id, p_key))
+           OR EXISTS (SELECT FROM queen.mailboxes m
+                      WHERE m.run_id = j.run_id AND queen._message_hash(p_key) = ANY (m.read_ids));
+END $$;
+
+-- Why a job that may receive messages cannot get another; null if it can.
+CREATE OR REPLACE FUNCTION queen._message_error(q queen.queues, j queen.jobs, p_encrypted boolean) RETURNS text
+LANGUAGE sql STABLE AS $$
+    SELECT CASE WHEN NOT queen._is_full(j) THEN queen._plaintext_error(q, p_encrypted)
+                WHEN num_nonnulls(j.is_entity, j.earlier_runs) = 0
+                THEN 'a job can have at most 1000 signals and messages'
+                ELSE 'a job can have at most 1000 signals and unread messages' END
+$$;
+
+CREATE OR REPLACE FUNCTION queen._add_message(
+    j queen.jobs, p_topic text, p_key text, p_value bytea, p_encrypted boolean)
+RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, topic, place)
+    SELECT j.run_id, queen._clock(), p_encrypted, p_key, 'unread', p_value, p_topic, coalesce(max(s.place), 0) + 1
+    FROM queen.job_steps s WHERE s.run_id = j.run_id;
+    PERFORM queen._make_due(j.queue_id, j.timer_key) WHERE queen._is_awaited(j, queen._topic_key(p_topic));
+END $$;
+
 -- Appends a message, unless the job has one with this id. The result is like that of signal_job_v1.
 CREATE OR REPLACE FUNCTION queen.send_to_job_v1(
     p_tenant uuid, p_queue text, p_id text, p_topic text, p_message_id text, p_value bytea, p_encrypted boolean)
@@ -57,27 +86,20 @@ DECLARE
     v_queue queen.queues := queen._queue(p_tenant, p_queue);
     v_job   queen.jobs := (queen._lock_jobs(v_queue, ARRAY[p_id]))[1];
     v_state text := (queen._job_status(v_job)).state;
-    v_key   text := queen._message_key(coalesce(p_message_id, gen_random_uuid()::text));
+    v_key   text := queen._message_key(p_message_id);
 BEGIN
     PERFORM queen._reject_frozen(ARRAY[p_tenant]);
     IF v_job.job_id IS NULL THEN
         RETURN;
     END IF;
-    stored := NOT EXISTS (SELECT FROM queen._step(v_job.run_id, v_key));
+    stored := NOT queen._knows_message(v_job, v_key);
     error := CASE WHEN NOT stored THEN NULL
                   WHEN NOT queen._is_unfinished(v_state) THEN format('a job that is %s cannot get a message', v_state)
-                  WHEN (queen._step_totals(v_job.run_id)).signals >= 1000
-                  THEN 'a job can have at most 1000 signals and messages'
-                  ELSE queen._plaintext_error(v_queue, p_encrypted) END;
+                  ELSE queen._message_error(v_queue, v_job, p_encrypted) END;
     stored := stored AND error IS NULL;
     IF stored THEN
-        v_job := queen._with_run(v_job);
-        INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, topic, place)
-        SELECT v_job.run_id, queen._clock(), p_encrypted, v_key, 'unread', p_value, p_topic,
-               coalesce(max(s.place), 0) + 1
-        FROM queen.job_steps s WHERE s.run_id = v_job.run_id;
-        PERFORM queen._make_due(v_job.queue_id, v_job.timer_key)
-        WHERE queen._is_awaited(v_job, queen._topic_key(p_topic));
+        UPDATE queen.mailboxes m SET was_active = true WHERE v_job.is_entity AND m.run_id = v_job.run_id;
+        PERFORM queen._add_message(queen._with_run(v_job), p_topic, v_key, p_value, p_encrypted);
     END IF;
     RETURN NEXT;
 END $$;

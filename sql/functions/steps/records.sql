@@ -24,24 +24,22 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT chr(2) || p_name $$;
 CREATE OR REPLACE FUNCTION queen._is_step_name(p_key text) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$ SELECT p_key COLLATE "C" >= ' ' $$;
 
-CREATE OR REPLACE FUNCTION queen._with_run(INOUT p_job queen.jobs)
-LANGUAGE plpgsql AS $$
-BEGIN
-    IF p_job.run_id IS NULL THEN
-        UPDATE queen.jobs j SET run_id = gen_random_uuid()
-        WHERE j.queue_id = p_job.queue_id AND j.job_id = p_job.job_id RETURNING j.run_id INTO p_job.run_id;
-    END IF;
-END $$;
-
--- What counts against the limits of a job, and the number of its last entry. Messages count as signals.
-CREATE OR REPLACE FUNCTION queen._step_totals(
-    p_uid uuid, OUT names bigint, OUT signals bigint, OUT bytes bigint, OUT seq integer)
+-- What counts against the limits of a job, and the number of its last entry.
+CREATE OR REPLACE FUNCTION queen._step_totals(p_uid uuid, OUT names bigint, OUT bytes bigint, OUT seq integer)
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
-    SELECT count(*) FILTER (WHERE queen._is_step_name(s.name)),
-           count(*) FILTER (WHERE s.kind = 'sent' OR s.place IS NOT NULL),
-           coalesce(sum(s.bytes), 0), coalesce(max(s.seq), 0)
-    INTO names, signals, bytes, seq FROM queen.job_steps s WHERE s.run_id = p_uid AND s.name > '';
+    SELECT count(*) FILTER (WHERE queen._is_step_name(s.name)), coalesce(sum(s.bytes), 0), coalesce(max(s.seq), 0)
+    INTO names, bytes, seq FROM queen.job_steps s WHERE s.run_id = p_uid AND s.name > '';
+END $$;
+
+-- Whether a job has all the signals and messages that it may. Read messages do not count for an entity, or once the job
+-- has continued.
+CREATE OR REPLACE FUNCTION queen._is_full(j queen.jobs) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT count(*) >= 1000 FROM queen.job_steps s
+            WHERE s.run_id = j.run_id AND NOT queen._is_step_name(s.name)
+              AND (s.kind IN ('sent', 'unread') OR s.kind = 'read' AND num_nonnulls(j.is_entity, j.earlier_runs) = 0));
 END $$;
 
 -- Why a job cannot have this many names and bytes; null if it can.

@@ -57,6 +57,7 @@ BEGIN
 END $$;
 
 -- Deletes the named records of a locked job, or with p_restart all. It counts that, which changes idempotency keys.
+-- An entity keeps its unread messages and its message ids.
 CREATE OR REPLACE FUNCTION queen._forget_steps(j queen.jobs, p_names text[], p_restart boolean) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
@@ -66,7 +67,10 @@ BEGIN
             SELECT jsonb_object_agg(n, coalesce((k.forgotten ->> n)::integer, 0) + 1) FROM unnest(p_names) n) END
     WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id;
     IF p_restart THEN
-        p_names := ARRAY(SELECT s.name FROM queen.job_steps s WHERE s.run_id = j.run_id
+        PERFORM queen._remember_read_messages(j) WHERE j.is_entity;
+        DELETE FROM queen.mailboxes m WHERE m.run_id = j.run_id AND j.is_entity IS NULL;
+        p_names := ARRAY(SELECT s.name FROM queen.job_steps s
+                         WHERE s.run_id = j.run_id AND (s.kind <> 'unread' OR j.is_entity IS NULL)
                          UNION
                          SELECT f.name FROM unnest(queen._fan_outs(j.run_id)) f);
     END IF;

@@ -134,6 +134,7 @@ BEGIN
                        SELECT CASE s.kind WHEN 'receive' THEN queen._topic_key(n) ELSE queen._signal_key(n) END
                        FROM unnest(p_waits) s, unnest(s.signals) n),
         started_at = least(k.started_at, p_run.first_at),
+        first_priority = coalesce(k.first_priority, CASE WHEN w.attempts > j.priority THEN j.priority END),
         earlier_attempts = coalesce(k.earlier_attempts, 0) + p_run.attempts - 1,
         earlier_failures = coalesce(k.earlier_failures, 0) + p_run.failures
     WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id;
@@ -231,7 +232,7 @@ BEGIN
                   WHEN NOT queen._is_unfinished(v_state) AND v_state <> 'dead'
                   THEN format('a job that is %s cannot get a signal', v_state)
                   WHEN queen._children_created(v_job.run_id, p_name) > 0 THEN 'this step waits for children'
-                  WHEN (queen._step_totals(v_job.run_id)).signals >= 1000 THEN 'a job can have at most 1000 signals'
+                  WHEN queen._is_full(v_job) THEN 'a job can have at most 1000 signals'
                   ELSE queen._plaintext_error(v_queue, p_encrypted) END;
     stored := stored AND error IS NULL;
     IF stored THEN

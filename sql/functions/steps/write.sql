@@ -8,6 +8,7 @@
 --   await                     reaches some waits, and finishes those that can finish
 --   suspend                   the same, and suspends the job if none has finished
 --   wait                      suspends the job until one wait has finished, or else releases it to run again
+--   continue                  starts the job's next run; see functions/steps/continuation.sql
 --   fail, forget              name the step at which the attempt fails; `forget` also deletes its saved failure
 --   release                   gives back the signal or the message that a wait has taken
 --   hook, compensate          start the hooks of a notice; see functions/steps/compensation.sql
@@ -58,12 +59,12 @@ BEGIN
         END IF;
     END IF;
     INSERT INTO queen.job_steps AS s (run_id, at, encrypted, name, kind, value, seq, started_at, deadline, attempts,
-                                      bytes, parent, list, started, ownership)
+                                      bytes, parent, list, started, has_won, ownership)
     VALUES (j.run_id, v_now, w.encrypted, w.name, w.kind, w.value,
             CASE WHEN w.kind <> 'attempt' THEN v_totals.seq + 1 END,
             coalesce(o_step.started_at, v_now - w.duration_ms * interval '1 ms'),
             CASE WHEN w.kind = 'attempt' THEN v_now + coalesce(w.wait_ms, 0) * interval '1 ms' END,
-            coalesce(w.attempts, o_step.attempts), w.bytes, w.parent, o_step.list, o_step.started,
+            coalesce(w.attempts, o_step.attempts), w.bytes, w.parent, o_step.list, o_step.started, o_step.has_won,
             CASE WHEN o_step.ownership IS NOT NULL THEN 'given_up' END)
     RETURNING s.name, s.kind, s.seq, s.at, 'null', false
     INTO o_step.name, o_step.kind, o_step.seq, o_step.at, o_step.value, o_step.encrypted;  -- the caller has the value
@@ -140,6 +141,9 @@ BEGIN
         SELECT * INTO o_status, o_error, o_name, o_records
         FROM queen._await(p_cursor, q, p_partition, v_job, v_held.o_run, w);
         RETURN;
+    ELSIF w.kind = 'continue' THEN
+        SELECT * INTO o_status, o_error FROM queen._continue_job(p_cursor, q, p_partition, v_job, v_held.o_run, w);
+        RETURN;
     END IF;
     o_status := 'saved';
     IF w.kind = 'unstorable' AND q.encryption_enabled AND NOT w.encrypted THEN
@@ -197,7 +201,8 @@ BEGIN
     -- Deleting a queue must not miss a timer.
     PERFORM pg_advisory_xact_lock_shared(queen._lock_number('deletion'), s.stripe)
     FROM (SELECT DISTINCT queen._deletion_stripe(p_tenant, k.queue) AS stripe
-          FROM (SELECT DISTINCT w.partition_id FROM unnest(p_requests) w WHERE w.kind IN ('suspend', 'wait')) w,
+          FROM (SELECT DISTINCT w.partition_id FROM unnest(p_requests) w
+                WHERE w.kind IN ('suspend', 'wait', 'continue')) w,
                queen._partition_names(w.partition_id) k ORDER BY 1) s;
     FOR v_partition IN SELECT w.partition_id AS id, array_agg(w.ordinality::integer ORDER BY w.ordinality) AS requests
                        FROM unnest(p_requests) WITH ORDINALITY w GROUP BY 1 ORDER BY 1

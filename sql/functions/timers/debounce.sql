@@ -9,7 +9,7 @@
 -- Whether a job has begun something that a replacement would lose.
 CREATE OR REPLACE FUNCTION queen._has_begun(j queen.jobs) RETURNS boolean
 LANGUAGE sql STABLE AS $$
-    SELECT j.parent_run IS NOT NULL
+    SELECT num_nonnulls(j.parent_run, j.is_entity, j.earlier_runs) > 0
            OR EXISTS (SELECT FROM queen.job_steps s
                       WHERE s.run_id = j.run_id AND s.kind NOT IN ('sent', 'unread', 'progress'))
            OR EXISTS (SELECT FROM queen.job_children c WHERE c.run_id = j.run_id)

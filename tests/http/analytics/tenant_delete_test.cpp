@@ -86,7 +86,7 @@ TEST_F(TenantDelete, CoversEveryTable) {
         // Deleted by a trigger, with the cursor or with the queue's statistics.
         "log_runs", "log_freed", "partition_stats",
         // Deleted with their job, by a trigger and by the check that it asks for.
-        "job_checks", "job_children", "job_output", "job_steps",
+        "job_checks", "job_children", "job_output", "job_steps", "mailboxes",
         // Deleted by the relay, once their queue is gone.
         "notices", "notice_segments",
         // Bookkeeping by id, which maintenance tasks purge.

@@ -12,7 +12,7 @@ struct Probe {
     std::string query{};
     std::string body{};
     std::string own{};
-    std::string ack_mode = "cumulative"; ///< of the queue
+    std::string ack_mode = "cumulative"; ///< of the queue, or `unordered`
     std::string after{};                 ///< the route whose probe the owner sends first
 };
 
@@ -52,13 +52,14 @@ inline const std::map<std::string, Probe>& probes() {
          {.own = "stored", .ack_mode = "individual"}},
         {"POST /api/v1/jobs/:queue/:jobId/messages/:name",
          {.own = "stored", .ack_mode = "individual"}},
+        {"POST /api/v1/jobs/:queue/:jobId/start/:name",
+         {.body = R"({"start":{"payload":1}})", .ack_mode = "unordered"}},
         {"GET /api/v1/jobs/:queue/:jobId/output", {.own = "entries", .ack_mode = "individual"}},
         {"GET /api/v1/jobs/:queue/:jobId/log", {.own = "lines", .ack_mode = "individual"}},
         {"POST /api/v1/output",
          {"", R"({"items":[{$fence,"seq":1,"values":[1]}]})", R"("unstored":[])", "individual"}},
         {"POST /api/v1/output/read",
-         {"", R"({"jobs":[{"queue":"$queue","jobId":"j"}]})", R"("results":[])",
-          "individual"}},
+         {"", R"({"jobs":[{"queue":"$queue","jobId":"j"}]})", R"("results":[])", "individual"}},
         {"POST /api/v1/steps",
          {"", R"({"items":[{$fence,"op":"save","name":"n"}]})", "saved", "individual"}},
         {"POST /api/v1/steps/children",

@@ -168,7 +168,8 @@ protected:
         learnt.task = queue.substr(queue.find('.') + 1);
         learnt.partition = "mine";
         if (ack_mode != "cumulative") {
-            const std::string options = R"({"ackMode":")" + ack_mode + R"("})";
+            const std::string options =
+                ack_mode == "unordered" ? R"({"ordering":"none"})" : R"({"ackMode":"individual"})";
             EXPECT_EQ(http.request("POST", "/api/v1/configure",
                                    R"({"queue":")" + queue + R"(","options":)" + options + "}", one)
                           .status,

@@ -46,6 +46,8 @@ constexpr std::array kEncryptedColumns{
     R"sql(select case when o.is_log then 'job logs' else 'output values' end,
                  (select name from queen.queues where id = j.queue_id), 'envelope', o.value
           from queen.jobs j join queen.job_output o using (output_id) where o.encrypted)sql",
+    R"sql(select 'start calls', (select name from queen.queues where id = m.queue_id), 'envelope', m.payload
+          from queen.mailboxes m where m.encrypted)sql",
     R"sql(select 'child results',
                  (select q.name from queen.jobs j, queen.queues q
                   where j.run_id = c.run_id and q.id = j.queue_id limit 1),
