@@ -50,6 +50,10 @@ export type ChildCounts = Partial<Record<string, number>>;
 export interface JobDetail extends JobStatus {
   /** Whether a worker has its lease. */
   held: boolean;
+  /** From 0. */
+  run?: number;
+  entity?: boolean;
+  unreadMessages?: number | null;
   hasOutput?: boolean;
   hasSteps?: boolean;
   hookRan?: boolean;

@@ -82,6 +82,7 @@ function Properties({ job }: { job: JobDetail }) {
         items={{
           State: <StateBadge job={job} />,
           ...(waitsFor && { 'Waits for': waitsFor, 'Waits until': time(job.runAt) }),
+          ...(waitsFor === '$continue' && { 'Waits for': 'Its children to stop, before its next run' }),
           ...(job.waitsForPredecessor && { 'Waits for': 'An earlier job with this id, its hook, or a child to stop' }),
           ...('progress' in job && { Progress: <Preview value={job.progress} /> }),
           ...(taskName && { Task: <TaskLink queue={queue} taskName={taskName} /> }),
@@ -97,6 +98,8 @@ function Properties({ job }: { job: JobDetail }) {
           Message: stored ? <MessageLink to={{ partitionId, transactionId, offset }} /> : transactionId,
           Priority: count(job.priority),
           Attempts: job.stepFailures ? `${count(job.stepFailures)} of the step ${job.waitsFor}` : count(job.attempts),
+          ...((job.entity === true || !!job.run) && { Run: count(job.run) }),
+          ...(!!job.unreadMessages && { 'Unread messages': count(job.unreadMessages) }),
           Created: time(job.createdAt),
           ...(!waitsFor && { Due: time(job.runAt) }),
           Started: time(job.startedAt),
