@@ -9,6 +9,7 @@ from contextlib import ExitStack, closing
 from pathlib import Path
 from statistics import median, quantiles
 
+import entity
 import keys
 import light_load
 import measure
@@ -50,6 +51,8 @@ def parse_arguments() -> argparse.Namespace:
                              f"{FAILING_JOBS:,} that fail")
     parser.add_argument("--output", action="store_true",
                         help="measure stored logs, and the lag of streamed values")
+    parser.add_argument("--entity", type=int, nargs="?", const=100_000, metavar="N",
+                        help="only send N messages to one entity (default: %(const)s)")
     parser.add_argument("--tracked", action="store_true",
                         help="only compare a backlog of tracked jobs with one of untracked jobs")
     parser.add_argument("--what-if", action="store_true",
@@ -114,6 +117,8 @@ def parse_arguments() -> argparse.Namespace:
         parser.error("--keys must be at least 30, and --held must be positive")
     if arguments.streams is not None and (arguments.streams < 1000 or arguments.streams % 1000):
         parser.error("--streams must be a positive multiple of 1000")
+    if arguments.entity is not None and (arguments.entity < 5000 or arguments.entity % 5000):
+        parser.error("--entity must be a positive multiple of 5000")
     if min(arguments.workers) < 1 or min(arguments.job_ms) < 0:
         parser.error("--workers must be positive, and --job-ms cannot be negative")
     library = arguments.baseline_library
@@ -232,6 +237,8 @@ def main() -> None:
                               streams.LARGE_JOBS)
         elif arguments.output:
             output.report(broker, database, arguments.jobs, arguments.rounds)
+        elif arguments.entity:
+            entity.report(broker, database, arguments.entity)
         elif arguments.tracked:
             both: list[System] = [Queen("Tracked", "node", broker, database, track=True),
                                   Queen("Untracked", "node", broker, database)]

@@ -26,6 +26,7 @@ foreach(language IN ITEMS python typescript)
     queen_clients_test(${step} sdk 600)
     queen_clients_test(${step}_slow slow 900 ${step} --slow)
   endforeach()
+  queen_clients_test(${language}_entities sdk 300)
   set_property(TEST clients.${language}_features_slow APPEND PROPERTY FIXTURES_REQUIRED previous_broker)
 endforeach()
 

@@ -18,7 +18,15 @@ import {
   type TaskOptionsWithSchema,
   type WorkflowDeclaration,
 } from './client/task.js';
-import { HANDLER, toPolicy, type Batch, type BatchJob, type HandlerOptions, type JobWithOutput } from './jobs/job.js';
+import {
+  HANDLER,
+  toPolicy,
+  type Batch,
+  type BatchJob,
+  type HandlerOptions,
+  type JobWithOutput,
+  type WorkflowJob,
+} from './jobs/job.js';
 import type { EnqueueMiddleware, RunMiddleware } from './jobs/middleware.js';
 import { HOOK, type EndedJobHook, type HookOptions } from './jobs/notices.js';
 import { Registry, type Hook } from './jobs/registry.js';
@@ -69,6 +77,7 @@ export interface EmbeddedWorker {
 }
 
 type Handle<Args, Result = unknown> = (args: Args, job: JobWithOutput) => Result | PromiseLike<Result>;
+type HandleWorkflow<Args, Next, Result> = (args: Args, job: WorkflowJob<Next>) => Result | PromiseLike<Result>;
 type HandleBatch<Args, Results> = (jobs: BatchJob<unknown, Args>[]) => Results | PromiseLike<Results>;
 type BatchTaskOptions<Args, Own> = Omit<TaskOptions<Args>, 'track' | 'saveFailures' | 'atMostOnce'> & {
   batch: Batch;
@@ -196,17 +205,21 @@ export class App<Track extends boolean = false> {
   workflow<Input extends object, Output, Result = unknown>(
     name: string,
     options: WorkflowDeclaration<Input> & { schema: Schema<Input, Output> },
-    handler?: Handle<Output, Result>,
+    handler?: HandleWorkflow<Output, Input, Result>,
   ): Task<Input, Tracked<Result>, Output>;
   workflow<Args extends object, Result = unknown>(
     name: string,
     options: WithoutSchema<WorkflowDeclaration<Args>>,
-    handler?: Handle<Args, Result>,
+    handler?: HandleWorkflow<Args, AsJson<Args>, Result>,
   ): Task<AsJson<Args>, Tracked<Result>, Args>;
-  workflow(name: string, options: WorkflowDeclaration<never>, handler?: Handle<never>): Task<object, unknown> {
+  workflow(
+    name: string,
+    options: WorkflowDeclaration<never>,
+    handler?: HandleWorkflow<never, object, unknown>,
+  ): Task<object, unknown> {
     if ('batch' in Object(options)) throw new TypeError('a batch cannot have steps, so a workflow cannot have one');
     const { errors = [], ...checked } = checkOptions(`workflow ${name}`, options, WORKFLOW, this.#parts.producer.warn);
-    return this.#declare(name, { ...checked, track: true }, handler, errors);
+    return this.#declare(name, { ...checked, track: true }, handler as Handle<never> | undefined, errors);
   }
 
   /** Declares a handler that takes the messages of a queue in lists. */

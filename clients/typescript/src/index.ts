@@ -63,6 +63,7 @@ export {
   type Interruption,
   type Job,
   type JobWithOutput,
+  type WorkflowJob,
   type RunningJob,
 } from './jobs/job.js';
 export type { EnqueueMiddleware, RunMiddleware } from './jobs/middleware.js';

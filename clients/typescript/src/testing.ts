@@ -23,6 +23,7 @@ import type {
 } from './protocol/status.js';
 import { MAX_WAIT_MS, type StepResponse } from './protocol/steps.js';
 import { CapturedDelivery, type DeliveryAccess } from './testing/delivery.js';
+import { CapturedEntities } from './testing/entities.js';
 import { CapturedGroups } from './testing/groups.js';
 import type { CapturedJob } from './testing/job.js';
 import { capturedSource } from './testing/output.js';
@@ -92,6 +93,12 @@ class Capture {
     cancel: (job) => this.#cancel(job),
     hasOwnCompensation: (job) => this.#endings.get(job)?.compensates ?? false,
   });
+  readonly #entities = new CapturedEntities({
+    stepsOf: (job) => this.#steps.get(job)!,
+    isCancelled: (job) => this.#cancelled.has(job) || (job.state === 'dead' && this.#stops.staysDead(job)),
+    keepsOrder: (queue) => this.#keepsOrder(queue),
+    add: (item) => this.#add(item, item.taskName),
+  });
   readonly #parents = new WeakMap<CapturedJob, CapturedJob>();
   /** The job that had the id of each job before. */
   readonly #predecessors = new WeakMap<CapturedJob, CapturedJob>();
@@ -117,7 +124,7 @@ class Capture {
       children: (uid, name) => structuredClone(this.#steps.get(this.#failed.get(uid)!)!.rowsOf(name)),
       queue: (name) => this.#queue(name),
       job: (...call) => this.#report(...call),
-      post: (...call) => this.#post(...call),
+      post: (...call) => this.#post(eager, ...call),
       output: capturedSource({
         find: (...name) => this.#find(...name),
         outputOf: (job) => this.#steps.get(job)!.output,
@@ -171,6 +178,7 @@ class Capture {
     this.#failed.clear();
     this.#groups.clear();
     this.#timers.clear();
+    this.#entities.clear();
   }
 
   /** Ends the test mode. */
@@ -281,6 +289,7 @@ class Capture {
     }
     const job = this.#create(item, task, inTransaction);
     this.enqueued.push(job);
+    this.#entities.handOverTo(job);
     return job;
   }
 
@@ -420,6 +429,7 @@ class Capture {
       givenUpBy: parent && { queue: parent.queue, jobId: parent.jobId! },
       staysDead: state === 'dead' && this.#stops.staysDead(job),
       waitsFor,
+      run: this.#steps.get(job)!.output.run,
       failedStep: this.#steps.get(job)!.failedStep,
       hookRan: this.#endings.get(job)?.started,
       hookState: this.#endings.get(job)?.notice.state,
@@ -449,6 +459,7 @@ class Capture {
 
   #cancel(job: CapturedJob): void {
     const wasOpen = !isFinished(job);
+    this.#steps.get(job)!.startCall = undefined;
     if (wasOpen) this.#cancelled.add(job);
     if (job.state === 'running') this.#attempts.get(job)?.withdraw('cancelled');
     else if (!isFinished(job))
@@ -467,9 +478,18 @@ class Capture {
     });
   }
 
-  #post(queue: string, jobId: string, [route, name, body]: JobPost): boolean | undefined {
+  async #post(eager: boolean, queue: string, jobId: string, [route, name, body]: JobPost) {
     const job = this.#find(queue, jobId);
-    const { id, value } = JSON.parse(body) as UnreadMessage;
+    const { id, value, start } = JSON.parse(body) as UnreadMessage & { start: Item };
+    if (route === 'start') {
+      const stored = this.#entities.send(job, { ...start, queue, jobId }, { id, topic: name, value });
+      const receiver = this.#find(queue, jobId)!;
+      if (eager && stored && receiver.state !== 'dead' && job?.state !== 'running') {
+        await this.#advance(receiver);
+        this.#throwIfDead([receiver, ...(await this.#runHooks())]);
+      }
+      return stored;
+    }
     if (route === 'messages') return job && this.#steps.get(job)!.send({ id, topic: name, value });
     if (job && isFinished(job) && job.state !== 'dead') throw new BrokerError(`the job is ${job.state}`, 409);
     return job && this.#steps.get(job)!.signal(name, value);
@@ -505,6 +525,7 @@ class Capture {
         if (subscription.queue === job.queue) states.push(await this.#deliver(job, subscription));
       }
       job.state = states.length === 0 ? 'waiting' : (states.find((state) => state !== 'completed') ?? 'completed');
+      this.#entities.follow(job);
     };
     this.#runs.set(job, run());
     return this.#runs.get(job)!;

@@ -7,6 +7,7 @@ import tempfile
 from contextlib import suppress
 from pathlib import Path
 from textwrap import dedent
+from urllib.parse import quote
 
 from support.waiting import eventually
 
@@ -88,6 +89,10 @@ class ModuleScenario(Scenario):
     def enqueue(self, task, job_id=None, **args):
         self.broker.call("push", {"items": [
             {"queue": self.queue, "jobId": job_id, "payload": {"task": task, "args": args}}]})
+
+    def job_path(self, job_id=None):
+        """Without an id, that of the queue's jobs."""
+        return "/".join(["jobs", quote(self.queue, safe=""), *filter(None, [job_id])])
 
     def finished(self, job_id):
         return eventually(

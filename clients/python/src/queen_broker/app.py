@@ -293,10 +293,10 @@ class App(_Parts):
                 no_retry_on=fatal, saves_failures=save_failures, at_most_once=at_most_once,
                 interruptible=interruptible, mistakes=self._mistakes, find_job=self.job,
                 batch=batch, guesses_races=self._guess_races, resume_priority=resume_priority,
-                function=function)
+                function=function, check_args=lambda args: task._arguments((), args))
             queues = [queue, *other_queues]
-            task = Task(task_name, queues, function, signature, handler, key, self._registry,
-                        self._producer, enqueued, delay)
+            task: Task[P, R, Any] = Task(task_name, queues, function, signature, handler, key,
+                                         self._registry, self._producer, enqueued, delay)
             for each in dict.fromkeys([*queues, *(() if remote else former_queues)]):
                 self._registry.add_task(each, [task_name, *aliases], handler, remote)
                 self._registry.queue(each).keyed |= key is not None and each in queues

@@ -5,10 +5,11 @@ import { checkInteger, checkRange, JobFailedError, JobNotFoundError, WaitTimeout
 import { reject } from '../base/logger.js';
 import { checkOptions, type Table } from '../base/options.js';
 import { MAX_TIMER_MS, now, pause } from '../base/time.js';
+import type { Call } from '../jobs/steps/api.js';
 import { isEnvelope } from '../jobs/task-queue.js';
 import { messagesOf } from '../protocol/compat.js';
 import type { RequestOptions } from '../protocol/http/transport.js';
-import { checkJobId, checkName, toStored, type Receipt } from '../protocol/message.js';
+import { checkJobId, checkName, toStart, toStored, type Receipt } from '../protocol/message.js';
 import { toLine, type LogLine, type OutputEntry } from '../protocol/output.js';
 import {
   toStatus,
@@ -64,6 +65,11 @@ export interface RescheduleOptions {
 export interface SendOptions {
   /** The job stores one message for each id. The default is random. */
   id?: string;
+  /**
+   * A `task.call(…)`, which starts the job unless one with this job id is unfinished. Unread messages then pass from
+   * each job with that id to the next.
+   */
+  start?: Call;
 }
 
 const STAGED = { state: 'staged', held: false, suspended: false, hookRan: false, attempts: 0, errors: [] } as const;
@@ -78,7 +84,7 @@ const STATUS: Table<StatusOptions> = { withArgs: 'boolean' };
 
 const RESCHEDULE: Table<RescheduleOptions> = { delayMs: 'ms', at: 'other' };
 
-const SEND: Table<SendOptions> = { id: 'string' };
+const SEND: Table<SendOptions> = { id: 'string', start: 'object' };
 
 /** A tracked job. Its methods throw a `JobNotFoundError` if the broker does not know the job. */
 export class JobHandle<Result = unknown> {
@@ -198,14 +204,17 @@ export class JobHandle<Result = unknown> {
   }
 
   /**
-   * Appends a message for the job's `receive`. Returns false if the job has one with this id, possibly from a resend.
-   * Throws a `BrokerError` with status 409 if the job has finished, or has 1,000 signals and messages.
+   * Appends a message for the job's `receive`. Returns false if the job has had one with this id, possibly from a
+   * resend. Throws a `BrokerError` with status 409 if the job has 1,000 signals and messages, or has finished.
    */
   async send(topic: string, value?: unknown, options: SendOptions = {}): Promise<boolean> {
-    const { id = randomUUID() } = checkOptions('send', options, SEND, reject);
+    const { id = randomUUID(), start } = checkOptions('send', options, SEND, reject);
     checkName('a topic', topic);
     checkName('the id of a message', id);
-    return this.#post('messages', topic, `{"id":${JSON.stringify(id)},"value":${toStored(value)}}`);
+    const members = `"id":${JSON.stringify(id)},"value":${toStored(value)}`;
+    if (start == null) return this.#post('messages', topic, `{${members}}`);
+    if (typeof start.encode !== 'function') throw new TypeError('start must be a task.call(…)');
+    return this.#post('start', topic, `{${members},"start":${toStart(await start.encode(), this.queue, this.jobId)}}`);
   }
 
   /** Returns the messages that the job has not received, oldest first. */

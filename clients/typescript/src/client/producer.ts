@@ -6,7 +6,7 @@ import type { Logger, Warn } from '../base/logger.js';
 import type { Checked } from '../base/options.js';
 import { now } from '../base/time.js';
 import type { Registry } from '../jobs/registry.js';
-import { featuresOf, ignoreUnknownJob, requireFeature, requireRepair } from '../protocol/compat.js';
+import { featuresOf, ignoreUnknownJob, lacksRoute, requireFeature, requireRepair } from '../protocol/compat.js';
 import { objectWith } from '../protocol/http/shapes.js';
 import { MAX_CONNECTIONS, type Request, type RequestOptions, type Transport } from '../protocol/http/transport.js';
 import {
@@ -48,7 +48,7 @@ export interface Interceptor {
   steps(queue: string, jobId: string, uid?: string): StepResponse | undefined;
   children(uid: string, name: string): ChildRow[];
   job(queue: string, jobId: string, action: JobAction, options: JobRequest): Promise<JobReport | undefined>;
-  post(queue: string, jobId: string, post: JobPost): boolean | undefined;
+  post(queue: string, jobId: string, post: JobPost): Promise<boolean | undefined>;
 }
 
 /** Sends messages. Each queue has its own outbox, because a full queue makes the broker reject a whole request. */
@@ -201,7 +201,13 @@ export class Producer {
     const [route, name, body] = post;
     const path = `${jobPath(queue, jobId)}/${route}/${encodeURIComponent(name)}`;
     const request = { ...options, body, expect: objectWith('stored') };
-    return (await this.request<{ stored: boolean }>(path, request).catch(ignoreUnknownJob))?.stored;
+    try {
+      return (await this.request<{ stored: boolean }>(path, request)).stored;
+    } catch (error) {
+      if (route === 'start' && lacksRoute(error))
+        requireFeature(await featuresOf(this.transport, options), 'entities', 'start');
+      return ignoreUnknownJob(error);
+    }
   }
 
   /** Reads or changes a tracked job. Returns `undefined` if the broker does not know it. */

@@ -178,7 +178,12 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
       );
     }
     checkPriority(options.resumePriority);
-    const workflow = classes && { errors: classes, resumePriority: options.resumePriority };
+    const toArgs = async (args: object) => {
+      const { payload, checked } = this.#wrap(args as Args, {});
+      await checked;
+      return payload.args;
+    };
+    const workflow = classes && { errors: classes, resumePriority: options.resumePriority, toArgs };
     const handler = handle && { ...toHandler(name, handle, options, workflow), declared: handle, warn: producer.warn };
     const declared = { name, aliases, handler, schema: options.schema, hooks: this.#hooks };
     const current = [queue, ...otherQueues];
@@ -212,7 +217,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     return (track ? new JobHandle(this.#producer, queue, receipt.jobId!, receipt) : receipt) as Enqueued;
   }
 
-  /** Describes a child for `job.children` or `job.invoke`, and enqueues nothing. */
+  /** Describes a job for `job.children`, `job.invoke` or `JobHandle.send` to start. */
   call(args: Args, given: CallOptions = {}): Call<Enqueued extends JobHandle<infer Stored> ? Stored : Result> {
     const options = checkOptions(`call of task ${this.name}`, given, ENQUEUE, this.#producer.warn);
     const { delayMs, at, debounce, connection } = options as PushOptions;

@@ -14,7 +14,7 @@ import {
   type Handler,
   type Interruption,
   type Job,
-  type JobWithOutput,
+  type WorkflowJob,
 } from './job.js';
 import { JobOutput } from './output.js';
 import {
@@ -87,7 +87,7 @@ export type JobData = Omit<Job, 'signal' | 'enqueuedAt' | 'idempotencyKey' | 'ba
   > & { readonly batch?: readonly JobData[] };
 
 /** One attempt to run a job. Handlers see it as a `Job`. */
-export class Attempt implements JobWithOutput, BatchJob {
+export class Attempt implements WorkflowJob, BatchJob {
   readonly id: string;
   /** The broker's id of the job's first message. */
   readonly origin?: string;
@@ -307,6 +307,10 @@ export class Attempt implements JobWithOutput, BatchJob {
 
   race<Branches extends RaceBranches>(name: string, branches: Branches): Promise<Winner<Branches>> {
     return this.#withSteps((steps) => steps.race(name, branches) as Promise<Winner<Branches>>);
+  }
+
+  continueWith(args: object): Promise<never> {
+    return this.#withSteps((steps) => steps.continueWith(args));
   }
 
   receive<Value, Topic extends string>(name: string, topics: Topic | readonly Topic[], options?: WaitOptions) {

@@ -54,7 +54,8 @@ export interface Job<Payload = unknown> extends JobSteps {
   readonly stopping?: Interruption;
   /**
    * Returns a UUID by which another service recognizes a repeated request of step `name`. It is the same in every
-   * attempt and in the failure hook, and differs for every other job. Only a retry with `forget` or `restart` changes it.
+   * attempt and in the failure hook, and differs for every other job. Only `continueWith`, and a retry with `forget` or
+   * `restart`, change it.
    */
   idempotencyKey(name: string): string;
   /** The jobs of a batch. Middleware runs once for each call, and gets a copy of the first job with this list. */
@@ -88,6 +89,15 @@ export interface JobWithOutput<Payload = unknown> extends RunningJob<Payload> {
    * @throws StepError for a value over 64 KiB, past 16 MiB in all, in an untracked job, and in a workflow outside its steps
    */
   write(value: unknown): void;
+}
+
+/** The job that a workflow's handler receives. */
+export interface WorkflowJob<Args = object> extends JobWithOutput {
+  /**
+   * Starts the handler again with these arguments, and without its saved steps. It stays the same job, and keeps its
+   * unread messages. Call it outside steps and races. The promise never resolves.
+   */
+  continueWith(args: Args): Promise<never>;
 }
 
 /** One of the jobs that a batch handler receives. It has no steps. */
@@ -149,6 +159,8 @@ export interface Policy extends Readonly<Checked<HandlerOptions>> {
 export interface Workflow {
   readonly errors: ErrorClasses;
   readonly resumePriority?: number;
+  /** Checks arguments as an enqueue does, and returns them as its payload would have them. */
+  toArgs(args: object): Promise<unknown>;
 }
 
 export interface Handler {

@@ -13,7 +13,7 @@ import {
 } from '../base/errors.js';
 import { toStored } from '../protocol/message.js';
 import { retryDelayOf, type QueueSettings } from '../protocol/queues.js';
-import type { StepResponse, Suspension } from '../protocol/steps.js';
+import { CONTINUE, type StepResponse, type Suspension } from '../protocol/steps.js';
 import type { Handler, Policy } from './job.js';
 import { toSaved } from './steps/saved-error.js';
 
@@ -34,6 +34,8 @@ export interface Outcome {
   readonly result?: string;
   /** The write that takes the place of a postponed job's ack. */
   readonly wait?: Suspension;
+  /** A completed job may have left messages unread. */
+  readonly hasMail?: true;
   /** The items of a push, which commits with this ack. */
   readonly emits?: string;
   /** Of a batch whose handler has returned: the outcomes of its jobs. */
@@ -92,7 +94,7 @@ export function afterSuspension({ wait, delayMs }: Outcome, response: StepRespon
   // A wait has finished meanwhile, or has become an error. The next attempt finds that.
   if (status === 'saved' || status === 'cancelled' || (status === 'rejected' && name)) return RELEASED;
   if (status !== 'rejected' && status !== 'failed') return undefined;
-  const [first] = wait!.op === 'wait' ? [wait!] : wait!.waits;
+  const [first] = wait!.op === 'await' ? wait!.waits : [{ name: CONTINUE, ...wait }];
   if (!first) return { status: 'postponed', delayMs }; // a step's back-off in a queue that cannot suspend jobs
   const failure = { error: `the job cannot wait for ${first.name}: ${error}`, errorType: 'StepError' };
   return { status: status === 'rejected' ? 'dlq' : 'failed', ...failure };

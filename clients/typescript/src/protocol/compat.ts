@@ -14,6 +14,7 @@ import { LONGEST_WAIT_MS, MAX_WAIT_MS, type StepResponse, type Suspension, type 
 const FEATURES = {
   allJobs: [],
   declarations: [],
+  entities: [],
   gather: [],
   groups: [],
   interruptions: [],

@@ -181,3 +181,13 @@ export const PUSH: Table<PushOptions> = {
   headers: 'object',
   connection: 'other',
 };
+
+/** Returns the member `start` of a message to that job. The broker gives each start its ids. */
+export function toStart(message: Message, queue: string, jobId: string): string {
+  if (message.id.startsWith(ONCE)) throw new TypeError('a start call cannot have reuse: false');
+  if (message.queue !== queue || (message.hasChosenJobId && message.jobId !== jobId)) {
+    throw new TypeError(`a start call must have its handle's queue ${queue} and job id ${jobId}`);
+  }
+  const item = JSON.parse(message.json) as object;
+  return JSON.stringify({ ...item, queue: undefined, jobId: undefined, transactionId: undefined });
+}

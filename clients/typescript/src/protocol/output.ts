@@ -1,6 +1,9 @@
 // The broker's routes for the log and the values of a job.
 
-/** An entry of `JobHandle.output`. A `start` discards the earlier values of its run and step. */
+/**
+ * An entry of `JobHandle.output`. A `start` discards the earlier values of its run and step. A `gap` stands for the
+ * oldest values of earlier runs, which have been deleted.
+ */
 export type OutputEntry<Value = unknown> = {
   /** Pass it as `after` to continue behind this entry. */
   readonly offset: number;
@@ -8,7 +11,7 @@ export type OutputEntry<Value = unknown> = {
   readonly step: string | null;
   readonly attempt: number;
   readonly run: number;
-} & ({ readonly kind: 'value'; readonly value: Value } | { readonly kind: 'start'; readonly value: null });
+} & ({ readonly kind: 'value'; readonly value: Value } | { readonly kind: 'start' | 'gap'; readonly value: null });
 
 /** A line of `JobHandle.logs`. */
 export interface LogLine {

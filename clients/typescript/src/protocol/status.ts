@@ -47,6 +47,8 @@ export interface JobStatus<Result = unknown> {
   readonly givenUpBy?: { readonly queue: string | null; readonly jobId: string | null };
   /** Set if the job or an ancestor was cancelled while dead. Only its own `retry` runs it again. */
   readonly staysDead?: boolean;
+  /** Each `continueWith` adds one, and so does each further job of an entity. Missing in the first run. */
+  readonly run?: number;
   readonly lastError?: string;
   /** The last ten, oldest first. */
   readonly errors: readonly { at: string; attempt: number; error: string }[];
@@ -69,7 +71,7 @@ export interface RetryOptions {
   forget?: readonly string[];
   /** Whether the job's dead children are retried too. */
   children?: boolean;
-  /** The job forgets all its steps, signals and messages. */
+  /** The job forgets all its steps, signals and messages. An entity keeps those that are unread. */
   restart?: boolean;
   /** The job runs with its steps, although a hook has undone them, or its parent has given it up. */
   force?: boolean;
@@ -83,7 +85,7 @@ export interface UnreadMessage {
 }
 
 /** A signal or a message, with its name or topic and the body of its request. */
-export type JobPost = [route: 'signals' | 'messages', name: string, body: string];
+export type JobPost = [route: 'signals' | 'messages' | 'start', name: string, body: string];
 
 /** It has one of the two. */
 export interface DueTime {
@@ -122,6 +124,7 @@ export function toStatus<Result>(job: JobReport<Result>): JobStatus<Result> {
     parent: job.parent ?? undefined,
     ...(job.givenUpBy && { givenUpBy: job.givenUpBy }),
     ...(job.staysDead && { staysDead: true }),
+    ...(job.run ? { run: job.run } : {}),
     lastError,
     errors: errors ?? [],
     createdAt,

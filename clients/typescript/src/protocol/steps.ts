@@ -12,6 +12,9 @@ export const MAX_SIGNALS_OF_WAIT = 100;
 /** The name under which a job that runs at most once records its start. */
 export const START_RECORD = '$start';
 
+/** The name under which a job waits for its next run. */
+export const CONTINUE = '$continue';
+
 /** The last member of a write that gives the job its retries back. */
 export const RENEW = ',"renew":true';
 
@@ -34,7 +37,9 @@ export interface Wait extends Named {
 
 /** The write that acknowledges a job and suspends it. A broker without workflows knows only `wait`. */
 export type Suspension =
-  { op: 'await'; waits: Wait[]; suspend: true; timeoutMs?: number; priority?: number } | ({ op: 'wait' } & Wait);
+  | { op: 'await'; waits: Wait[]; suspend: true; timeoutMs?: number; priority?: number }
+  | ({ op: 'wait' } & Wait)
+  | { op: 'continue'; value: unknown };
 
 /** A finished step or wait. `seq` numbers them in the order in which they were written. */
 export interface Entry extends Named {

@@ -158,6 +158,8 @@ export class CapturedDelivery {
       }
       outcome = instead;
     }
+    if (outcome.wait?.op === 'continue')
+      outcome = afterSuspension(outcome, steps.respond('write', members(outcome.wait)))!;
     if (outcome === RELEASED) return undefined;
     if (outcome.status === 'postponed') {
       if (keepsOrder || (job.isOrdered && this.#subscription.hasBatches)) holds.add(key);

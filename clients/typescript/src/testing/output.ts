@@ -9,6 +9,7 @@ let lastOffset = 0;
 export class CapturedOutput {
   readonly lines: StoredLine[] = [];
   readonly entries: OutputEntry[] = [];
+  run = 0;
   /** Of the values that are not discarded, by step. */
   readonly #bytesOf = new Map<string | null, number>();
   #attempt = 1;
@@ -21,6 +22,11 @@ export class CapturedOutput {
   startAttempt(attempt: number, saved: ReadonlyMap<string | null, unknown>): void {
     this.#attempt = attempt;
     for (const [step, bytes] of this.#bytesOf) if (bytes > 0 && !saved.has(step)) this.#start(step);
+  }
+
+  endRun(): void {
+    this.run++;
+    this.#bytesOf.clear();
   }
 
   add(...[kind, text]: StepRequest): StepResponse {
@@ -44,7 +50,7 @@ export class CapturedOutput {
   }
 
   #next(step: string | null): Omit<OutputEntry, 'kind' | 'value'> {
-    return { offset: ++lastOffset, step, attempt: this.#attempt, run: 0 };
+    return { offset: ++lastOffset, step, attempt: this.#attempt, run: this.run };
   }
 }
 

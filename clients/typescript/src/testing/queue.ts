@@ -60,6 +60,7 @@ export class CapturedQueue implements QueueBackend {
 
   purge(): void {
     remove(this.#select().filter(({ state }) => state === 'waiting' || state === 'scheduled'));
+    for (const steps of this.#select().map((job) => this.#capture.stepsOf(job))) if (steps.isEntity) steps.dropUnread();
   }
 
   removeWaiting(): number {

@@ -72,7 +72,13 @@ export function countChildren(children: CapturedJob[]): NonNullable<JobStatus['c
 export class CapturedSteps {
   /** The id that a broker would have given the job's message. */
   readonly origin = randomUUID();
-  readonly output = new CapturedOutput();
+  output = new CapturedOutput();
+  /** Whether the job's id has had a start call. */
+  isEntity = false;
+  /** The latest of those calls. A cancellation removes it. */
+  startCall?: Omit<Item, 'transactionId'>;
+  /** A message has arrived during the job, or the job has read one. */
+  wasActive = false;
   readonly children = new Map<string, CapturedJob[]>();
   /** The retries that the job has used. */
   failures = 0;
@@ -143,12 +149,39 @@ export class CapturedSteps {
     return true;
   }
 
-  send(message: UnreadMessage): boolean {
-    if (this.#messageIds.has(message.id)) return false;
-    if (isFinished(this.#job)) throw new BrokerError(`a job that is ${this.#job.state} cannot get a message`, 409);
+  send(message: UnreadMessage, mayBeDead = false): boolean {
+    if (this.knows(message.id)) return false;
+    if (isFinished(this.#job) && !mayBeDead)
+      throw new BrokerError(`a job that is ${this.#job.state} cannot get a message`, 409);
     this.#unread.set(message.id, { ...message, ...this.#admit() });
     this.#messageIds.add(message.id);
+    this.wasActive = true;
     return true;
+  }
+
+  knows(messageId: string): boolean {
+    return this.#messageIds.has(messageId);
+  }
+
+  get hasUnread(): boolean {
+    return this.#unread.size > 0;
+  }
+
+  dropUnread(): void {
+    for (const id of this.#unread.keys()) this.#messageIds.delete(id);
+    this.#unread.clear();
+  }
+
+  /** Takes over from the entity's job before this one. */
+  inherit(earlier: CapturedSteps): void {
+    for (const [id, message] of earlier.#unread) this.#unread.set(id, message);
+    for (const id of earlier.#messageIds) this.#messageIds.add(id);
+    earlier.#unread.clear();
+    this.#arrivals = earlier.#arrivals;
+    [this.output, earlier.output] = [earlier.output, this.output];
+    this.output.endRun();
+    this.isEntity = true;
+    this.startCall = earlier.startCall;
   }
 
   /** Resumes the job if it is suspended and one of its waits can finish. Returns whether it has. */
@@ -175,12 +208,25 @@ export class CapturedSteps {
   }
 
   restart(): void {
-    this.stopOwned();
-    this.#owned.clear();
-    const received = [this.#signals, this.#unread, this.#messageIds];
-    const records = [this.#entries, this.#pending, this.children, this.#interrupted, this.#forgotten];
-    for (const each of [...received, ...records]) each.clear();
+    this.#forgetAll();
+    for (const each of [this.#signals, ...(this.isEntity ? [] : [this.#unread, this.#messageIds])]) each.clear();
     this.#job.progress = undefined;
+  }
+
+  #continue(payload: Pick<CapturedJob, 'args'>): StepResponse {
+    if (this.#around.isOrdered()) return { status: 'rejected', error: 'continuing needs a queue with ordering none' };
+    for (const name of this.#signals.keys()) if (this.#isTaken(name)) this.#signals.delete(name);
+    this.#forgetAll();
+    this.output.endRun();
+    this.failures = 0;
+    Object.assign(this.#job, { payload, args: payload.args });
+    return { status: 'saved' };
+  }
+
+  #forgetAll(): void {
+    this.stopOwned();
+    const records = [this.#entries, this.#pending, this.children, this.#interrupted, this.#forgotten];
+    for (const each of [...records, this.#owned, this.#cancelling]) each.clear();
     this.#restarts++;
   }
 
@@ -220,6 +266,7 @@ export class CapturedSteps {
     const { op, name, value, forget } = write;
     if (kind === 'create') return this.#create(write);
     if (op === 'await') return this.#await(write);
+    if (op === 'continue') return this.#continue(value as CapturedJob);
     if (op === 'save') return this.#save(write);
     if (op === 'hook') return { status: this.#around.startHooks(write.compensates!) };
     if (op === 'release') this.#release(name);
@@ -259,7 +306,8 @@ export class CapturedSteps {
 
   /** Counts a new signal or message. */
   #admit(): Moment {
-    if (this.#signals.size + this.#messageIds.size === MAX_NAMES) {
+    const messages = this.isEntity || this.output.run > 0 ? this.#unread : this.#messageIds;
+    if (this.#signals.size + messages.size >= MAX_NAMES) {
       throw new BrokerError(`a job has at most ${MAX_NAMES} signals and messages`, 409);
     }
     return { at: this.#around.time(), order: ++this.#arrivals };
@@ -346,6 +394,7 @@ export class CapturedSteps {
       if (id !== undefined) {
         this.#read.set(wait.name, this.#unread.get(id)!);
         this.#unread.delete(id);
+        this.wasActive = true;
       }
       if (kind === 'timeout' && this.#cancelling.delete(wait.name)) {
         for (const child of this.children.get(wait.name)!) if (!isFinished(child)) this.#around.stop(child, wait.name);

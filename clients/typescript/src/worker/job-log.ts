@@ -22,6 +22,6 @@ export class JobLog {
 
 export function endingOf({ status, wait, delayMs }: Outcome): string {
   if (status !== 'postponed') return status === 'completed' ? status : 'failed';
-  if (wait) return 'began to wait';
+  if (wait) return wait.op === 'continue' ? 'continued' : 'began to wait';
   return delayMs === undefined ? 'was released' : 'was postponed';
 }

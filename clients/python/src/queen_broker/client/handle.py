@@ -22,14 +22,14 @@ from urllib.parse import quote
 from uuid import uuid4
 
 from ..base.arguments import to_json, to_stored
-from ..base.background import wait_for
+from ..base.background import complete, result_of, wait_for
 from ..base.durations import Duration, Time, limit, milliseconds, to_time
 from ..base.iso import parse_time
 from ..base.options import checked
 from ..errors import BrokerError, JobFailedError, JobNotFoundError, WaitTimeoutError
 from ..jobs.steps.states import ATTEMPT
 from ..protocol import compat
-from ..protocol.message import Receipt, check_name, job_path
+from ..protocol.message import Call, Receipt, check_name, job_path, to_start
 from ..protocol.transport import Transport
 from .output import LogLine, OutputEntry, entries_of, to_line
 from .producer import Producer
@@ -119,6 +119,8 @@ class JobStatus:
     """Whether the job or an ancestor was cancelled while dead. Only its own `retry` runs it."""
     args: Any = None
     """As JSON. None without `with_args`, or if the broker can no longer read them."""
+    run: int = 0
+    """Each `continue_with` adds one, and so does each further job of an entity."""
 
 
 def to_status(job: Any) -> JobStatus:
@@ -138,7 +140,7 @@ def to_status(job: Any) -> JobStatus:
                      get("jobId"), payload.get("task", get("taskName")), get("hookRan", False),
                      get("compensation"), get("hookState"),
                      stopper and (stopper["queue"], stopper["jobId"]),
-                     get("staysDead", False), payload.get("args"))
+                     get("staysDead", False), payload.get("args"), get("run", 0))
 
 
 def _due_time(delay: Duration | None, at: Time | None) -> dict[str, Any]:
@@ -251,7 +253,8 @@ class JobHandle(Generic[R]):
 
         forget: The steps that a dead job runs again, with new idempotency keys.
         children: Also retries the dead children of a dead job.
-        restart: A dead job forgets all its steps, signals and messages.
+        restart: A dead job forgets all its steps, signals and messages. An entity keeps those
+            that are unread.
         force: A dead job runs with its steps, although a hook has undone them, or its parent has
             given it up.
         """
@@ -286,16 +289,21 @@ class JobHandle(Generic[R]):
     async def signal_async(self, name: str, value: object = None) -> bool:
         return await asyncio.wrap_future(self._signal(name, value))
 
-    def send(self, topic: str, value: object = None, *, id: str | None = None) -> bool:
+    def send(self, topic: str, value: object = None, *, id: str | None = None,
+             start: Call[Any] | None = None) -> bool:
         """Appends a message for the job's `receive`.
 
-        Returns False if the job has a message with this `id`, possibly from a resend.
-        Raises BrokerError (409) if the job has finished, or has 1,000 signals and messages.
-        """
-        return wait_for(self._send(topic, value, id))
+        Returns False if the job has had a message with this `id`, possibly from a resend.
+        Raises BrokerError (409) if the job has 1,000 signals and messages, or has finished.
 
-    async def send_async(self, topic: str, value: object = None, *, id: str | None = None) -> bool:
-        return await asyncio.wrap_future(self._send(topic, value, id))
+        start: A `task.call(...)`, which starts the job unless one with this job id is unfinished.
+            Unread messages then pass from each job with that id to the next.
+        """
+        return complete(self._send(topic, value, id, start, False))
+
+    async def send_async(self, topic: str, value: object = None, *, id: str | None = None,
+                         start: Call[Any] | None = None) -> bool:
+        return await self._send(topic, value, id, start, True)
 
     def unread(self) -> list[UnreadMessage]:
         """Returns the messages that the job has not received, oldest first."""
@@ -371,17 +379,32 @@ class JobHandle(Generic[R]):
         check_name("the name of a signal", name)
         return self._post("signals", name, f'{{"value":{to_stored(value)}}}')
 
-    def _send(self, topic: str, value: object, message_id: str | None) -> Future[bool]:
+    async def _send(self, topic: str, value: object, message_id: str | None,
+                    start: Call[Any] | None, is_async: bool) -> bool:
         message_id = str(uuid4()) if message_id is None else message_id
         check_name("a topic", topic)
         check_name("the id of a message", message_id)
-        body = f'{{"id":{to_json(message_id)},"value":{to_stored(value)}}}'
-        return self._post("messages", topic, body)
+        members = f'"id":{to_json(message_id)},"value":{to_stored(value)}'
+        if start is None:
+            return await result_of(self._post("messages", topic, f"{{{members}}}"), is_async)
+        if not isinstance(start, Call):
+            raise TypeError(f"start must be a task.call(...), not {start!r}")
+        call = to_start(await start.encode(is_async, None, False, 0), self.queue, self.job_id)
+        stored = await result_of(
+            self._post("start", topic, f'{{{members},"start":{call}}}'), is_async)
+        if recorder := self._producer.recorder:
+            await recorder.after_enqueue(is_async)
+        return stored
 
     def _post(self, route: str, name: str, body: str) -> Future[bool]:
-        async def send(transport: Transport, **options: Any) -> bool:
-            return bool((await self._fetch(transport, f"/{route}/{quote(name, safe='')}", "stored",
-                                           body=body, **options))["stored"])
+        async def send(transport: Transport, deadline: float) -> bool:
+            try:
+                return bool((await self._fetch(transport, f"/{route}/{quote(name, safe='')}",
+                                               "stored", body=body, deadline=deadline))["stored"])
+            except BrokerError as error:
+                if route == "start" and compat.lacks_route(error):
+                    compat.require(await compat.features(transport, deadline), "entities", "start")
+                raise
 
         return self._when_queued(send)
 

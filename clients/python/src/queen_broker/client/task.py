@@ -129,7 +129,7 @@ class Task(Generic[P, R, E]):
         return list(map(self._enqueued, receipts))
 
     def call(self, /, *args: P.args, **kwargs: P.kwargs) -> Call[R]:
-        """Describes a child for `Job.children` or `Job.invoke`, and enqueues nothing."""
+        """Describes a job for `Job.children`, `Job.invoke` or `JobHandle.send` to start."""
         if any(self._options.get(name) for name in ("delay", "at", "debounce", "connection")):
             raise ValueError("a child cannot have a delay, debounce or a connection")
         unused = [self._job(args, kwargs)]  # each further use is another child, with its own id

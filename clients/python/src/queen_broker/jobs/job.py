@@ -8,7 +8,7 @@ from copy import copy
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from functools import cached_property
-from typing import Any, Literal, NamedTuple, TypeVar, overload
+from typing import Any, Literal, NamedTuple, NoReturn, TypeVar, overload
 
 from ..base.arguments import to_json
 from ..base.background import blocking
@@ -138,7 +138,7 @@ class Job:
         """Returns a UUID by which another service recognizes a repeated request of step `name`.
 
         It is the same in every attempt and in the failure hook, and differs for every other job.
-        Only a retry with `forget` or `restart` changes it.
+        Only `continue_with`, and a retry with `forget` or `restart`, change it.
         """
         return idempotency_key(self._origin, self._resets, name)
 
@@ -322,6 +322,17 @@ class Job:
 
     async def race_async(self, name: str, branches: Mapping[str, Callable[[], object]]) -> Winner:
         return await self._tracked().race(name, branches)
+
+    def continue_with(self, /, **args: object) -> NoReturn:
+        """Starts a workflow's handler again with these arguments, and without its saved steps.
+
+        It stays the same job, and keeps its unread messages. Call it outside steps and races.
+        """
+        blocking(self.continue_with_async(**args))
+        raise AssertionError("a continuation ends its attempt")
+
+    async def continue_with_async(self, /, **args: object) -> NoReturn:
+        await self._tracked().continue_with(args)
 
     def progress(self, value: object, *, wait: bool = False) -> None:
         """Overwrites the `progress` in the job's status. The worker writes it in the background.
@@ -518,6 +529,8 @@ class Handler:
     resume_priority: int = 0
     function: object = None
     """The application's function, which `run` calls."""
+    check_args: Callable[[dict[str, object]], object] = dict
+    """Raises if an enqueue of the task would reject these arguments."""
 
     def __post_init__(self) -> None:
         check_priority(self.resume_priority)

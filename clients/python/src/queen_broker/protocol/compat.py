@@ -26,6 +26,7 @@ Features = frozenset[str]
 ALL_FEATURES: Features = frozenset([
     "allJobs",
     "declarations",
+    "entities",
     "gather",
     "groups",
     "interruptions",

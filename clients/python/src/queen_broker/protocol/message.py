@@ -1,4 +1,5 @@
 """A message on its way to the broker."""
+import json
 import re
 import uuid
 from collections.abc import Awaitable, Callable
@@ -14,6 +15,8 @@ from ..base.options import checked_constructor
 _NAME = re.compile(r"(?!\.\.?\Z)[^\x00-\x1f\x7f-\x9f]+")
 START_RECORD = "$start"
 """The name under which a job that runs at most once records its start."""
+CONTINUE = "$continue"
+"""The name under which a job waits for its next run."""
 ONCE = "$once:"
 """The start of the id of a message whose job does not take the id of a finished job."""
 
@@ -110,7 +113,7 @@ class Message:
 
 @dataclass(frozen=True)
 class Call(Generic[R]):
-    """A task with its arguments, for `Job.children` and `Job.invoke`."""
+    """A task with its arguments, for `Job.children`, `Job.invoke` and `JobHandle.send`."""
 
     encode: Callable[[bool, str | None, bool, int], Awaitable[Message]]
     """Applies the hooks. Takes whether they may be async, the parent's queue if it is encrypted,
@@ -172,3 +175,13 @@ def encode(job: NewJob) -> Message:
         item["headers"] = job.headers
     data = to_json(item).encode(errors="backslashreplace")  # surrogates become JSON escapes
     return Message(job.queue, message_id, job_id, data.decode(), len(data), job._has_chosen_job_id)
+
+
+def to_start(message: Message, queue: str, job_id: str) -> str:
+    """Returns the member `start` of a message to that job. The broker gives each start its ids."""
+    if message.id.startswith(ONCE):
+        raise ValueError("a start call cannot have reuse=False")
+    if message.queue != queue or message.has_chosen_job_id and message.job_id != job_id:
+        raise ValueError(f"a start call must have its handle's queue {queue} and job id {job_id}")
+    return to_json({name: value for name, value in json.loads(message.json).items()
+                    if name not in ("queue", "jobId", "transactionId")})

@@ -29,6 +29,7 @@ from ..worker.execution import Execution
 from ..worker.outcome import RELEASED, Outcome, failed, is_failure
 from . import loop as testing_loop
 from .calls import call_as_job
+from .entities import RecordedEntities
 from .handle import RecordedHandle
 from .job import DUE, UNFINISHED, RecordedJob
 from .queue import RecordedQueue
@@ -76,6 +77,7 @@ class Recorder:
         self._now = 0  # the milliseconds that have been skipped
         self._timers = RecordedTimers(
             lambda item: self._is_duplicate(item) or self._add(item, item["taskName"], None))
+        self._entities = RecordedEntities(lambda item: self._add(item, item.get("taskName"), None))
         for schedule in self._registry.schedules.values():
             if error := recurrence_error(schedule.to_timer(schedule.name)):
                 self._registry.mistakes.warn(
@@ -94,6 +96,7 @@ class Recorder:
         self._jobs.clear()
         self._next_offsets.clear()
         self._timers.clear()
+        self._entities.clear()
 
     def skip(self, duration: Duration) -> None:
         """Lets time pass for the jobs that sleep or wait. They continue in the next `run`."""
@@ -196,6 +199,7 @@ class Recorder:
             connection, "scheduled" if delay else "waiting", _depth=depth,
             _debounce_key=item.get("debounceKey"))
         self._jobs.append(job)
+        self._entities.hand_over_to(job)
         self._ids |= {job.id, job.job_id or job.id}
         return job
 
@@ -248,6 +252,11 @@ class Recorder:
             raise StepError("waiting needs a queue with ordering none")
         if kind == "create":
             return self._create(job, write)
+        if write["op"] == "continue":
+            if self._settings(job).ordered:
+                raise StepError("continuing needs a queue with ordering none")
+            job._continue(write["value"])
+            return {"status": "ready"}
         if write["op"] == "hook":
             return self._start_hook(job, write["compensates"])
         if write["op"] == "progress":
@@ -348,6 +357,7 @@ class Recorder:
         if status == "completed":
             job.state, job.result = "completed", json.loads(outcome.get("result", "null"))
             job._stop_owned()
+            self._entities.follow(job)
             for item in json.loads(f"[{outcome.get('emits', '')}]"):
                 self._add(item, None, None)
         elif job.state == "cancelled":

@@ -22,10 +22,13 @@ class RecordedHandle(JobHandle[Any]):
 
     recorder: "Recorder"
 
+    def _find(self) -> RecordedJob | None:
+        return next((job for job in reversed(self.recorder.enqueued)
+                     if (job.queue, job.job_id) == (self.queue, self.job_id)), None)
+
     def _job(self) -> RecordedJob:
-        for job in reversed(self.recorder.enqueued):
-            if (job.queue, job.job_id) == (self.queue, self.job_id):
-                return job
+        if job := self._find():
+            return job
         raise JobNotFoundError(f"{self} has not been recorded")
 
     def _status(self, with_args: bool = False) -> Future[JobStatus]:
@@ -40,21 +43,33 @@ class RecordedHandle(JobHandle[Any]):
             hook_state=job._notice.state if job._notice and job._notice.attempts else None,
             stays_dead=job.state == "dead" and job._stays_dead,
             args=deepcopy(job.args) if with_args and task_name(job.payload) else None,
+            run=job._output.run,
             hook_ran=bool(job._notice and job._notice.state != "waiting")))
 
     def _listing(self) -> Future[Any]:
         return resolved(json.loads(json.dumps(self._job()._steps.listing(self.recorder._now))))
 
     def _post(self, route: str, name: str, body: str) -> Future[bool]:
-        job, sent, now = self._job(), json.loads(body), self.recorder._now
-        if route == "messages":
+        sent, now = json.loads(body), self.recorder._now
+        if route == "start":
+            stored = self._send_or_start(name, sent)
+        elif (job := self._job()) and route == "messages":
             stored = job._steps.send(name, sent, now, job.state not in UNFINISHED)
+            job._was_active |= stored
         elif job.state in ("completed", "cancelled", "removed"):
             raise BrokerError(f"{self} is {job.state} (status 409)", 409, "conflict")
         else:
             stored = job._steps.signal(name, sent["value"], now, job.state == "dead")
         self.recorder._wake()
         return resolved(stored)
+
+    def _send_or_start(self, topic: str, sent: Any) -> bool:
+        recorder = self.recorder
+        if recorder._registry.queue(self.queue).merged.get("ordering") == "partition":
+            raise BrokerError("a start call needs a queue with ordering none (status 409)", 409,
+                              "conflict")
+        start = {**sent.pop("start"), "queue": self.queue, "jobId": self.job_id}
+        return recorder._entities.send(self._find(), start, topic, sent, recorder._now)
 
     def _change(self, method: str, suffix: str = "", repair: Any = None) -> Future[JobStatus]:
         job = self._job()

@@ -84,6 +84,11 @@ class RecordedJob:
         self._offset: int | None = None
         """Of the original, once it has entered its partition."""
         self._group: str | None = None
+        self._is_entity = False
+        self._start: Any = None
+        """The latest start call of an entity, as the item of a push. A cancellation removes it."""
+        self._was_active = False
+        """A message has arrived during the job, or an earlier run has read one."""
         self._max_batch: int | None = None
         """The size of its next call, after a larger one has failed."""
 
@@ -113,6 +118,24 @@ class RecordedJob:
         shown = min(self._copies.values(), key=lambda each: each.state == "completed")
         for name in ("state", "attempts", "failures", "last_error", "error"):
             setattr(self, name, getattr(shown, name))
+
+    def _continue(self, payload: Any) -> None:
+        self._stop_owned()
+        for child in self._all_children():
+            child._parent = None
+        earlier = self._restart(keeps_messages=True)
+        self._steps.take_signals_of(earlier)
+        self._output.end_run()
+        self.payload, self.failures, self._offset = payload, 0, None
+
+    def _restart(self, keeps_messages: bool) -> StoredSteps:
+        """Returns the steps that the job forgets."""
+        earlier, self.children = self._steps, {}
+        self._steps = StoredSteps(self._join, self._stop_step, earlier.restarts + 1)
+        if keeps_messages:
+            self._steps.take_messages_of(earlier)
+            self._was_active |= earlier.has_read
+        return earlier
 
     def _all_children(self) -> list["RecordedJob"]:
         return [child for each in self.children.values() for child in each]
@@ -187,7 +210,7 @@ class RecordedJob:
         return self._notice
 
     def _cancel(self) -> None:
-        was_running = self.state == "running"
+        was_running, self._start = self.state == "running", None
         if self.state in UNFINISHED:
             self.state, self.waits_for = "cancelled", None
             self._stop_owned()
@@ -223,8 +246,8 @@ class RecordedJob:
         given_up = [(name, self.children[name]) for name in self._steps.owned
                     if restart or name in forget]
         if restart:
-            self._steps = StoredSteps(self._join, self._stop_step, self._steps.restarts + 1)
-            self.children, self.progress = {}, None
+            self._restart(keeps_messages=self._is_entity)
+            self.progress = None
         self._steps.repair(list(forget), now)
         for name, [child] in given_up:
             child._undo((self, name), False)

@@ -32,6 +32,8 @@ class StoredSteps:
         self.owned: set[str] = set()
         """The joins that own their child."""
         self.restarts = restarts
+        self.counts_read = True
+        """Whether read messages count towards the limit."""
         self._forgotten = Counter[str]()
         self._interrupted: set[str] = set()
         self._message_ids: set[str] = set()
@@ -129,6 +131,29 @@ class StoredSteps:
         self._unread[message["id"]] = {**message, "topic": topic, "at": (now, next(_events))}
         return True
 
+    @property
+    def has_unread(self) -> bool:
+        return bool(self._unread)
+
+    @property
+    def has_read(self) -> bool:
+        return bool(self._read)
+
+    def knows(self, message_id: str) -> bool:
+        return message_id in self._message_ids
+
+    def take_messages_of(self, earlier: "StoredSteps") -> None:
+        self._unread, earlier._unread = earlier._unread, {}
+        self._message_ids, self.counts_read = set(earlier._message_ids), False
+
+    def take_signals_of(self, earlier: "StoredSteps") -> None:
+        taken = earlier._taken()
+        self.signals = {name: each for name, each in earlier.signals.items() if name not in taken}
+
+    def drop_unread(self) -> None:
+        self._message_ids -= self._unread.keys()
+        self._unread.clear()
+
     def repair(self, forget: list[str], now: int) -> None:
         """Prepares the retry of a dead job."""
         known = {*self.entries, *self.pending, *self.signals, *self._interrupted, self.failed_step}
@@ -168,7 +193,8 @@ class StoredSteps:
         return {"status": "saved"}
 
     def _require_room(self) -> None:
-        if len(self.signals) + len(self._message_ids) >= _MAX_SIGNALS:
+        messages = self._message_ids if self.counts_read else self._unread
+        if len(self.signals) + len(messages) >= _MAX_SIGNALS:
             raise BrokerError(
                 f"a job can have at most {_MAX_SIGNALS} signals and messages (status 409)", 409)
 

@@ -14,6 +14,7 @@ class StoredOutput:
     def __init__(self) -> None:
         self.lines: list[LogLine] = []
         self.entries: list[Any] = []
+        self.run = 0
         self._bytes_of: dict[str | None, int] = {}  # of the values that are not discarded
 
     def add(self, kind: str, text: str, attempt: int) -> None:
@@ -35,6 +36,10 @@ class StoredOutput:
             if size and step not in saved:
                 self._start(step, attempt)
 
+    def end_run(self) -> None:
+        self.run += 1
+        self._bytes_of.clear()
+
     def facts(self) -> dict[str, object]:
         """For the listing of the job's steps."""
         return {"hasLog": bool(self.lines), "outputBytes": sum(self._bytes_of.values())}
@@ -45,4 +50,4 @@ class StoredOutput:
 
     def _append(self, kind: str, value: object, step: str | None, attempt: int) -> None:
         self.entries.append({"offset": next(_offsets), "kind": kind, "value": value, "step": step,
-                             "attempt": attempt, "run": 0})
+                             "attempt": attempt, "run": self.run})

@@ -49,6 +49,9 @@ class RecordedQueue:
     async def purge(self) -> None:
         _remove([job for job in self._select()
                  if job.state in ("waiting", "retrying", "scheduled")])
+        for job in self._select():
+            if job._is_entity:
+                job._steps.drop_unread()
 
     async def remove_waiting(self) -> int:
         return (await self.remove_matching(Search(None, None, None), False, False)).removed

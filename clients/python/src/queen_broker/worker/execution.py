@@ -184,6 +184,9 @@ class Execution:
         outcome = COMPLETED
         if result is not None and job.job_id and (self.handler.stores_result or job._is_invoked):
             outcome = completed_with(job, result)
+        if job._steps and job._steps.journal.has_mail and outcome["status"] == "completed":
+            outcome = outcome.copy()
+            outcome["has_mail"] = True
         if self._emits and job in self._emits and outcome["status"] == "completed":
             outcome = outcome.copy()
             outcome["emits"] = ",".join(self._emits[job])

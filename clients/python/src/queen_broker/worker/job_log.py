@@ -3,6 +3,7 @@ import logging
 import sys
 
 from ..jobs.job import Job
+from ..protocol.message import CONTINUE
 from .outcome import RELEASED, Outcome
 
 log = logging.getLogger("queen_broker.jobs")
@@ -27,6 +28,8 @@ def ended(job: Job, outcome: Outcome, seconds: float) -> None:
 
 
 def ending_of(outcome: Outcome) -> str:
+    if "wait" in outcome and outcome["wait"][0] == CONTINUE:
+        return "continued"
     return "was released" if outcome == RELEASED else _ENDINGS[outcome["status"]]
 
 

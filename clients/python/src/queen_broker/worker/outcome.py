@@ -33,6 +33,8 @@ class Outcome(TypedDict, total=False):
     """JSON. An invoked child that fails has its error here."""
     wait: tuple[str, dict[str, Any]]
     """The name for which a suspended job waits, and the write that is its ack."""
+    has_mail: bool
+    """A completed job may have left messages unread."""
     emits: str
     """The items of a push, which commits with this ack."""
     each: list["Outcome"]

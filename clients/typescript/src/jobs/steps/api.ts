@@ -5,7 +5,7 @@ import type { Table } from '../../base/options.js';
 import type { Message } from '../../protocol/message.js';
 import type { ChildCounts, ChildOutcome } from '../../protocol/status.js';
 
-/** A task with its arguments, for `job.children` and `job.invoke`. */
+/** A task with its arguments, for `job.children`, `job.invoke` and `JobHandle.send`. */
 export interface Call<Result = unknown> {
   /**
    * Returns the call for a child that stores its result or error, even if its task is not tracked.

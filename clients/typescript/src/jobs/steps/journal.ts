@@ -30,6 +30,8 @@ export class Journal {
   forgotten = new Map<string, number>();
   /** The lists of children that the broker has, in whole or in part. */
   lists: string[] = [];
+  /** Whether the job has reached a receive, or has had unread messages. */
+  hasMail = false;
   /** The step whose value cannot be stored. */
   unstorable?: string;
   readonly #job: Attempt;
@@ -54,6 +56,7 @@ export class Journal {
     if (listing.status === 'rejected') return replay.halt(new StepError(listing.error));
     if (listing.holderCancelled) return job.interrupt('cancelled');
     job.dialect.learn(listing);
+    this.hasMail = !!listing.messages?.length;
     if (listing.outputBytes !== undefined) job.withOutput().resume(listing);
     if (resumes && job.dialect.workflowError) return replay.halt(job.dialect.workflowError);
     for (const entry of listing.steps!) {

@@ -52,6 +52,8 @@ export class Replay {
   #immediate?: NodeJS.Immediate;
   #timer?: NodeJS.Timeout;
   #onClosed!: () => void;
+  /** Halts the attempt of a job that continues. */
+  #endRun?: () => void;
 
   constructor(
     job: Attempt,
@@ -138,6 +140,12 @@ export class Replay {
     const wait = this.#job.dialect.suspension([{ name: step }]);
     this.halt(new Suspended(`${this.#job.toString()} runs again after ${step}`), { status: 'postponed', wait });
     return this.blockAt(step, scope);
+  }
+
+  /** Calls `halt` when the steps of other branches have finished. Their waits take nothing more. */
+  endRun(operation: Operation, halt: () => void): Promise<never> {
+    this.#endRun ??= halt;
+    return this.pause(operation, 'continuing') as Promise<never>;
   }
 
   /** Ends the caller of an attempt that has halted. */
@@ -282,6 +290,8 @@ export class Replay {
     const live = owed.filter((each) => !this.#isHeldBack(each));
     if (live.length > 0) this.#advance(live, true);
     else if (owed.length > 0 && !busy) this.halt(new Suspended('another worker must run the last steps'), RELEASED);
+    else if (this.#endRun && this.ended === 'returned' && !busy)
+      this.#endRun(); // the handler has not awaited it
     else this.#closeUnless(busy);
   }
 
@@ -320,6 +330,10 @@ export class Replay {
   }
 
   #advance(paused: Operation[], busy: boolean): void {
+    if (paused.some(({ state }) => state === 'continuing')) {
+      paused = paused.filter(({ state }) => state !== 'waiting' && state !== 'continuing');
+      if (!busy && paused.length === 0) return this.#endRun!();
+    }
     const time = now();
     const { dialect } = this.#job;
     const inState = (wanted: State) => paused.filter(({ state }) => state === wanted);

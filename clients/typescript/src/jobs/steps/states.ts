@@ -22,6 +22,7 @@ export type State =
   | 'saving' // its value is on its way to the broker
   | 'resting' // it is between two of its own attempts
   | 'waiting' // it needs a signal, a message, a deadline or its children
+  | 'continuing' // it starts the job's next run, once all others are waiting
   | 'postponed' // its function has asked for a later attempt of the job
   | 'blocked' // it cannot go on in this attempt
   | 'ready' // it has an outcome, which waits for its turn
@@ -38,6 +39,7 @@ const MOVES: Record<State, readonly State[]> = {
     'saving',
     'resting',
     'waiting',
+    'continuing',
     'postponed',
     'blocked',
     'ready',
@@ -50,13 +52,23 @@ const MOVES: Record<State, readonly State[]> = {
   saving: ['active', 'stopped'],
   resting: ['active', 'stopped'],
   waiting: ['active', 'stopped'],
+  continuing: ['stopped'],
   postponed: ['stopped'],
   blocked: ['stopped'],
   ready: ['delivered', 'stopped'],
   delivered: [],
   stopped: [],
 };
-const PAUSED: readonly State[] = ['deferred', 'queued', 'resting', 'waiting', 'postponed', 'blocked', 'ready'];
+const PAUSED: readonly State[] = [
+  'deferred',
+  'queued',
+  'resting',
+  'waiting',
+  'continuing',
+  'postponed',
+  'blocked',
+  'ready',
+];
 
 /** One side of `job.race`. */
 export class Branch {

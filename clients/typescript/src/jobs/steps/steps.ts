@@ -42,8 +42,10 @@ import type {
 } from './api.js';
 import { Branches, isSaved, type Failure } from './branches.js';
 import { readOutcomes, sendChildren, toError } from './children.js';
+import { continueWith } from './continuation.js';
 import { Functions } from './functions.js';
 import { Journal } from './journal.js';
+import { checked, leftBranch } from './misuse.js';
 import { OwnedChildren } from './owned.js';
 import { RaceGuesser } from './race-guessing.js';
 import { labelsIn, toParent } from './race-names.js';
@@ -161,7 +163,7 @@ export class Steps {
     if (left && (await this.#journal.reportFailure(left.operation.name, true))) return RELEASED;
     const outcome = ending.status === 'completed' ? ending : await this.#failAt(ending, error);
     if (outcome.status === 'completed' || outcome.status === 'dlq') this.#warnOfUnreached();
-    return outcome;
+    return outcome.status === 'completed' && this.#journal.hasMail ? { ...outcome, hasMail: true } : outcome;
   }
 
   async step(name: string, run: () => unknown, options?: Checked<StepOptions>): Promise<unknown> {
@@ -222,6 +224,7 @@ export class Steps {
   }
 
   receive(name: string, topics: readonly string[], timeoutMs = MAX_WAIT_MS): Promise<ReceivedMessage> {
+    this.#journal.hasMail = true;
     const entry = this.#wait(name, 'receive', (isNew) => ({
       topics: toSources('topic', topics),
       ...(isNew && { timeoutMs }),
@@ -249,6 +252,11 @@ export class Steps {
       name,
       branches,
     );
+  }
+
+  continueWith(args: object): Promise<never> {
+    const run = { job: this.#job, workflow: this.#handler.workflow, replay: this.replay, journal: this.#journal };
+    return continueWith({ ...run, reached: this.#reached, scope: this.functions.scope }, args);
   }
 
   async sleep(name: string, durationMs: number): Promise<void> {
@@ -571,20 +579,5 @@ export class Steps {
     if (names.length === 0 || !this.#job.dialect.stores('parent')) return;
     const listed = names.slice(0, 10).join(', ') + (names.length > 10 ? ` and ${names.length - 10} more` : '');
     this.#log.warn(`${this.#job.toString()} has ended without reaching these saved steps: ${listed}`);
-  }
-}
-
-function leftBranch({ operation, value }: Failure): StepError {
-  return new StepError(
-    `an earlier attempt went on to ${value.next} after ${operation.name} failed, and this one does not`,
-  );
-}
-
-/** Another attempt would not correct a misuse. */
-function checked<Result>(check: () => Result, prefix = ''): Result {
-  try {
-    return check();
-  } catch (error) {
-    throw new StepError(prefix + describe(error));
   }
 }

@@ -11,6 +11,7 @@ import { members } from '../../protocol/steps.js';
 import { Gathering } from './gathering.js';
 import type { Context, Lease } from './lease.js';
 import type { PopBody, PopRequest } from './protocol.js';
+import { warnOfUnread } from './unread.js';
 
 const RETRY_MS = 1000; // a guess
 /** For a job whose transaction fails while it has its lease. A guess. */
@@ -34,6 +35,7 @@ export class Acks {
   readonly #unsent: Ack[] = [];
   readonly #gathering = new Gathering();
   #pending = 0;
+  #mailChecks = 0;
   #warnedAt = -Infinity;
 
   constructor(context: Context, queue: string, group?: string) {
@@ -42,9 +44,9 @@ export class Acks {
     this.#group = group;
   }
 
-  /** The acks that the broker has not confirmed. */
+  /** The acks that the broker has not confirmed, and the checks for unread messages that follow some. */
   get pending(): number {
-    return this.#pending;
+    return this.#pending + this.#mailChecks;
   }
 
   /** Whether a request is in flight, or about to be sent. */
@@ -88,10 +90,18 @@ export class Acks {
         lease.unacknowledged--;
         next?.resolve();
       }
+      for (const ack of acks) if (ack.outcome.hasMail) void this.#checkMail(ack);
       if (hasRest) this.flush();
       this.#pending -= batch.length;
       this.#context.state.notify();
     }
+  }
+
+  async #checkMail({ lease, index }: Ack): Promise<void> {
+    this.#mailChecks++;
+    await warnOfUnread(this.#context, this.#queue, lease.messages[index]!.jobId!);
+    this.#mailChecks--;
+    this.#context.state.notify();
   }
 
   #warnOfMissingKey(acks: Ack[]): void {

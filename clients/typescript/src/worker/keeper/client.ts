@@ -179,7 +179,9 @@ export class KeeperClient {
     times[2 * index + 1] = durationMs;
     const cell = cells[index]!;
     const plain =
-      cell !== ENDED && outcome.status === 'completed' && !(outcome.result ?? outcome.emits ?? refill ?? hasOutput);
+      cell !== ENDED &&
+      outcome.status === 'completed' &&
+      !(outcome.result ?? outcome.emits ?? outcome.hasMail ?? refill ?? hasOutput);
     if (cell === HELD || cell === REVOKED) {
       Atomics.store(cells, index, plain ? DONE : ENDED); // the keeper does not end the job of a batch
     } else if (

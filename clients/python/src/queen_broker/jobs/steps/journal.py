@@ -36,6 +36,8 @@ class Journal:
         self.ahead: set[str] = set()
         """What a workflow has yet to replay. Until that is empty, its progress is old."""
         self.signals: set[str] = set()
+        self.has_mail = False
+        """Whether the job has reached a receive, or has had unread messages."""
         self.names: set[str] = set()
         self.older_lists: set[str] = set()
         """The fan-outs that began with the older request, whose children start at once."""
@@ -62,6 +64,7 @@ class Journal:
         if listing.get("holderCancelled"):
             self._interrupt("cancelled")
         self.dialect.learn(listing)
+        self.has_mail = bool(listing.get("messages"))
         if "outputBytes" in listing:
             self._job._with_output().resume(listing)
         self.unreached = {each["name"]: {"seq": None, **each} for each in listing["steps"]}

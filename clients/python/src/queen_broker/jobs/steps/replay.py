@@ -23,6 +23,7 @@ from typing import Any, NoReturn
 
 from ...base.background import result_of, running_loop
 from ...errors import StepError, Throttled, Unwind, decisive
+from ...protocol.message import CONTINUE
 from .journal import Journal, new_response
 from .lockstep import Lockstep
 from .race_guessing import RaceGuesser
@@ -79,6 +80,7 @@ class Replay:
         self._lines: dict[asyncio.AbstractEventLoop, Line] = {}
         self._counter = itertools.count()
         self._turn = 0
+        self._to_next_run: Callable[[], Halt] | None = None
         self._watchers: set[Future[None]] = set()
         journal.on_response = self.changed
 
@@ -254,12 +256,20 @@ class Replay:
 
     async def halt_at(self, name: str, halt: Halt) -> NoReturn:
         self._attempt.halt(halt)
+        await self._stop_at(name, "blocked")
+
+    async def end_run(self, to_halt: Callable[[], Halt]) -> NoReturn:
+        """Halts when the steps of other branches have finished. Their waits take nothing more."""
+        self._to_next_run = to_halt
+        await self._stop_at(CONTINUE, "continuing")
+
+    async def _stop_at(self, name: str, state: State) -> NoReturn:
         operation = self.open(name, "wait")
         try:
-            await self.pause(operation, "blocked")
+            await self.pause(operation, state)
         finally:
             self.close(operation)
-        raise AssertionError("a blocked operation can only stop")
+        raise AssertionError(f"an operation that is {state} can only stop")
 
     async def abort(self) -> None:
         """Cancels the running steps, and returns when they have ended and all saves are stored.
@@ -370,6 +380,12 @@ class Replay:
             return math.inf if line.deferred else 0
         live = [each for each in line.paused if not self.must_stop(each)]
         try:
+            if any(each.state == "continuing" for each in live):
+                live = [each for each in live if each.state not in ("waiting", "continuing")]
+                if not live and self._is_busy():
+                    return math.inf
+                if not live and self._to_next_run and not self._attempt.ended:
+                    self._attempt.halt(self._to_next_run())
             if not await self._start_next(live):
                 return await self._wait_or_end(line, live)
         except Unwind:

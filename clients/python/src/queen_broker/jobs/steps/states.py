@@ -35,6 +35,7 @@ State = Literal[
     "saving",  # its value is on its way to the broker
     "resting",  # it is between two of its own attempts
     "waiting",  # it needs a signal, a message, a deadline or its children
+    "continuing",  # it starts the job's next run, once all others are waiting
     "postponed",  # its function has asked for a later attempt of the job
     "blocked",  # it cannot go on in this attempt
     "ready",  # it has an outcome, which waits for its turn
@@ -47,21 +48,23 @@ SORTS: tuple[Sort, ...] = get_args(Sort)
 
 _PHASES = get_args(Phase)
 _MOVES: dict[State, set[State]] = {
-    "active": {"deferred", "queued", "running", "saving", "resting", "waiting", "postponed",
-               "blocked", "ready", "delivered", "stopped"},
+    "active": {"deferred", "queued", "running", "saving", "resting", "waiting", "continuing",
+               "postponed", "blocked", "ready", "delivered", "stopped"},
     "deferred": {"active", "stopped"},
     "queued": {"active", "stopped"},
     "running": {"active"},
     "saving": {"active", "stopped"},
     "resting": {"active", "stopped"},
     "waiting": {"active", "stopped"},
+    "continuing": {"stopped"},
     "postponed": {"stopped"},
     "blocked": {"stopped"},
     "ready": {"delivered", "stopped"},
     "delivered": set(),
     "stopped": set(),
 }
-PAUSED: set[State] = {"deferred", "queued", "resting", "waiting", "postponed", "blocked", "ready"}
+PAUSED: set[State] = {"deferred", "queued", "resting", "waiting", "continuing", "postponed",
+                      "blocked", "ready"}
 """Only the replay moves an operation out of these."""
 
 _changing_phase = threading.RLock()

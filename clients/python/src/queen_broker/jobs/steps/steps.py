@@ -32,6 +32,7 @@ from ...errors import (
 from ...protocol.message import Call, check_name
 from . import children
 from .branches import Branches
+from .continuation import continue_with
 from .failures import rebuild, to_failure
 from .functions import Detached, Functions
 from .journal import MAX_NAMES, Journal
@@ -133,6 +134,7 @@ class Steps:
 
     async def receive(self, name: str, topics: list[str], timeout: Duration) -> Any:
         """Returns the entry."""
+        self.journal.has_mail = True
         await self._owned.stop_before(name)
         with self._operation(name, "receive") as operation:
             if guesser := self.replay.guesser:
@@ -187,6 +189,9 @@ class Steps:
         path = f"children?{urlencode({'name': name, 'limit': 100})}&after="
         return children.Children(total, completed, dead, cancelled, removed,
                                  lambda after: self._request("read", f"{path}{after}"))
+
+    async def continue_with(self, args: dict[str, object]) -> NoReturn:
+        await continue_with(self._job, self.journal, self.replay, args)
 
     async def progress(self, value: object, wait: bool) -> None:
         is_in_step = self._rules.finishes_steps and self.replay.enclosing()

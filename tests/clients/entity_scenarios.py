@@ -1,0 +1,286 @@
+"""Continuations and start calls, from a handler and a handle."""
+import itertools
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+from textwrap import dedent
+
+from harness.modules import ModuleScenario
+from harness.scenario import only
+from support.waiting import eventually
+
+GUIDE = (Path(os.environ["QUEEN_CLIENTS_ROOT"]) / "docs/workers/entities.md").read_text()
+TASKS = {"python": """
+    @app.workflow(queue=queue)
+    def count(n=0, to=3):
+        job = current_job()
+        job.step("note", lambda: emit("run", n=n, key=job.idempotency_key("note")))
+        try:
+            return n if n == to else job.continue_with(n=n + 1, to=to)
+        except Exception:
+            emit("caught")
+
+    @app.workflow(queue=queue)
+    async def beside(first=True):
+        job = current_job()
+        if not first:
+            return (await job.receive_async("next", "t")).value
+        async def work():
+            await job.step_async("slow", lambda: emit("slow") or asyncio.to_thread(block, "go"))
+            await job.step_async("after", lambda: emit("after"))
+            await job.receive_async("rival", "t")
+        await asyncio.gather(work(), job.continue_with_async(first=False))
+
+    @app.workflow(queue=queue)
+    def misuse(how):
+        job = current_job()
+        if how == "step":
+            job.step("a", lambda: job.continue_with(how=how))
+        if how == "race":
+            job.race("r", {"a": lambda: job.continue_with(how=how)})
+        job.continue_with(how="x" * 2**20)
+
+    @app.task(queue=queue, track=True)
+    def plain():
+        current_job().continue_with()
+
+    @app.workflow(queue=queue)
+    def loop():
+        for n in range(1 if os.path.exists("shortened") else 3):
+            emit("got", value=current_job().receive(f"r{n}", "t").value)
+        current_job().continue_with()
+
+    @app.workflow(queue=queue)
+    def once():
+        job = current_job()
+        value = job.receive("r", "t").value
+        job.step("close", lambda: emit("got", value=value) or block("go"))
+""", "typescript": """
+    app.workflow('count', { queue }, async ({ n = 0, to = 3 }, job) => {
+      await job.step('note', () => emit('run', { n, key: job.idempotencyKey('note') }));
+      try {
+        return n === to ? n : await job.continueWith({ n: n + 1, to });
+      } catch {
+        emit('caught');
+      }
+    });
+    app.workflow('beside', { queue }, async ({ first = true }, job) => {
+      if (!first) return (await job.receive('next', 't')).value;
+      const work = async () => {
+        await job.step('slow', () => emit('slow') ?? wait('go'));
+        await job.step('after', () => emit('after'));
+        await job.receive('rival', 't');
+      };
+      await Promise.all([work(), job.continueWith({ first: false })]);
+    });
+    app.workflow('misuse', { queue }, async ({ how }, job) => {
+      if (how === 'step') await job.step('a', () => job.continueWith({ how }));
+      if (how === 'race') await job.race('r', { a: () => job.continueWith({ how }) });
+      await job.continueWith({ how: 'x'.repeat(2 ** 20) });
+    });
+    app.task('plain', { queue, track: true }, (_, job) => job.continueWith({}));
+    app.workflow('loop', { queue }, async (_, job) => {
+      for (let n = 0; n < (existsSync('shortened') ? 1 : 3); n++)
+        emit('got', { value: (await job.receive(`r${n}`, 't')).value });
+      return job.continueWith({});
+    });
+    const once = app.workflow('once', { queue }, async (_, job) => {
+      const { value } = await job.receive('r', 't');
+      await job.step('close', () => emit('got', { value }) ?? wait('go'));
+    });
+    app.workflow('forgetful', { queue }, ({ n }, job) => (n ? n : void job.continueWith({ n: 1 })));
+"""}
+
+
+class EntityScenario(ModuleScenario):
+    def setUp(self):
+        super().setUp()
+        self.create_queue(retryLimit=0)
+
+    def send(self, job, value):
+        self.broker.call(self.job_path(job) + "/messages/t", {"value": value})
+
+    def run_program(self, via=None, **sources):
+        """Returns its standard output."""
+        is_python = self.language == "python"
+        file = self.folder / ("program.py" if is_python else "program.mjs")
+        file.write_text(self.header() + sources[self.language])
+        program = self.spawn([sys.executable if is_python else "node", file], via,
+                             stdout=subprocess.PIPE)
+        output = program.communicate()[0].decode()
+        self.assertEqual(program.returncode, 0, self.log())
+        return output.splitlines()
+
+    def with_tasks(self, via=None, **sources):
+        return self.run_program(via, **{name: dedent(TASKS[name]) + dedent(text)
+                                        for name, text in sources.items()})
+
+
+class Continuations(EntityScenario):
+    def test_each_run_has_its_arguments_and_its_own_keys(self):
+        for options in (), ("--processes", 1):
+            worker, job = self.work(*options, **TASKS), f"j{len(options)}"
+            self.enqueue("count", job)
+            status = self.finished(job)
+            self.assertEqual((status["result"], status["run"], status["errors"]), (3, 3, []))
+            worker.terminate()
+            worker.wait()
+        runs = self.events.wait("run", 8)
+        self.assertEqual([each["n"] for each in runs], [0, 1, 2, 3] * 2)
+        self.assertEqual((len({each["key"] for each in runs}), self.events.find("caught")), (8, []))
+
+    def test_an_endless_loop_shares_one_slot_and_can_be_cancelled(self):
+        self.work("--concurrency", 1, **TASKS)
+        self.enqueue("count", "endless", to=-1)
+        self.events.wait("run", 5)
+        self.enqueue("count", "short")
+        self.assertEqual(self.finished("short")["result"], 3)
+        self.broker.call(self.job_path("endless"), method="DELETE")
+        self.assertEqual(self.finished("endless")["state"], "cancelled")
+
+    def test_other_branches_finish_their_steps_and_take_no_message(self):
+        self.work(**TASKS)
+        self.enqueue("beside", "j")
+        self.events.wait("slow")
+        self.send("j", "kept")
+        self.open("go")
+        self.assertEqual(self.finished("j")["result"], "kept")
+        self.assertEqual(len(self.events.wait("after")), 1)
+
+    def test_a_misuse_makes_the_job_a_dead_letter(self):
+        self.work(**TASKS)
+        for how, error in (("step", "inside a step or a race"), ("race", "inside a step or a race"),
+                           ("size", "next run are invalid"), ("task", "only a workflow")):
+            self.enqueue(*(("plain", how) if how == "task" else ("misuse", how)),
+                         **({} if how == "task" else {"how": how}))
+            self.assertIn(error, self.finished(how)["lastError"])
+
+    def test_new_code_cannot_continue_past_a_received_message(self):
+        self.work(**TASKS)
+        self.enqueue("loop", "j")
+        self.send("j", 0)
+        self.events.wait("got")
+        eventually(lambda: self.broker.job(self.queue, "j")["suspended"])
+        self.open("shortened")
+        self.send("j", 1)
+        self.assertIn("without the message that r1 has received", self.finished("j")["lastError"])
+
+    @only("typescript")
+    def test_a_handler_that_forgets_its_await_continues(self):
+        self.work(**TASKS)
+        self.enqueue("forgetful", "j")
+        self.assertEqual(self.finished("j")["result"], 1)
+
+
+class StartCalls(EntityScenario):
+    def tell(self, value):
+        return self.with_tasks(
+            python=f"print(int(app.job(queue, 'j').send('t', {value}, id='m{value}', "
+                   "start=once.call())))",
+            typescript=f"console.log(`${{+await app.job(queue, 'j').send('t', {value}, "
+                       f"{{ id: 'm{value}', start: once.call({{}}) }})}}`);")
+
+    def test_a_message_that_arrives_as_the_job_closes_starts_the_next(self):
+        self.work(**TASKS)
+        self.assertEqual(self.tell(1), ["1"])
+        self.events.wait("got")
+        self.assertEqual(self.tell(2) + self.tell(1), ["1", "0"])
+        self.open("go")
+        self.assertEqual([each["value"] for each in self.events.wait("got", 2)], [1, 2])
+        eventually(lambda: self.broker.job(self.queue, "j")["state"] == "completed")
+        self.assertNotIn("unread", self.log())
+
+    def test_a_plain_message_that_stays_unread_gets_a_warning(self):
+        self.work(**TASKS)
+        self.enqueue("once", "j")
+        self.send("j", 1)
+        self.events.wait("got")
+        self.send("j", 2)
+        self.open("go")
+        self.wait_for_log("1 unread messages, which expire with it; send them with `start`")
+
+    def test_a_call_that_cannot_start_the_job_is_rejected(self):
+        errors = self.with_tasks(python="""
+            for job, task in ((app.job(queue, "j"), once.options(job_id="j", reuse=False)),
+                              (app.job(queue, "j"), once.options(job_id="k")),
+                              (app.job("other", "j"), once)):
+                try:
+                    job.send("t", start=task.call())
+                except ValueError as error:
+                    print(error)
+        """, typescript="""
+            for (const [name, options] of [[queue, { jobId: 'j', reuse: false }],
+                                           [queue, { jobId: 'k' }], ['other', {}]]) {
+              const sent = app.job(name, 'j').send('t', 1, { start: once.call({}, options) });
+              await sent.catch((error) => console.log(error.message));
+            }
+        """)
+        self.assertEqual([re.search("reuse|handle's queue", each)[0] for each in errors],
+                         ["reuse", "handle's queue", "handle's queue"])
+
+
+class OlderBroker(EntityScenario):
+    def test_both_calls_name_it(self):
+        link = self.proxy()
+        link.announce(*set(self.broker.call("capabilities")["features"]) - {"entities"})
+        link.inject("jobs", itertools.repeat((404, {}, {"error": "no", "code": "no_such_route"})))
+        [error] = self.with_tasks(link, python="""
+            try:
+                app.job(queue, "j").send("t", start=once.call())
+            except Exception as error:
+                print(error)
+        """, typescript="""
+            const sent = app.job(queue, 'j').send('t', 1, { start: once.call({}) });
+            await sent.catch((error) => console.log(error.message));
+        """)
+        self.assertIn("too old for start", error)
+        self.work(via=link, **TASKS)
+        self.enqueue("count", "j")
+        self.assertIn("too old for continue", self.finished("j")["lastError"])
+
+
+class Guide(EntityScenario):
+    """Runs the cart of docs/workers/entities.md, as it is printed."""
+
+    def cart(self):
+        fence = "```python" if self.language == "python" else "```js"
+        code = re.sub("""["']carts["']""", "queue", GUIDE.split(fence)[1].split("```")[0])
+        return code + {
+            "python": "def place_order(user, items):\n    emit('order', items=len(items))\n",
+            "typescript": "const placeOrder = (_, all) => emit('order', { items: all.length });",
+        }[self.language]
+
+    def shop(self, python="{}", typescript="{}"):
+        """Fills a cart past its continuation, repeats each request, and then fills another."""
+        return self.run_program(python=self.cart() + dedent("""
+            def shop():
+                for n, topic in enumerate(["add"] * 130 + ["checkout", "add", "checkout"]):
+                    tell_cart("ann", topic, "tea", str(n))
+                    tell_cart("ann", topic, "tea", str(n))
+        """) + python.format("shop()"), typescript=self.cart() + dedent("""
+            async function shop() {
+              const topics = [...Array(130).fill('add'), 'checkout', 'add', 'checkout'];
+              for (const [n, topic] of topics.entries())
+                for (const id of [n, n]) await tellCart('ann', topic, 'tea', `${id}`);
+            }
+        """) + typescript.format("await shop();"))
+
+    def test_with_a_broker(self):
+        self.work(**{self.language: self.cart()})
+        self.shop()
+        self.assertEqual([each["items"] for each in self.events.wait("order", 2)], [130, 1])
+
+    def test_in_the_test_mode(self):
+        for eager in False, True:
+            *orders, run = self.shop(
+                "from queen_broker.testing import capture\n"
+                f"with capture(app, eager={eager}) as jobs:\n"
+                "    {}\n    jobs.run()\n    print(app.job(queue, 'ann').status().run)",
+                "const jobs = (await import('queen-broker/testing'))"
+                f".capture(app, {{{{ eager: {str(eager).lower()} }}}});"
+                "{} await jobs.run();"
+                "console.log(`${{(await app.job(queue, 'ann').status()).run}}`);")
+            self.assertEqual(([re.search(r'items": ?(\d+)', each)[1] for each in orders], run),
+                             (["130", "1"], "2"))
