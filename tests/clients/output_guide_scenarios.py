@@ -5,6 +5,7 @@ import re
 import subprocess
 from pathlib import Path
 from textwrap import dedent
+from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
 from harness.modules import ModuleScenario
@@ -50,8 +51,8 @@ def text_of_page(events):
 
 
 class Guide(ModuleScenario):
-    def connect(self, headers):
-        url = f"http://127.0.0.1:{self.events.wait('listening')[0]['port']}/answers/j"
+    def connect(self, headers, job="j"):
+        url = f"http://127.0.0.1:{self.events.wait('listening')[0]['port']}/answers/{job}"
         with urlopen(Request(url, headers=headers), timeout=90) as response:
             while lines := list(iter(lambda: response.readline().decode().strip(), "")):
                 yield dict(line.split(": ", 1) for line in lines)
@@ -70,3 +71,5 @@ class Guide(ModuleScenario):
         *rest, end = self.connect({"Last-Event-ID": events[-1]["id"]})
         self.assertEqual((len(rest), end), (3, {"event": "end", "data": "completed"}))
         self.assertEqual(text_of_page(events + rest), "Forty-two\n\n")
+        with self.assertRaisesRegex(HTTPError, "404"):
+            next(self.connect({}, "unknown"))

@@ -227,12 +227,16 @@ class Sources(OutputScenario):
         self.work(python="""
             handler, log.propagate = logging.StreamHandler(), False
             handler.addFilter(lambda record: setattr(record, "args", ("***",)) or True)
+            handler.addFilter(lambda record: "token" not in record.msg)
+            handler.setLevel("WARNING")
             log.addHandler(handler)
 
             @app.task(queue=queue, track=True)
             async def careless():
                 log.debug("hidden %s", 1)
-                log.info("malformed %d")
+                log.warning("malformed %d")
+                log.warning("dropped token %s", "sesame")
+                log.info("below the handler's level %s", "sesame")
                 await asyncio.to_thread(log.error, "password %s", "sesame", exc_info=KeyError(1))
         """)
         self.enqueue("careless", "j")

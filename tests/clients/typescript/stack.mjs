@@ -80,13 +80,18 @@ export default function () {
   it('stores what a handler logs through pino', NEEDS_NODE_20, async (t) => {
     const written = [];
     const log = load('pino')(
-      { redact: ['password'], base: null, timestamp: false },
+      {
+        redact: ['password'],
+        base: null,
+        timestamp: false,
+        hooks: { streamWrite: (line) => line.replace('key', '***') },
+      },
       { write: (line) => written.push(line) },
     );
     const app = createApp(t, { storeLogs: true });
     const task = app.task('noisy', { queue: await broker.queue(), track: true }, () => {
       log.debug('hidden');
-      log.child({ user: 1 }).warn('asking %d', 2);
+      log.child({ user: 1 }).warn('asking %d with key', 2);
       log.info({ password: 'sesame' });
       log.error(Object.assign(new Error('hung up'), { stack: 'its stack' }));
     });
@@ -94,7 +99,7 @@ export default function () {
     await app.work({ drain: true });
     const lines = (await handle.logs()).filter(({ event }) => !event).map(({ level, text }) => `${level} ${text}`);
     assert.deepEqual(lines, [
-      'warning asking 2',
+      'warning asking 2 with ***',
       'info {"level":30,"password":"[Redacted]"}',
       'error hung up\nits stack',
     ]);

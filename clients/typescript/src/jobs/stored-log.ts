@@ -9,9 +9,12 @@ import type { JobOutput } from './output.js';
 /** The other methods of `console`, such as `table`, call one of these. */
 const CONSOLE_LEVELS = { debug: 'debug', log: 'info', info: 'info', warn: 'warning', error: 'error' } as const;
 
+const PINO_HOOKS = Symbol.for('pino.hooks');
+
 /** What pino publishes for each line, from version 9.10. */
 interface PinoEvent {
   readonly arguments: readonly [fields: unknown, message: unknown, level: number];
+  readonly instance: { readonly [PINO_HOOKS]?: { streamWrite?(line: string): string } };
   readonly result: string;
 }
 
@@ -58,10 +61,11 @@ function store(read: () => [level: LogLine['level'], text: string]): void {
   }
 }
 
-/** It reads the finished line, to which pino has applied its `redact`. */
-function fromPino({ arguments: [, , level], result }: PinoEvent): [LogLine['level'], string] {
-  const { msg, message, err } = JSON.parse(result) as { msg?: unknown; message?: unknown; err?: { stack?: string } };
-  const text = format('%s', msg ?? message ?? result.trim()) + (err?.stack ? `\n${err.stack}` : '');
+/** It reads the finished line, to which pino has applied its `redact`, but not yet its hook. */
+function fromPino({ arguments: [, , level], instance, result }: PinoEvent): [LogLine['level'], string] {
+  const line = instance[PINO_HOOKS]?.streamWrite?.(result) ?? result;
+  const { msg, message, err } = JSON.parse(line) as { msg?: unknown; message?: unknown; err?: { stack?: string } };
+  const text = format('%s', msg ?? message ?? line.trim()) + (err?.stack ? `\n${err.stack}` : '');
   if (level >= 40) return [level >= 50 ? 'error' : 'warning', text];
   return [level >= 30 ? 'info' : 'debug', text];
 }
