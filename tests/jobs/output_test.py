@@ -1,6 +1,8 @@
 """The log and the values of a tracked job, and the filter by duration."""
 import itertools
 import json
+import os
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import HOUR, Broker, Case, Queue, column, fence
@@ -190,6 +192,23 @@ class Logs(OutputCase):
             lines = [json.loads(each) for each in following.result().stdout.splitlines()]
         self.assertEqual(lines, read(self.queue, "log"))
         self.assert_has(lines[1], text="last", level="info", step=None, attempt=1, worker="w")
+
+    def test_queenctl_follows_a_log_through_a_restart(self):
+        append(self.held, lines=[{"text": "first"}])
+        command = [os.environ["QUEENCTL"], "--url", broker.url, "jobs", "log", self.queue.name, "j", "--follow"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
+                              env={"QUEEN_TOKEN": broker.token["Authorization"].split()[1]}) as following:
+            try:
+                self.assertIn("first", following.stdout.readline())
+                broker.stop()
+                complaint = following.stderr.readline()
+                broker.start()
+                append(self.held, lines=[{"text": "last"}])
+                broker.ack(self.held)
+                self.assertIn("last", following.stdout.read())
+                self.assertEqual((following.wait(), complaint.endswith("trying again\n")), (0, True))
+            finally:
+                following.kill()
 
 
 class Durations(OutputCase):

@@ -6,8 +6,10 @@
 #include "queenctl/text_table.hpp"
 
 #include <array>
+#include <chrono>
 #include <ostream>
 #include <sstream>
+#include <thread>
 
 namespace queen::ctl {
 namespace {
@@ -201,6 +203,20 @@ Result<Exit> show_job(Session& session) {
     }
 }
 
+/// Asks again until the broker answers, or says that the job is gone.
+Result<Reply> ask_through_outage(Session& session, const std::string& path, const Query& query) {
+    constexpr std::chrono::milliseconds kPause{500};
+    auto reply = ask_quietly(session, "GET", path, query);
+    for (bool is_first = true; !reply && reply.error().code != Errc::not_found; is_first = false) {
+        if (is_first) {
+            session.terminal.err << printable(reply.error().message) << "; trying again\n";
+        }
+        std::this_thread::sleep_for(kPause);
+        reply = ask_quietly(session, "GET", path, query);
+    }
+    return reply;
+}
+
 Result<Exit> job_log(Session& session) {
     const auto path = job_path(session);
     if (!path) {
@@ -208,9 +224,11 @@ Result<Exit> job_log(Session& session) {
     }
     const bool follows = session.arguments.has("follow");
     std::string after = "0";
-    for (bool goes_on = true; goes_on && session.terminal.out.flush();) {
+    bool waits = false; // a wrong URL or token must end the command
+    for (bool goes_on = true; goes_on && session.terminal.out.flush(); waits = follows) {
         const Query query{{"after", after}, {"wait", "true"}, {"timeout", follows ? "1000" : "0"}};
-        const auto reply = ask_quietly(session, "GET", *path + "/log", query);
+        const auto reply = waits ? ask_through_outage(session, *path + "/log", query)
+                                 : ask_quietly(session, "GET", *path + "/log", query);
         if (!reply) {
             return fail(reply.error());
         }
