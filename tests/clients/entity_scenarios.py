@@ -47,10 +47,20 @@ TASKS = {"python": """
         current_job().continue_with()
 
     @app.workflow(queue=queue)
-    def loop():
+    def loop(returns=False):
+        job = current_job()
         for n in range(1 if os.path.exists("shortened") else 3):
-            emit("got", value=current_job().receive(f"r{n}", "t").value)
-        current_job().continue_with()
+            value = job.receive(f"r{n}", "t").value
+            job.step(f"s{n}", lambda: emit("got", value=value))
+        returns or job.continue_with()
+
+    @app.workflow(queue=queue)
+    def stoppable():
+        job = current_job()
+        name, _ = job.race("r", {"message": lambda: job.receive("m", "t"),
+                                 "stop": lambda: job.wait_for("stop")})
+        job.step("note", lambda: emit("won", name=name))
+        name == "stop" or job.continue_with()
 
     @app.workflow(queue=queue)
     def once():
@@ -75,16 +85,24 @@ TASKS = {"python": """
       };
       await Promise.all([work(), job.continueWith({ first: false })]);
     });
-    app.workflow('misuse', { queue }, async ({ how }, job) => {
+    const misuse = app.workflow('misuse', { queue }, async ({ how }, job) => {
       if (how === 'step') await job.step('a', () => job.continueWith({ how }));
       if (how === 'race') await job.race('r', { a: () => job.continueWith({ how }) });
       await job.continueWith({ how: 'x'.repeat(2 ** 20) });
     });
     app.task('plain', { queue, track: true }, (_, job) => job.continueWith({}));
-    app.workflow('loop', { queue }, async (_, job) => {
-      for (let n = 0; n < (existsSync('shortened') ? 1 : 3); n++)
-        emit('got', { value: (await job.receive(`r${n}`, 't')).value });
-      return job.continueWith({});
+    app.workflow('loop', { queue }, async ({ returns }, job) => {
+      for (let n = 0; n < (existsSync('shortened') ? 1 : 3); n++) {
+        const { value } = await job.receive(`r${n}`, 't');
+        await job.step(`s${n}`, () => emit('got', { value }));
+      }
+      if (!returns) await job.continueWith({});
+    });
+    app.workflow('stoppable', { queue }, async (_, job) => {
+      const { name } = await job.race('r', {
+        message: () => job.receive('m', 't'), stop: () => job.waitFor('stop') });
+      await job.step('note', () => emit('won', { name }));
+      if (name !== 'stop') await job.continueWith({});
     });
     const once = app.workflow('once', { queue }, async (_, job) => {
       const { value } = await job.receive('r', 't');
@@ -157,15 +175,35 @@ class Continuations(EntityScenario):
                          **({} if how == "task" else {"how": how}))
             self.assertIn(error, self.finished(how)["lastError"])
 
-    def test_new_code_cannot_continue_past_a_received_message(self):
+    def shorten_loop(self, handled, **args):
+        """The next message wakes a job whose loop now ends after the first."""
         self.work(**TASKS)
-        self.enqueue("loop", "j")
-        self.send("j", 0)
-        self.events.wait("got")
-        eventually(lambda: self.broker.job(self.queue, "j")["suspended"])
+        self.enqueue("loop", "j", **args)
+        for value in range(handled):
+            self.send("j", value)
+        eventually(lambda: self.broker.job(self.queue, "j")["waitsFor"] == f"r{handled}")
         self.open("shortened")
-        self.send("j", 1)
+        self.send("j", handled)
+
+    def test_new_code_cannot_continue_past_a_handled_message(self):
+        self.shorten_loop(2)
         self.assertIn("without the message that r1 has received", self.finished("j")["lastError"])
+
+    def test_the_next_run_gets_a_message_that_new_code_does_not_reach(self):
+        self.shorten_loop(1)
+        self.assertEqual([each["value"] for each in self.events.wait("got", 2)], [0, 1])
+
+    def test_a_job_that_completes_lists_only_the_message_that_it_has_never_seen(self):
+        self.shorten_loop(2, returns=True)
+        self.assertEqual(self.finished("j")["unreadMessages"], 1)
+        self.wait_for_log("1 unread messages")
+
+    def test_the_next_run_gets_a_signal_that_the_loser_of_a_race_has_not_seen(self):
+        self.enqueue("stoppable", "j")
+        self.send("j", 0)
+        self.broker.call(self.job_path("j") + "/signals/stop", {"value": None})
+        self.work(**TASKS)
+        self.assertEqual([each["name"] for each in self.events.wait("won", 2)], ["message", "stop"])
 
     @only("typescript")
     def test_a_handler_that_forgets_its_await_continues(self):
@@ -200,6 +238,35 @@ class StartCalls(EntityScenario):
         self.send("j", 2)
         self.open("go")
         self.wait_for_log("1 unread messages, which expire with it; send them with `start`")
+
+    def test_the_test_mode_keeps_messages_after_a_cancellation_but_not_a_deletion(self):
+        self.assertEqual(self.with_tasks(python="""
+            from contextlib import suppress
+            from queen_broker.testing import capture
+            with capture(app) as jobs:
+                waiter, dead = app.job(queue, "w"), app.job(queue, "d")
+                waiter.send("other", 1, start=once.call())
+                jobs.run()
+                dead.send("t", 1, start=misuse.call(how="step"))
+                with suppress(Exception):
+                    jobs.run()
+                waiter.send("t", 2, start=once.call())
+                waiter.cancel()
+                app.queues[queue].clear_failed()
+                dead.send("t", 2, start=once.call())
+                print(len(waiter.unread()), len(dead.unread()))
+        """, typescript="""
+            const jobs = (await import('queen-broker/testing')).capture(app);
+            const [waiter, dead] = [app.job(queue, 'w'), app.job(queue, 'd')];
+            await waiter.send('other', 1, { start: once.call({}) });
+            await dead.send('t', 1, { start: misuse.call({ how: 'step' }) });
+            await jobs.run().catch(() => {});
+            await waiter.send('t', 2, { start: once.call({}) });
+            await waiter.cancel();
+            await app.queues(queue).clearFailed();
+            await dead.send('t', 2, { start: once.call({}) });
+            console.log(`${(await waiter.unread()).length} ${(await dead.unread()).length}`);
+        """), ["2 1"])
 
     def test_a_call_that_cannot_start_the_job_is_rejected(self):
         errors = self.with_tasks(python="""

@@ -244,6 +244,25 @@ class Removal(EntityCase):
         self.assertEqual(self.unread(), [])
         self.assertNotIn("messages_unread", self.queue.reasons())
 
+    def wake(self):
+        self.setUp()
+        self.start_waiting()
+        self.send("a")
+        self.queue.await_state("waiting")
+
+    def test_a_job_that_is_removed_after_it_has_woken_gives_its_message_back(self):
+        for is_noticed in False, True:
+            self.wake()
+            self.assertEqual(self.queue.seek(toEnd=True)[0], 200)
+            if is_noticed:
+                broker.forget(self.queue)
+            self.assertEqual((self.send("b"), self.unread()), ("started", ["a", "b"]))
+
+    def test_a_purge_removes_the_message_that_has_woken_a_job(self):
+        self.wake()
+        self.queue.purge()
+        self.assertEqual((self.send("b"), self.unread()), ("started", ["b"]))
+
     def test_the_deletion_of_the_job_or_the_queue_removes_them(self):
         self.strand()
         broker.post(f"/jobs/{self.queue.name}", action="delete", state="completed")

@@ -96,6 +96,7 @@ class Capture {
   readonly #entities = new CapturedEntities({
     stepsOf: (job) => this.#steps.get(job)!,
     isCancelled: (job) => this.#cancelled.has(job) || (job.state === 'dead' && this.#stops.staysDead(job)),
+    exists: (job) => this.enqueued.includes(job),
     keepsOrder: (queue) => this.#keepsOrder(queue),
     add: (item) => this.#add(item, item.taskName),
   });

@@ -60,6 +60,17 @@ BEGIN
     PERFORM queen._review_mailbox(j);
 END $$;
 
+-- Ends an entity whose message has gone without an ack, so that it gives back the message that has woken it.
+CREATE OR REPLACE FUNCTION queen._end_lost_entity(p_uid uuid) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    UPDATE queen.jobs k SET outcome = 'removed', finished_at = queen._clock()
+    WHERE k.ctid = (SELECT j.ctid FROM queen.jobs j
+                    WHERE j.run_id = p_uid
+                      AND CASE WHEN j.outcome IS NULL THEN (queen._job_status(j)).state = 'removed' END
+                    FOR UPDATE SKIP LOCKED);
+END $$;
+
 -- j is the row of an entity as it was before another job took its id.
 CREATE OR REPLACE FUNCTION queen._hand_over(j queen.jobs) RETURNS void
 LANGUAGE plpgsql AS $$
@@ -67,6 +78,7 @@ DECLARE
     v_next queen.jobs := queen._with_run((SELECT k FROM queen.jobs k
                                           WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id));
 BEGIN
+    PERFORM queen._end_lost_entity(j.run_id) WHERE j.outcome IS NULL;
     PERFORM queen._remember_read_messages(j);
     DELETE FROM queen.mailboxes m WHERE m.run_id = v_next.run_id;  -- a replay may have brought an older job back
     UPDATE queen.mailboxes m SET run_id = v_next.run_id, was_active = false, left_at = NULL WHERE m.run_id = j.run_id;
@@ -93,6 +105,8 @@ LANGUAGE plpgsql AS $$
 DECLARE
     v_uid uuid;
 BEGIN
+    PERFORM queen._end_lost_entity(m.run_id) FROM queen.mailboxes m
+    WHERE m.queue_id = p_qid AND m."partition" = coalesce(p_key, m."partition");
     FOR v_uid IN SELECT m.run_id FROM queen.mailboxes m
                  WHERE m.queue_id = p_qid AND m."partition" = coalesce(p_key, m."partition")
                    AND queen._has_messages(m.run_id, 'unread') FOR UPDATE

@@ -34,7 +34,7 @@ BEGIN
         PERFORM queen._make_due(OLD.queue_id, k) FROM unnest(OLD.blocks) k;
     END IF;
     IF NEW.is_entity THEN
-        PERFORM queen._return_unseen_message(NEW) WHERE OLD.outcome IS NULL AND v_outcome = 'cancelled';
+        PERFORM queen._return_unseen_message(NEW) WHERE OLD.outcome IS NULL AND v_outcome IN ('cancelled', 'removed');
         PERFORM queen._review_mailbox(NEW);
     END IF;
     IF OLD.run_id IS NOT NULL AND v_deleted THEN

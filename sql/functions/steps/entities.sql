@@ -33,8 +33,8 @@ BEGIN
     RETURN queen._start_entity(q.tenant_id, o);
 END $$;
 
--- For an entity that has just been cancelled. A wait takes its message when the job wakes, so no handler has seen that
--- one if the job is still in its queue.
+-- For an entity that has just been cancelled or removed. A wait takes its message when the job wakes, so no handler has
+-- seen that one unless the job has been delivered since.
 CREATE OR REPLACE FUNCTION queen._return_unseen_message(j queen.jobs) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN

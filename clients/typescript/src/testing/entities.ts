@@ -12,6 +12,7 @@ export interface EntityAccess {
   stepsOf(job: CapturedJob): CapturedSteps;
   /** Whether the job has been cancelled, also while it ran or was dead. */
   isCancelled(job: CapturedJob): boolean;
+  exists(job: CapturedJob): boolean;
   keepsOrder(queue: string): boolean;
   add(item: Item): CapturedJob;
 }
@@ -47,7 +48,7 @@ export class CapturedEntities {
   /** Follows each enqueue. */
   handOverTo(job: CapturedJob): void {
     const earlier = this.#newest.get(keyOf(job));
-    if (!earlier) return;
+    if (!earlier || !this.#access.exists(earlier)) return;
     this.#access.stepsOf(job).inherit(this.#access.stepsOf(earlier));
     this.#newest.set(keyOf(job), job);
   }

@@ -32,7 +32,7 @@ class RecordedEntities:
 
     def hand_over_to(self, job: RecordedJob) -> None:
         """Follows each enqueue."""
-        if earlier := self._newest.get((job.queue, job.job_id)):
+        if (earlier := self._newest.get((job.queue, job.job_id))) and earlier._exists():
             job._steps.take_messages_of(earlier._steps)
             job._output, earlier._output = earlier._output, StoredOutput()
             job._output.end_run()

@@ -183,6 +183,11 @@ class StoredSteps:
             created = max(created, entry["event"] if entry.get("join") else -1)
         return names
 
+    def return_unseen_message(self) -> None:
+        """For a job that has woken, and will not run."""
+        if (last := next(reversed(self.entries.values()), None)) and last["kind"] == "message":
+            self._release(last["name"])
+
     def _release(self, name: str) -> Any:
         kind = self.entries.get(name, {}).get("kind")
         if kind == "message":

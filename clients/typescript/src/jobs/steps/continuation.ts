@@ -43,7 +43,10 @@ export async function continueWith(
   }
   return replay.endRun(operation, () => {
     // The arguments cannot include what the job has made of a message that it has not replayed.
-    const missed = [...journal.entries.values()].find(({ name, kind }) => kind === 'message' && !reached.has(name));
+    const unseen = replay.takes.unseen(reached);
+    const missed = [...journal.entries.values()].find(
+      (each) => each.kind === 'message' && !reached.has(each.name) && !unseen.includes(each),
+    );
     if (missed) {
       const advice = 'restore the code that reaches it, and retry the job';
       return fail(

@@ -65,6 +65,7 @@ export class Journal {
       if (!repeats || !(await this.reportFailure(entry.name, true))) this.entries.set(entry.name, entry);
     }
     for (const pending of listing.pending ?? []) this.pending.set(pending.name, pending);
+    replay.takes.load(listing.steps!, listing.pending ?? []);
     for (const { name, parent } of this.records) {
       this.names.add(name);
       const races = labelsIn(parent);
@@ -131,6 +132,16 @@ export class Journal {
   async reportFailure(name: string, forget: boolean): Promise<boolean> {
     if (!this.#job.dialect.stores('failure')) return false;
     return (await this.#job.link('write', members({ op: 'fail', name, forget }))).status === 'saved';
+  }
+
+  /** Lets other waits take the signals or messages that these have taken. Returns the error of a request, if any. */
+  async release(waits: readonly Entry[]): Promise<string | undefined> {
+    for (const { name } of this.#job.dialect.releasesWaits ? waits : []) {
+      this.hasMail = true;
+      const { status, error } = await this.#job.link('write', members({ op: 'release', name }));
+      if (status === 'failed') return error;
+    }
+    return undefined;
   }
 
   haltAtUnstorable(name: string, cause: string): void {

@@ -16,6 +16,7 @@ import type { RaceGuesser } from './race-guessing.js';
 import { yieldsTo } from './rivals.js';
 import type { Rules } from './rules.js';
 import { Operation, PHASES, type Phase, type Scope, type Sort, type State } from './states.js';
+import { Takes } from './takes.js';
 
 // These are guesses.
 /** How often the waits beside a running step are checked. */
@@ -31,6 +32,7 @@ export class Replay {
   /** Resolves in the phase `closed`, when the running steps have finished. */
   readonly closed: Promise<void>;
   /** In the order in which the handler has reached them. */
+  readonly takes = new Takes();
   readonly operations = new Set<Operation>();
   /** Receives each operation that never settles because its branch loses a race. */
   onWithdrawn?: (operation: Operation) => void;
@@ -392,6 +394,7 @@ export class Replay {
       // A deadline that stays at zero must not make this a tight loop.
       if (byName.has(name) && remainingMs! < POLL_MS) byName.get(name)!.dueAt = now() + Math.max(remainingMs!, 10);
     }
+    this.takes.add(response.steps ?? []);
     for (const entry of response.steps ?? []) {
       if (byName.has(entry.name)) this.#resume(byName.get(entry.name)!, 'active', entry);
     }

@@ -54,12 +54,12 @@ import { Replay } from './replay.js';
 import { TASK_RULES, WORKFLOW_RULES, type Rules } from './rules.js';
 import { rebuild, toSaved, type SavedError } from './saved-error.js';
 import type { Operation } from './states.js';
+import { TAKEN } from './takes.js';
 import { toSources } from './waits.js';
 
 const DEFAULT_BACKOFF_MS = [1000, 60_000] as const;
 /** How many reports of progress may overtake a completion. Without a bound, a loop of them would never see it. */
 const MAX_REPORTS_IN_TURN = 100;
-const TAKEN: readonly Entry['kind'][] = ['signal', 'message'];
 const NO_CHILDREN: ChildCounts = { total: 0, completed: 0, dead: 0, cancelled: 0, removed: 0 };
 
 /** The stored kinds that each operation accepts. An older library has saved an empty list of children as a step. */
@@ -155,13 +155,13 @@ export class Steps {
     if (!this.#rules.catchesHalts) this.functions.interrupt(replay.halted?.error); // the halt has ended them at an inner step
     await this.#journal.flush();
     await this.#reported; // the broker would drop progress that arrives after the ack
-    if (replay.halted?.outcome) return replay.halted.outcome;
+    if (replay.halted?.outcome) return this.#releaseUnseen(replay.halted.outcome);
     if (job.jobId === undefined || job.interruption) return ending;
 
     // A task cannot rebuild its own classes of errors, so its replay may take another branch. The step then runs again.
     const [left] = this.#rules.keepsFailures ? [] : this.#branches.unfollowed;
     if (left && (await this.#journal.reportFailure(left.operation.name, true))) return RELEASED;
-    const outcome = ending.status === 'completed' ? ending : await this.#failAt(ending, error);
+    const outcome = await (ending.status === 'completed' ? this.#releaseUnseen(ending) : this.#failAt(ending, error));
     if (outcome.status === 'completed' || outcome.status === 'dlq') this.#warnOfUnreached();
     return outcome.status === 'completed' && this.#journal.hasMail ? { ...outcome, hasMail: true } : outcome;
   }
@@ -337,6 +337,15 @@ export class Steps {
     }
   }
 
+  /** Only a continuation keeps signals. */
+  async #releaseUnseen(outcome: Outcome): Promise<Outcome> {
+    const continues = outcome.wait?.op === 'continue';
+    if (!continues && outcome.status !== 'completed') return outcome;
+    const unseen = this.replay.takes.unseen(this.#reached).filter(({ kind }) => continues || kind === 'message');
+    const error = await this.#journal.release(unseen);
+    return error === undefined ? outcome : { status: 'failed', error, errorType: 'QueenError' };
+  }
+
   #mayRetry(error: unknown): boolean {
     return !isPostpone(error) && !isPermanent(error) && !this.#handler.forbidsRetry?.(error);
   }
@@ -404,6 +413,7 @@ export class Steps {
       // The failures that followed the same entry keep their order.
       const turn = replay.finish(operation, failure?.after === undefined ? seq : failure.after + seq / 1e6, !stored);
       if (turn) await turn;
+      replay.takes.deliver(name);
       if (owns) this.#owned.finish(operation, entry);
       for (const branch of sort === 'step' ? [] : operation.branches) {
         branch.hasTaken = branch.hasUnusedTake = TAKEN.includes(entry.kind);

@@ -1,5 +1,6 @@
 """Ends a run of a workflow, so that the broker starts the next one."""
 import json
+from collections.abc import Container
 from typing import Any, NoReturn
 
 from ...base.arguments import to_stored
@@ -14,7 +15,7 @@ _MAX_PAYLOAD = 2**20  # the broker's limit
 
 
 async def continue_with(
-    job: Any, journal: Journal, replay: Replay, args: dict[str, object]
+    job: Any, journal: Journal, replay: Replay, reached: Container[str], args: dict[str, object]
 ) -> NoReturn:
     async def fail(text: str) -> NoReturn:
         """A handler that caught the error could complete, and so lose its state."""
@@ -35,8 +36,9 @@ async def continue_with(
 
     def to_halt() -> Halt:
         # The arguments cannot include what the job has made of a message that it has not replayed.
+        unseen = journal.takes.unseen(reached)
         for name, entry in journal.unreached.items():
-            if entry["kind"] == "message":
+            if entry["kind"] == "message" and name not in unseen:
                 return Halt("failed", StepError(
                     f"the job would continue without the message that {name} has received in an "
                     "earlier attempt; restore the code that reaches it, and retry the job"))

@@ -14,6 +14,7 @@ from ...protocol.compat import StepDialect
 from ...protocol.identity import Resets
 from .race_names import labels_in
 from .states import Attempt, Halt, Operation
+from .takes import Takes
 
 MAX_NAMES = 1000  # of a job; the broker's limit
 FAILURES = ("failure", "abandoned")
@@ -36,6 +37,7 @@ class Journal:
         self.ahead: set[str] = set()
         """What a workflow has yet to replay. Until that is empty, its progress is old."""
         self.signals: set[str] = set()
+        self.takes = Takes()
         self.has_mail = False
         """Whether the job has reached a receive, or has had unread messages."""
         self.names: set[str] = set()
@@ -73,6 +75,8 @@ class Journal:
                 await self.report_failure(each["name"], forget=True)
                 del self.unreached[each["name"]]
         self.pending = {each["name"]: each for each in listing.get("pending", ())}
+        if self.dialect.releases_waits:
+            self.takes.load(listing["steps"], self.pending.values())
         self.signals = {*(each["name"] for each in listing.get("signals", ())),
                         *(each.get("signal") for each in listing["steps"])}
         self.names = {*self.unreached, *self.pending}
@@ -111,6 +115,7 @@ class Journal:
         return entry["value"].get("after", self._highest), entry.get("seq") or math.inf
 
     def note_seen(self, entry: Any) -> None:
+        self.takes.deliver(entry.get("name"))
         if entry["kind"] not in FAILURES:
             self._seen = max(self._seen, entry.get("seq") or 0)
         elif "seq" not in entry and self.dialect.stores("failure") and self._handler.saves_failures:
@@ -173,6 +178,10 @@ class Journal:
         if self.dialect.stores("failure"):
             await self.request("write", to_json({"op": "fail", "name": name, "forget": forget}))
 
+    async def release(self, wait: str) -> None:
+        """Lets another wait take the signal or message that this one has taken."""
+        await self.request("write", to_json({"op": "release", "name": wait}))
+
     async def poll(self, waits: list[Any]) -> tuple[dict[str, Any], dict[str, float]]:
         """Returns the entries of the finished waits, and the milliseconds that the others have."""
         request = self.send("write", to_json({"op": "await", "waits": waits, "suspend": False}))
@@ -184,6 +193,8 @@ class Journal:
             raise StepError(f"the job cannot wait for {waits[0]['name']}: {error}") from None
         if response["status"] == "cancelled":
             return {}, {}
+        if self.dialect.releases_waits:
+            self.takes.add(response["steps"])
         self._highest = max([self._highest, *(each["seq"] or 0 for each in response["steps"])])
         return ({each["name"]: each for each in response["steps"]},
                 {each["name"]: each["remainingMs"] for each in response["pending"]})

@@ -9,7 +9,6 @@ from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import Any, NamedTuple
 
-from ...base.arguments import to_json
 from ...base.background import complete, running_loop
 from ...errors import Postpone, StepError, decisive
 from .journal import Journal
@@ -65,7 +64,7 @@ class Races:
             self._owned.ended_races.add(name)
             if late and not first_has_won:  # the branch that has ended first has lost after all
                 for wait in late["waits"]:
-                    await journal.request("write", to_json({"op": "release", "name": wait}))
+                    await journal.release(wait)
             elif not late and (late := race.find_late(stopped, journal.dialect.releases_waits)):
                 await self._save(record, late)
                 await self._replay.run_again(record)

@@ -29,7 +29,7 @@ from ...errors import (
     drop_tracebacks,
     is_permanent,
 )
-from ...protocol.message import Call, check_name
+from ...protocol.message import CONTINUE, Call, check_name
 from . import children
 from .branches import Branches
 from .continuation import continue_with
@@ -42,6 +42,7 @@ from .races import Races, Winner
 from .replay import Replay
 from .rules import Rules
 from .states import Attempt, Halt, Operation, Sort
+from .takes import TAKEN
 from .waits import to_wait
 
 log = logging.getLogger(__name__)
@@ -97,6 +98,8 @@ class Steps:
         await self._drain(error)
         if not catches and attempt.halted and isinstance(attempt.halted.error, StepError):
             halt = attempt.halted  # of a step that was running
+        if attempt.suspension and attempt.suspension[0] == CONTINUE:
+            await self._release_unseen(TAKEN)
         if attempt.lacks_key or attempt.suspension:
             return None
         if job.interruption:
@@ -107,6 +110,8 @@ class Steps:
         if error:
             branches.explain(error)
             await branches.record_failure(error)
+        else:
+            await self._release_unseen(("message",))  # a signal does not outlast its job
         if not error or branches.is_final or job.last_attempt or is_permanent(error):
             branches.warn_of_unreached()
         return error
@@ -191,7 +196,7 @@ class Steps:
                                  lambda after: self._request("read", f"{path}{after}"))
 
     async def continue_with(self, args: dict[str, object]) -> NoReturn:
-        await continue_with(self._job, self.journal, self.replay, args)
+        await continue_with(self._job, self.journal, self.replay, self.branches.reached, args)
 
     async def progress(self, value: object, wait: bool) -> None:
         is_in_step = self._rules.finishes_steps and self.replay.enclosing()
@@ -202,6 +207,16 @@ class Steps:
         except Exception as error:
             raise StepError(f"the value of progress cannot be stored: {describe(error)}") from None
         await self._request("write" if wait else "progress", None if self.journal.ahead else text)
+
+    async def _release_unseen(self, kinds: tuple[str, ...]) -> None:
+        for name, kind in self.journal.takes.unseen(self.branches.reached).items():
+            if kind in kinds:
+                self.journal.has_mail = True
+                try:
+                    await self.journal.release(name)
+                except QueenError as error:
+                    self._attempt.halt(Halt("failed", error))  # instead of the continuation
+                    raise
 
     async def _request(self, kind: str, text: str | None) -> Any:
         """Without `text`, it only takes the turn that the request took in an earlier attempt."""
@@ -538,7 +553,7 @@ class Steps:
         if operation.name in self._owned.joins:
             self._owned.finish(operation, entry)
         for branch in operation.branches if operation.sort != "step" else ():
-            branch.has_taken = branch.has_unused_take = entry["kind"] in ("signal", "message")
+            branch.has_taken = branch.has_unused_take = entry["kind"] in TAKEN
         if entry["kind"] == "failure":
             operation.error = operation.error or rebuild(entry["value"])
             self.branches.failed.append(operation)
