@@ -15,12 +15,13 @@ ENCRYPTED = {
     "log_dlq.payload": ["dead letters"],
     "log_segments.blob": ["messages"],
     "log_timers.payload": ["timers"],
+    "mailboxes.payload": ["start calls"],
     "notice_segments.blob": ["failure notices"],
     "notices.payload": ["failure notices"],
 }
 NEVER_ENCRYPTED = ["log_segments.hashes", "log_txns.hashes"]
 FLAGS = ["job_children.encrypted", "job_output.encrypted", "job_steps.encrypted", "jobs.result_encrypted",
-         "log_dlq.encrypted", "log_timers.encrypted", "notices.encrypted"]
+         "log_dlq.encrypted", "log_timers.encrypted", "mailboxes.encrypted", "notices.encrypted"]
 
 
 def setUpModule() -> None:
@@ -48,6 +49,7 @@ def store_every_kind() -> Queue:
     broker.step(message, "progress", value=1)
     broker.post("/output", items=[{**fence(message), "seq": 1, kind: [{}]} for kind in ("lines", "values")])
     queue.signal("early")
+    broker.post(queue.job_path() + "/start/topic", value=1, start={"payload": 1})
     broker.post("/steps/children", **fence(message), name="all", first=0, items=[queue.item("child")])
     broker.ack(queue.take(), result=1)
     broker.ack(queue.start("dead"), "dlq")

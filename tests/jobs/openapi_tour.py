@@ -99,6 +99,12 @@ def workflows(broker: Broker) -> None:
     message = queue.start(taskName="order")
     broker.save(message, "paid")
     broker.step(message, "progress", value=1)
+    broker.post("/output", items=[{**fence(message), "seq": 1, "lines": [{"text": "paying"}]},
+                                  {**fence(message), "seq": 2, "values": [1]},
+                                  {**fence(message), "leaseId": "earlier", "seq": 3, "values": [2]}])
+    broker.get(queue.job_path() + "/log")
+    broker.get(queue.job_path() + "/output")
+    broker.post("/output/read", jobs=[{"queue": queue.name, "jobId": job, "after": 0} for job in ("j", "unknown")])
     queue.signal("approved")
     broker.post(queue.job_path() + "/messages/clicks", value=1)
     broker.post(queue.job_path() + "/start/clicks", value=1, start={"payload": 1})
