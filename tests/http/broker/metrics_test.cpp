@@ -307,11 +307,11 @@ TEST_F(MetricsTest, TheFiguresOfDashboards) {
     EXPECT_EQ(root["requests"]["rate"].integer(), 0);
     EXPECT_EQ(root["messages"]["total"].integer(), 4) << "pushed and popped";
     EXPECT_EQ(root["database"]["poolSize"].integer(), 4);
-    // The broker's own tasks take one session, and wait for it, for a moment now and then.
-    EXPECT_GE(root["database"]["idleConnections"].integer().value_or(0), 3);
+    // The broker's own tasks take sessions, and wait for them, for a moment now and then.
     await([this](const Exposition&) {
         const auto later = json::Document::parse(api_->http.get("/metrics").body);
-        return later.has_value() && later->root()["database"]["waitingRequests"].integer() == 0;
+        return later.has_value() && later->root()["database"]["waitingRequests"].integer() == 0 &&
+               later->root()["database"]["idleConnections"].integer().value_or(0) >= 3;
     });
     EXPECT_GT(root["memory"]["rss"].integer().value_or(0), 1'000'000);
     for (const char* absent : {"heapTotal", "heapUsed", "external", "arrayBuffers"}) {
