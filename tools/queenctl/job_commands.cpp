@@ -211,7 +211,7 @@ Result<Reply> ask_through_outage(Session& session, const std::string& path, cons
         if (is_first) {
             session.terminal.err << printable(reply.error().message) << "; trying again\n";
         }
-        std::this_thread::sleep_for(kPause);
+        std::this_thread::sleep_for(kPause); // a refused connection fails at once
         reply = ask_quietly(session, "GET", path, query);
     }
     return reply;

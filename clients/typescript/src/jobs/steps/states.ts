@@ -31,21 +31,18 @@ export type State =
 
 export type Sort = 'step' | 'wait' | 'receive' | 'list of children' | 'request';
 
+const PAUSED: readonly State[] = [
+  'deferred',
+  'queued',
+  'resting',
+  'waiting',
+  'continuing',
+  'postponed',
+  'blocked',
+  'ready',
+];
 const MOVES: Record<State, readonly State[]> = {
-  active: [
-    'deferred',
-    'queued',
-    'running',
-    'saving',
-    'resting',
-    'waiting',
-    'continuing',
-    'postponed',
-    'blocked',
-    'ready',
-    'delivered',
-    'stopped',
-  ],
+  active: [...PAUSED, 'running', 'saving', 'delivered', 'stopped'],
   deferred: ['active', 'stopped'],
   queued: ['active', 'stopped'],
   running: ['active'],
@@ -59,16 +56,6 @@ const MOVES: Record<State, readonly State[]> = {
   delivered: [],
   stopped: [],
 };
-const PAUSED: readonly State[] = [
-  'deferred',
-  'queued',
-  'resting',
-  'waiting',
-  'continuing',
-  'postponed',
-  'blocked',
-  'ready',
-];
 
 /** One side of `job.race`. */
 export class Branch {

@@ -46,10 +46,12 @@ State = Literal[
 Sort = Literal["step", "wait", "receive", "fan-out", "request"]
 SORTS: tuple[Sort, ...] = get_args(Sort)
 
+PAUSED: set[State] = {"deferred", "queued", "resting", "waiting", "continuing", "postponed",
+                      "blocked", "ready"}
+"""Only the replay moves an operation out of these."""
 _PHASES = get_args(Phase)
 _MOVES: dict[State, set[State]] = {
-    "active": {"deferred", "queued", "running", "saving", "resting", "waiting", "continuing",
-               "postponed", "blocked", "ready", "delivered", "stopped"},
+    "active": {*PAUSED, "running", "saving", "delivered", "stopped"},
     "deferred": {"active", "stopped"},
     "queued": {"active", "stopped"},
     "running": {"active"},
@@ -63,9 +65,6 @@ _MOVES: dict[State, set[State]] = {
     "delivered": set(),
     "stopped": set(),
 }
-PAUSED: set[State] = {"deferred", "queued", "resting", "waiting", "continuing", "postponed",
-                      "blocked", "ready"}
-"""Only the replay moves an operation out of these."""
 
 _changing_phase = threading.RLock()
 
