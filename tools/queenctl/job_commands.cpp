@@ -9,7 +9,6 @@
 #include <chrono>
 #include <ostream>
 #include <sstream>
-#include <thread>
 
 namespace queen::ctl {
 namespace {
@@ -211,7 +210,7 @@ Result<Reply> ask_through_outage(Session& session, const std::string& path, cons
         if (is_first) {
             session.terminal.err << printable(reply.error().message) << "; trying again\n";
         }
-        std::this_thread::sleep_for(kPause); // a refused connection fails at once
+        session.terminal.pause(kPause); // a refused connection fails at once
         reply = ask_quietly(session, "GET", path, query);
     }
     return reply;
