@@ -81,6 +81,7 @@ DECLARE
     v_due    tid[];
     v_backlogs integer;
     v_tasks  integer;
+    v_groups integer;
 BEGIN
     SELECT greatest(v_cutoff, max(b.minute)) INTO v_cutoff
     FROM (SELECT b.minute, sum(b.queue_rows) OVER (ORDER BY b.minute DESC) AS total
@@ -100,5 +101,8 @@ BEGIN
     DELETE FROM queen.task_minutes m WHERE m.ctid = ANY (ARRAY(
         SELECT m.ctid FROM queen.task_minutes m WHERE m.minute <= v_cutoff LIMIT p_batch FOR UPDATE SKIP LOCKED));
     GET DIAGNOSTICS v_tasks = ROW_COUNT;
-    RETURN p_batch IN (cardinality(v_due), v_backlogs, v_tasks);
+    DELETE FROM queen.group_minutes m WHERE m.ctid = ANY (ARRAY(
+        SELECT m.ctid FROM queen.group_minutes m WHERE m.minute <= v_cutoff LIMIT p_batch FOR UPDATE SKIP LOCKED));
+    GET DIAGNOSTICS v_groups = ROW_COUNT;
+    RETURN p_batch IN (cardinality(v_due), v_backlogs, v_tasks, v_groups);
 END $$;

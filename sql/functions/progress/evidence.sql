@@ -66,7 +66,8 @@ BEGIN
         v_next := 'Find out what those jobs wait for. A long job can report its progress.';
     WHEN 'retrying' THEN
         v_type := coalesce(v_type, queen._last_error_type(q.id, w.task, g.checked_at));
-        v_text := format('At least %s %s keep failing, and none has completed for %s.', w.jobs, v_jobs, v_time);
+        v_text := format('At least %s %s keep failing, and few or none have completed for %s.', w.jobs, v_jobs,
+                         v_time);
         v_next := CASE v_type WHEN 'UnknownTask' THEN 'Deploy a worker that has the task.'
                               WHEN 'LeaseExpired' THEN 'Look for crashes and memory kills in the workers'' logs.'
                               ELSE 'Read their errors, and fix the cause before they run out of retries.' END;

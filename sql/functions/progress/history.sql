@@ -1,5 +1,21 @@
--- What is usual for a task. Only completions and suspensions count, so jobs that hang, time out or are postponed do
--- not change the baseline.
+-- What is usual for a task or a group. Only completions and suspensions count, so jobs that hang, time out or are
+-- postponed do not change the baseline.
+
+-- Whether some work has the statistics of its task. Any other has those of its group.
+CREATE OR REPLACE FUNCTION queen._counts_by_task(p_group text, p_task text) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT p_task IS NOT NULL AND p_group = queen._queue_mode() $$;
+
+-- The statistics of a task or a group from p_from on. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._minutes_of(p_qid uuid, p_group text, p_task text, p_from timestamptz)
+RETURNS TABLE (minute timestamptz, error_type text, completed bigint, failed bigint, dead bigint)
+LANGUAGE sql STABLE AS $$
+    SELECT m.minute, m.error_type, m.completed, m.failed, m.dead + m.dropped FROM queen.task_minutes m
+    WHERE queen._counts_by_task(p_group, p_task) AND m.queue_id = p_qid AND m.minute >= p_from AND m.task = p_task
+    UNION ALL
+    SELECT m.minute, m.error_type, m.completed, m.failed, m.dead FROM queen.group_minutes m
+    WHERE NOT queen._counts_by_task(p_group, p_task) AND m.queue_id = p_qid AND m.minute >= p_from
+      AND m.consumer_group = p_group
+$$;
 
 -- The minutes before p_before in which a task completed jobs, newest first. The planner inlines this.
 CREATE OR REPLACE FUNCTION queen._completed_minutes(p_qid uuid, p_task text, p_before timestamptz)
@@ -10,6 +26,27 @@ LANGUAGE sql STABLE AS $$
       AND m.completed > 0
     ORDER BY m.task DESC, m.minute DESC
 $$;
+
+-- The last p_count minutes in which a task or a group completed jobs. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._last_completions(p_qid uuid, p_group text, p_task text, p_count integer)
+RETURNS TABLE (minute timestamptz, timed bigint, longest_ms bigint)
+LANGUAGE sql STABLE AS $$
+    (SELECT m.minute, m.timed, m.longest_ms FROM queen._completed_minutes(p_qid, p_task, 'infinity') m
+     WHERE queen._counts_by_task(p_group, p_task) LIMIT p_count)
+    UNION ALL
+    (SELECT m.minute, m.timed, m.longest_ms FROM queen.group_minutes m
+     WHERE NOT queen._counts_by_task(p_group, p_task) AND m.queue_id = p_qid
+       AND m.consumer_group BETWEEN p_group AND p_group AND m.error_type = '' AND m.completed > 0
+     ORDER BY m.consumer_group DESC, m.minute DESC LIMIT p_count)
+$$;
+
+-- The end of the last minute in which a task or a group completed a job; -infinity if the statistics have none.
+CREATE OR REPLACE FUNCTION queen._completed_until(p_qid uuid, p_group text, p_task text) RETURNS timestamptz
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN coalesce((SELECT m.minute + interval '1 minute' FROM queen._last_completions(p_qid, p_group, p_task, 1) m),
+                    '-infinity');
+END $$;
 
 -- When a job of a task, or with null of any task, last completed, suspended, saved a step or reported progress. A
 -- completion counts from the end of its minute.
@@ -26,14 +63,15 @@ BEGIN
         (SELECT m.minute + interval '1 minute' FROM queen._completed_minutes(p_qid, p_task, 'infinity') m LIMIT 1));
 END $$;
 
--- How long the slower jobs of a task usually run; null without history. The percentile leaves out earlier incidents.
-CREATE OR REPLACE FUNCTION queen._usual_duration(p_qid uuid, p_task text) RETURNS interval
-LANGUAGE plpgsql STABLE STRICT AS $$
+-- How long the slower jobs of a task or a group usually run; null without history. The percentile leaves out earlier
+-- incidents.
+CREATE OR REPLACE FUNCTION queen._usual_duration(p_qid uuid, p_group text, p_task text) RETURNS interval
+LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN (SELECT CASE WHEN h.jobs >= 3 OR s.longest IS NOT NULL THEN greatest(h.usual, s.longest) END
             FROM (SELECT percentile_disc(0.9) WITHIN GROUP (ORDER BY m.longest_ms) * interval '1 ms' AS usual,
                          sum(m.timed) AS jobs
-                  FROM (SELECT * FROM queen._completed_minutes(p_qid, p_task, 'infinity') LIMIT 60) m) h
+                  FROM queen._last_completions(p_qid, p_group, p_task, 60) m) h
             LEFT JOIN queen.task_suspensions s ON s.queue_id = p_qid AND s.task = p_task);
 END $$;
 

@@ -31,14 +31,26 @@ CREATE OR REPLACE FUNCTION queen._stall_outcome(p_waits boolean, p_started numer
 LANGUAGE sql IMMUTABLE AS $$ SELECT CASE WHEN p_waits OR p_started >= 5 THEN 'overdue' END $$;
 
 -- The outcome for a group that nobody consumes, and whose work has been due since p_since. There is no row while the
--- queue tolerates that. The planner inlines this.
+-- queue tolerates that. Cron and autoscalers need time to start a consumer, so work is not overdue at once, unless
+-- retention removes it before it can grow old. The planner inlines this.
 CREATE OR REPLACE FUNCTION queen._unserved_outcome(q queen.queues, p_group text, p_since timestamptz, p_now timestamptz)
 RETURNS TABLE (outcome text)
 LANGUAGE sql STABLE AS $$
-    SELECT CASE WHEN (g.progress_at >= t.old) IS NOT TRUE THEN 'overdue' END
-    FROM (SELECT queen._older(p_now, q.tolerated_wait_seconds) AS old) t
+    SELECT CASE WHEN g.progress_at >= t.old THEN NULL
+                WHEN q.tolerated_wait_seconds > 0 OR greatest(p_since, g.excused_at) <= t.recent
+                     OR EXISTS (SELECT FROM queen.queue_events e
+                                WHERE e.queue_id = q.id AND e.kind = 'expired' AND e.at > t.recent) THEN 'overdue' END
+    FROM (SELECT queen._older(p_now, q.tolerated_wait_seconds) AS old, p_now - interval '2 minutes' AS recent) t
     LEFT JOIN queen.group_progress g ON g.queue_id = q.id AND g.consumer_group = p_group
     WHERE p_since IS NOT NULL AND greatest(p_since, g.excused_at) < t.old
+$$;
+
+-- Whether a few completions are the exception in an outage. A check reads only about 2,000 failing jobs, so 500 of them
+-- outnumber any completions.
+CREATE OR REPLACE FUNCTION queen._are_outnumbered(p_completed numeric, p_failed numeric, p_failing bigint)
+RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT p_completed > 0 AND p_failed > 9 * p_completed AND p_failing > least(9 * p_completed, 500)
 $$;
 
 -- Whether so many of the jobs that have ended are dead that it counts as a loss.
@@ -53,3 +65,13 @@ BEGIN
             WHERE q.id = p_qid AND NOT q.loss_expected AND (p_expired AND q.ttl > 0) IS NOT TRUE
               AND NOT EXISTS (SELECT FROM queen.queue_metadata m WHERE m.queue_id = p_qid));
 END $$;
+
+-- The sentence that names the option with which a critical condition of p_queue would end; null if there is none.
+CREATE OR REPLACE FUNCTION queen._option_hint(p_queue text, p_reason text, p_outcome text) RETURNS text
+LANGUAGE sql STABLE AS $$
+    SELECT ' If this is normal, ' || CASE
+        WHEN p_outcome = 'overdue' THEN 'raise the queue''s toleratedWaitSeconds.'
+        WHEN p_outcome = 'lost' AND p_reason = 'hook_dead'
+        THEN 'set lossExpected on the queue ' || queen._notice_queue(p_queue) || '.'
+        WHEN p_outcome = 'lost' THEN 'set the queue''s lossExpected.' END
+$$;

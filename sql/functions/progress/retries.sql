@@ -69,8 +69,10 @@ BEGIN
             GROUP BY m.task ORDER BY sum(m.failed) DESC LIMIT 1);
 END $$;
 
--- The last progress of a task that has p_failing overdue jobs. New jobs keep saving the steps before the one that
--- fails, so only completions count once the failing jobs are half as many as the new ones.
+-- The last progress of a task or a group that has p_failing overdue jobs; null if none counts.
+--
+-- Completions do not count while the failures outnumber them. New jobs keep saving the steps before the one that
+-- fails, so steps do not count once the failing jobs are half as many as the new ones.
 CREATE OR REPLACE FUNCTION queen._progress_beside_failures(
     q queen.queues, g queen.group_progress, p_task text, p_failing bigint)
 RETURNS timestamptz
@@ -80,11 +82,16 @@ DECLARE
     v_any       timestamptz := queen._progress_of(g, p_task);
     v_completed timestamptz;
 BEGIN
-    IF p_task IS NULL OR v_any < v_old THEN
+    IF v_any < v_old THEN
         RETURN v_any;
+    ELSIF (SELECT queen._are_outnumbered(sum(m.completed), sum(m.failed), p_failing)
+           FROM queen._minutes_of(q.id, g.consumer_group, p_task, v_old - interval '1 minute') m) THEN
+        v_any := (SELECT s.at FROM queen.task_suspensions s WHERE s.queue_id = q.id AND s.task = p_task);
+    ELSIF p_task IS NULL THEN
+        RETURN v_any;
+    ELSE
+        v_completed := queen._completed_until(q.id, g.consumer_group, p_task);
     END IF;
-    v_completed := (SELECT m.minute + interval '1 minute'
-                    FROM queen._completed_minutes(q.id, p_task, 'infinity') m LIMIT 1);
     RETURN CASE WHEN v_completed >= v_old OR 2 * p_failing < (
                     SELECT count(*) FROM (SELECT j.task FROM queen.jobs j
                                           WHERE j.queue_id = q.id AND j.created_at > '-infinity'

@@ -21,6 +21,7 @@ END $$;
 --
 -- The tasks of undelivered jobs are unknown. They wait for the running tasks if nothing in the group finishes, or if
 -- those block their key. A postponed job has asked for its delay, so it counts only with the jobs that wait beside it.
+-- The application waits for each of its failure hooks.
 CREATE OR REPLACE FUNCTION queen._pending_work(
     q queen.queues, g queen.group_progress, d queen.due_jobs, p_running queen.running_job[])
 RETURNS SETOF queen.unfinished_work
@@ -36,7 +37,8 @@ LANGUAGE sql STABLE AS $$
                               FILTER (WHERE r.blocked_since IS NOT NULL) AS blocked_since
                    FROM unnest(p_running) r GROUP BY r.task) t,
                   LATERAL (VALUES ('running', least(idle.since, t.blocked_since), true, 0),
-                                  ('hanging', t.started_at, false, t.old)) v (cause, since, waits, started)
+                                  ('hanging', t.started_at, q.name LIKE queen._notice_queue('%'), t.old))
+                      v (cause, since, waits, started)
              UNION ALL
              SELECT CASE WHEN d.hold IS NULL THEN 'idle' ELSE 'hold' END, queen._only_task(q.id), idle.since, true, 0,
                     NULL
@@ -101,7 +103,7 @@ BEGIN
                (array_agg(w.work ORDER BY queen._stall_outcome(w.waits, w.started),
                                           w.cause = 'retrying' AND queen._stall_outcome(w.waits, w.started) IS NULL,
                                           array_position(c_causes, w.cause), w.since))[1] AS work
-        FROM (SELECT w.task, queen._usual_duration(q.id, w.task) AS usual FROM works w
+        FROM (SELECT w.task, queen._usual_duration(q.id, g.consumer_group, w.task) AS usual FROM works w
               WHERE g.checked_at - w.since > queen._least_tolerance(q) GROUP BY w.task) u
         JOIN works w ON w.task IS NOT DISTINCT FROM u.task
         WHERE g.checked_at - greatest(w.since, w.excused_at) > queen._tolerance_of(q, w.work, u.usual)

@@ -141,6 +141,9 @@ LANGUAGE sql STABLE AS $$
         WHERE EXISTS (SELECT FROM queen.task_minutes m
                       WHERE m.queue_id = q.id AND m.minute > p_now - interval '15 minutes' AND m.failed > 0
                       UNION ALL
+                      SELECT FROM queen.group_minutes m
+                      WHERE m.queue_id = q.id AND m.minute > p_now - interval '15 minutes' AND m.failed > 0
+                      UNION ALL
                       SELECT FROM queen.queue_minutes m
                       WHERE m.queue_id = q.id AND m.minute > p_now - interval '15 minutes' AND m.ack_failed > 0))
     SELECT q.id, c.*, NULL, NULL, NULL
@@ -210,12 +213,13 @@ LANGUAGE sql STABLE AS $$
     SELECT d.queue_id, d.reason, NULL, NULL, NULL, d.at, d.since, d.detail, NULL, NULL
     FROM queen._version_conditions(p_qids, p_now) d
     UNION ALL
-    SELECT q.id, 'failing', NULL, NULL, f.failed, NULL, NULL,
-           concat(' The task ' || f.task || ' fails most' || coalesce(', usually with ' || f.error_type, '') || '.',
+    SELECT q.id, 'failing', NULL, nullif(f.consumer_group, queen._queue_mode()), f.failed, NULL, NULL,
+           concat(coalesce(' The task ' || f.task, ' The group ' || nullif(f.consumer_group, queen._queue_mode()))
+                  || ' fails most' || coalesce(', usually with ' || f.error_type, '') || '.',
                   format(' In 15 minutes, %s attempts have failed and %s jobs have completed.', f.failed, f.completed),
                   queen._failing_worker(q.id, p_now)),
            f.task, f.error_type
-    FROM with_failures q, queen._most_failing_task(q.id, p_now) f
+    FROM with_failures q, queen._most_failing(q.id, p_now) f
     UNION ALL
     SELECT s.queue_id, 'jobs_lost', t.outcome, t.consumer_group, t.dead, NULL, NULL, t.detail, t.task, t.error_type
     FROM (SELECT s.queue_id FROM queen.queue_stats s WHERE s.queue_id = ANY (p_qids) AND s.dead > 0

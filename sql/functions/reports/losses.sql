@@ -1,36 +1,79 @@
 -- Reports the work that ends without being done: jobs that die or expire, and messages that retention removes unread.
 
--- The newest dead letters of the last 15 minutes. The planner inlines this.
-CREATE OR REPLACE FUNCTION queen._recent_letters(p_qid uuid, p_now timestamptz) RETURNS SETOF queen.log_dlq
+-- The first of the last 15 minutes.
+CREATE OR REPLACE FUNCTION queen._recent_from(p_now timestamptz) RETURNS timestamptz
+LANGUAGE sql STABLE AS $$ SELECT date_trunc('minute', p_now) - interval '14 minutes' $$;
+
+-- The newest dead letters from p_from on. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._letters_since(p_qid uuid, p_from timestamptz) RETURNS SETOF queen.log_dlq
 LANGUAGE sql STABLE AS $$
-    SELECT * FROM queen.log_dlq l
-    WHERE l.queue_id = p_qid AND l.failed_at >= date_trunc('minute', p_now) - interval '14 minutes'
+    SELECT * FROM queen.log_dlq l WHERE l.queue_id = p_qid AND l.failed_at >= p_from
     ORDER BY l.failed_at DESC LIMIT 1000
 $$;
 
--- The tasks of a queue that have lost most of their jobs in 15 minutes.
+-- It reads the tenant's schedules, and not the queue's timers, which may be millions.
+CREATE OR REPLACE FUNCTION queen._scheduled_tasks(p_qid uuid) RETURNS text[]
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN ARRAY(SELECT DISTINCT t.task FROM queen.queues q, queen._matching_schedules(q.tenant_id, q.name, NULL) s,
+                        LATERAL (SELECT t.task FROM queen.log_timers t WHERE t.ctid = s.tid OFFSET 0) t
+                 WHERE q.id = p_qid AND t.task IS NOT NULL);
+END $$;
+
+-- The tasks and groups that have had a failure in the last 15 minutes. Their losses count over that time, or since
+-- their last completion if that is longer ago. An occurrence of a schedule that completes replaces those that expired.
+CREATE OR REPLACE FUNCTION queen._loss_windows(p_qid uuid, p_now timestamptz)
+RETURNS TABLE (consumer_group text, task text, since timestamptz, excuses_expiry boolean)
+LANGUAGE sql STABLE AS $$
+    SELECT w.consumer_group, w.task, least(c.until, queen._recent_from(p_now)),
+           CASE WHEN w.has_expired AND c.until > queen._recent_from(p_now)
+                THEN w.task = ANY ((SELECT queen._scheduled_tasks(p_qid))::text[]) END IS TRUE
+    FROM (SELECT queen._queue_mode() AS consumer_group, m.task, bool_or(m.error_type = 'Expired') AS has_expired
+          FROM queen.task_minutes m
+          WHERE m.queue_id = p_qid AND m.minute >= queen._recent_from(p_now) AND m.failed > 0 GROUP BY m.task
+          UNION ALL
+          SELECT m.consumer_group, NULL, false FROM queen.group_minutes m
+          WHERE m.queue_id = p_qid AND m.minute >= queen._recent_from(p_now) AND m.failed > 0
+          GROUP BY m.consumer_group) w,
+         queen._completed_until(p_qid, w.consumer_group, w.task) AS c (until)
+$$;
+
+-- Those of them that have lost most of their jobs. is_recent says that all those jobs ended in the last 15 minutes.
 -- The statistics lack the jobs that died without an ack, so the newest dead letters count too.
-CREATE OR REPLACE FUNCTION queen._dying_tasks(p_qid uuid, p_now timestamptz)
-RETURNS TABLE (task text, error_type text, dead bigint, completed bigint)
+CREATE OR REPLACE FUNCTION queen._dying_work(p_qid uuid, p_now timestamptz)
+RETURNS TABLE (consumer_group text, task text, error_type text, error text, dead bigint, completed bigint,
+               is_recent boolean)
 LANGUAGE plpgsql STABLE ROWS 1 AS $$
 BEGIN
     RETURN QUERY
-    WITH letters AS MATERIALIZED (
-        SELECT l.task, count(*) AS dead
-        FROM queen._recent_letters(p_qid, p_now) l WHERE l.consumer_group = queen._queue_mode() GROUP BY l.task)
-    SELECT t.task, t.error_type, t.dead, t.completed::bigint
-    FROM (SELECT a.task, nullif((array_agg(a.error_type ORDER BY a.dead DESC, a.failed DESC))[1], '') AS error_type,
-                 greatest(sum(a.dead), (SELECT l.dead FROM letters l WHERE l.task = a.task))::bigint AS dead,
-                 sum(a.completed) AS completed
-          FROM queen._recent_attempts(p_qid, p_now) a WHERE a.task IS NOT NULL GROUP BY a.task) t
-    WHERE queen._are_many_dead(t.dead, t.completed);
+    WITH windows AS MATERIALIZED (SELECT * FROM queen._loss_windows(p_qid, p_now)),
+    letters AS MATERIALIZED (
+        SELECT w.consumer_group, w.task, count(*) AS dead, min(l.failed_at) AS first,
+               min(l.error) FILTER (WHERE w.task IS NULL) AS error
+        FROM queen._letters_since(p_qid, (SELECT min(w.since) FROM windows w)) l
+        JOIN windows w ON w.consumer_group = l.consumer_group AND coalesce(w.task, '') = CASE
+            WHEN queen._counts_by_task(l.consumer_group, l.task) THEN l.task ELSE '' END
+        WHERE l.failed_at >= w.since AND (w.excuses_expiry AND l.error_type = 'Expired') IS NOT TRUE
+        GROUP BY 1, 2)
+    SELECT w.consumer_group, w.task, s.error_type, queen._error_line(l.error), greatest(s.dead, l.dead), s.completed,
+           least(s.first, l.first) >= queen._recent_from(p_now)
+    FROM windows w
+    LEFT JOIN letters l ON l.consumer_group = w.consumer_group AND l.task IS NOT DISTINCT FROM w.task,
+         LATERAL (SELECT nullif((array_agg(e.error_type ORDER BY e.dead DESC, e.failed DESC))[1], '') AS error_type,
+                         sum(e.dead)::bigint AS dead, sum(e.completed)::bigint AS completed, min(e.first) AS first
+                  FROM (SELECT m.error_type, sum(m.dead) AS dead, sum(m.failed) AS failed,
+                               sum(m.completed) AS completed, min(m.minute) FILTER (WHERE m.dead > 0) AS first
+                        FROM queen._minutes_of(p_qid, w.consumer_group, w.task, w.since) m
+                        WHERE NOT (w.excuses_expiry AND m.error_type = 'Expired') GROUP BY m.error_type) e) s
+    WHERE queen._are_many_dead(greatest(s.dead, l.dead), s.completed);
 END $$;
 
--- The same for groups, apart from the tasks of queue mode.
+-- An estimate of the same over 15 minutes, for the groups whose statistics show no failure. Those lack the expired
+-- leases of a cumulative cursor, and the acks that a broker of 0.5.0 receives.
 --
--- Only the whole queue has statistics. A group with a backlog has samples of its progress, which show what it has
--- ended. Otherwise it counts as having ended as many messages as the average group, and at least the new ones.
-CREATE OR REPLACE FUNCTION queen._dying_groups(p_qid uuid, p_now timestamptz)
+-- A group with a backlog has samples of its progress, which show what it has ended. Otherwise it counts as having
+-- ended as many messages as the average group, and at least the new ones.
+CREATE OR REPLACE FUNCTION queen._uncounted_losses(p_qid uuid, p_now timestamptz)
 RETURNS TABLE (consumer_group text, error_type text, error text, dead bigint, completed bigint)
 LANGUAGE plpgsql STABLE ROWS 1 AS $$
 DECLARE
@@ -38,7 +81,8 @@ DECLARE
 BEGIN
     RETURN QUERY
     WITH letters AS MATERIALIZED (
-        SELECT l.consumer_group, l.task, l.error_type, l.error, l.failed_at FROM queen._recent_letters(p_qid, p_now) l),
+        SELECT l.consumer_group, l.task, l.error_type, l.error, l.failed_at
+        FROM queen._letters_since(p_qid, queen._recent_from(p_now)) l),
     queue AS MATERIALIZED (
         SELECT sum(m.dead_letters) AS dead, sum(m.ack_completed + m.dead_letters) AS ended,
                sum(m.push_messages) AS pushed, (SELECT count(*) FROM letters) AS letters,
@@ -47,8 +91,10 @@ BEGIN
     SELECT d.name, d.error_type, queen._error_line(d.error), e.dead::bigint, greatest(e.ended - e.dead, 0)::bigint
     FROM (SELECT l.consumer_group AS name, array_agg(l.failed_at) AS times, min(l.error) AS error,
                  mode() WITHIN GROUP (ORDER BY l.error_type) AS error_type
-          FROM letters l WHERE l.task IS NULL OR l.consumer_group <> queen._queue_mode()
-          GROUP BY 1 HAVING queen._are_many_dead(count(*), 0)) d,
+          FROM letters l WHERE NOT queen._counts_by_task(l.consumer_group, l.task)
+          GROUP BY 1 HAVING queen._are_many_dead(count(*), 0) AND NOT EXISTS (
+              SELECT FROM queen._minutes_of(p_qid, l.consumer_group, NULL, queen._recent_from(p_now)) m
+              WHERE m.failed > 0)) d,
          LATERAL (
              SELECT * FROM (
                  SELECT n.dead * cardinality(d.times) / n.letters,
@@ -69,15 +115,16 @@ RETURNS TABLE (consumer_group text, task text, error_type text, dead bigint, out
 LANGUAGE plpgsql STABLE ROWS 1 AS $$
 BEGIN
     RETURN QUERY
-    SELECT d.name, d.task, d.error_type, d.dead, o.outcome,
-           concat(' In 15 minutes, ', d.dead, ' of ', d.dead + d.completed, ' jobs', ' of the task ' || d.task,
-                  ' of the group ' || d.name, ' have ', CASE d.error_type WHEN 'Expired' THEN 'expired' ELSE concat(
+    SELECT n.name, d.task, d.error_type, d.dead, o.outcome,
+           concat(CASE WHEN d.is_recent THEN concat(' In 15 minutes, ', d.dead, ' of ', d.dead + d.completed)
+                       ELSE ' The last ' || d.dead END, ' jobs', ' of the task ' || d.task,
+                  ' of the group ' || n.name, ' have ', CASE d.error_type WHEN 'Expired' THEN 'expired' ELSE concat(
                       'died', coalesce(', usually with ' || d.error_type, ', some with "' || d.error || '"')) END, '.')
-    FROM (SELECT NULL AS name, t.task, t.error_type, NULL AS error, t.dead, t.completed
-          FROM queen._dying_tasks(p_qid, p_now) t
+    FROM (SELECT * FROM queen._dying_work(p_qid, p_now)
           UNION ALL
-          SELECT nullif(g.consumer_group, queen._queue_mode()), NULL, g.error_type, g.error, g.dead, g.completed
-          FROM queen._dying_groups(p_qid, p_now) g) d,
+          SELECT g.consumer_group, NULL, g.error_type, g.error, g.dead, g.completed, true
+          FROM queen._uncounted_losses(p_qid, p_now) g) d,
+         nullif(d.consumer_group, queen._queue_mode()) AS n (name),
          queen._loss_outcome(p_qid, d.error_type = 'Expired') AS o (outcome)
     WHERE o.outcome IS NOT NULL;
 END $$;

@@ -1,4 +1,4 @@
--- What the tasks of a queue have done lately.
+-- What the tasks and groups of a queue have done lately.
 
 -- Adds a broker's counts to the current minute. Lock order: queues, skipping those that are being deleted, then rows
 -- by key.
@@ -29,16 +29,40 @@ BEGIN
         waits = m.waits + excluded.waits;
 END $$;
 
--- The attempts of the last 15 minutes. Without task names, the queue counts as one task. The planner inlines this.
+-- The same for groups, whose names are in the field `task`. A broker sums the groups that it has no room for as
+-- __other__, which says nothing about any of them.
+CREATE OR REPLACE FUNCTION queen.record_groups_v1(p_counts queen.task_counts[]) RETURNS void
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+BEGIN
+    INSERT INTO queen.group_minutes AS m
+        (queue_id, minute, completed, failed, dead, timed, longest_ms, consumer_group, error_type)
+    SELECT q.id, date_trunc('minute', now.at), c.completed, c.failed, c.dead, c.timed, c.longest_ms, c.task,
+           c.error_type
+    FROM queen._clock() AS now (at), unnest(p_counts) c,
+         LATERAL (SELECT q.id FROM queen.queues q WHERE q.tenant_id = c.tenant AND q.name = c.queue
+                  FOR KEY SHARE SKIP LOCKED) q
+    WHERE c.task <> '__other__'
+    ORDER BY q.id, c.task, c.error_type
+    ON CONFLICT (queue_id, minute, consumer_group, error_type) DO UPDATE SET
+        completed = m.completed + excluded.completed, failed = m.failed + excluded.failed,
+        dead = m.dead + excluded.dead, timed = m.timed + excluded.timed,
+        longest_ms = greatest(m.longest_ms, excluded.longest_ms);
+END $$;
+
+-- The attempts of the last 15 minutes, for each task and group. Without task names, the whole queue also counts as one
+-- task, whose group is null. The planner inlines this.
 CREATE OR REPLACE FUNCTION queen._recent_attempts(p_qid uuid, p_now timestamptz)
-RETURNS TABLE (task text, error_type text, failed numeric, dead numeric, completed numeric)
+RETURNS TABLE (consumer_group text, task text, error_type text, failed numeric, completed numeric)
 LANGUAGE sql STABLE AS $$
     WITH named AS (
-        SELECT m.task, m.error_type, sum(m.failed), sum(m.dead + m.dropped), sum(m.completed) FROM queen.task_minutes m
-        WHERE m.queue_id = p_qid AND m.minute > p_now - interval '15 minutes' GROUP BY 1, 2)
+        SELECT queen._queue_mode(), m.task, m.error_type, sum(m.failed), sum(m.completed) FROM queen.task_minutes m
+        WHERE m.queue_id = p_qid AND m.minute > p_now - interval '15 minutes' GROUP BY 2, 3)
     TABLE named
     UNION ALL
-    SELECT NULL, NULL, sum(m.ack_failed), sum(m.dead_letters), sum(m.ack_completed) FROM queen.queue_minutes m
+    SELECT m.consumer_group, NULL, m.error_type, sum(m.failed), sum(m.completed) FROM queen.group_minutes m
+    WHERE m.queue_id = p_qid AND m.minute > p_now - interval '15 minutes' GROUP BY 1, 3
+    UNION ALL
+    SELECT NULL, NULL, NULL, sum(m.ack_failed), sum(m.ack_completed) FROM queen.queue_minutes m
     WHERE m.queue_id = p_qid AND m.minute > p_now - interval '15 minutes' AND NOT EXISTS (TABLE named)
 $$;
 
@@ -51,16 +75,17 @@ LANGUAGE sql STABLE AS $$
     HAVING sum(m.failed) FILTER (WHERE m.error_type = 'LeaseExpired') >= greatest(3, sum(m.completed) / 9)
 $$;
 
--- The task of a queue that keeps failing most, with its most common error type; no row if none does. A task keeps
--- failing if a tenth of its recent attempts and at least five have failed. The planner inlines this.
-CREATE OR REPLACE FUNCTION queen._most_failing_task(p_qid uuid, p_now timestamptz)
-RETURNS TABLE (task text, error_type text, failed bigint, completed bigint)
+-- The task, or else the group, that keeps failing most, with its most common error type; no row if none does. It keeps
+-- failing if a tenth of its recent attempts and at least five have failed. Expired leases have their own condition.
+-- The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._most_failing(p_qid uuid, p_now timestamptz)
+RETURNS TABLE (consumer_group text, task text, error_type text, failed bigint, completed bigint)
 LANGUAGE sql STABLE AS $$
-    SELECT t.task, nullif((array_agg(t.error_type ORDER BY t.failed DESC))[1], ''), sum(t.failed)::bigint,
-           sum(t.completed)::bigint
-    FROM queen._recent_attempts(p_qid, p_now) t
-    GROUP BY t.task HAVING sum(t.failed) >= greatest(5, sum(t.completed) / 9)
-    ORDER BY 3 DESC LIMIT 1
+    SELECT t.consumer_group, t.task, nullif((array_agg(t.error_type ORDER BY t.failed DESC))[1], ''),
+           sum(t.failed)::bigint, sum(t.completed)::bigint
+    FROM queen._recent_attempts(p_qid, p_now) t WHERE t.error_type IS DISTINCT FROM 'LeaseExpired'
+    GROUP BY t.consumer_group, t.task HAVING sum(t.failed) >= greatest(5, sum(t.completed) / 9)
+    ORDER BY t.task IS NULL, t.consumer_group IS NULL, 4 DESC LIMIT 1
 $$;
 
 CREATE OR REPLACE FUNCTION queen._task_percentiles(p_durations numeric, p_longest_ms bigint, p_waits numeric)
