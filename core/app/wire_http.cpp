@@ -120,7 +120,8 @@ void BrokerApp::Parts::make_metrics() {
 
 void BrokerApp::Parts::make_routes() {
     event_reporter = std::make_unique<broker::EventReporter>(broker::EventReporter::Dependencies{
-        *database, activity->events, activity->tasks, pop->consumers(), *ticker, *executor, clock,
+        *database, activity->events, activity->tasks, activity->groups, pop->consumers(), *ticker,
+        *executor, clock,
         [](const std::string& line) { Poco::Logger::get("queend").warning(line); }});
     worker_reports = std::make_unique<broker::WorkerReports>(*database, *executor, *ticker, clock,
                                                              stopping.get_token());

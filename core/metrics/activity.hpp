@@ -73,7 +73,7 @@ struct TimerCounters {
 /// in the last full minute. The one struct that the pop path counts into.
 struct Activity {
     explicit Activity(const Clock& clock, std::size_t queues = kMostQueues)
-        : queues(clock, queues), tasks(clock) {}
+        : queues(clock, queues), tasks(clock), groups(clock) {}
 
     PushCounters push;
     PopCounters pop;
@@ -82,6 +82,7 @@ struct Activity {
     TimerCounters timers;
     QueueTable queues;
     TaskTable tasks;
+    TaskTable groups; ///< by consumer group in place of the task; see counts_for_group()
     TrafficTable traffic;
     QueueEvents events;
     DeliveryLog deliveries;

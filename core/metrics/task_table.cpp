@@ -29,10 +29,14 @@ void TaskFigures::add(const TaskFigures& other) {
 }
 
 void TaskFigures::add_duration(std::chrono::milliseconds duration) {
+    add_to_duration_totals(duration);
+    durations.observe(duration.count());
+}
+
+void TaskFigures::add_to_duration_totals(std::chrono::milliseconds duration) {
     ++timed;
     duration_ms += duration.count();
     longest_ms = std::max<std::int64_t>(longest_ms, duration.count());
-    durations.observe(duration.count());
 }
 
 void TaskFigures::add_wait(std::chrono::milliseconds wait) {

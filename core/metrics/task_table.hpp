@@ -1,6 +1,7 @@
-// What the tasks of each queue did, as the acks of their attempts say.
+// What the tasks or the groups of each queue did, as the acks of their attempts say.
 #pragma once
 #include "metrics/time_histogram.hpp"
+#include "model/names.hpp"
 
 #include <queen/plugin/types.hpp>
 
@@ -25,10 +26,17 @@ struct TaskFigures {
 
     void add(const TaskFigures& other);
     void add_duration(std::chrono::milliseconds duration);
+    /// The same without the histogram, which allocates.
+    void add_to_duration_totals(std::chrono::milliseconds duration);
     void add_wait(std::chrono::milliseconds wait);
 };
 
-/// By task and error type.
+/// Whether an attempt counts in the statistics of its group. In queue mode, each task stands alone.
+inline bool counts_for_group(std::string_view group, std::string_view task) {
+    return task.empty() || group != kQueueModeGroup;
+}
+
+/// By task or group, and error type.
 using TaskBatch = std::map<std::pair<std::string_view, std::string_view>, TaskFigures>;
 
 /// Names come from clients, so those that do not fit are counted under kOther. A name that has not

@@ -314,7 +314,7 @@ private:
             }
             tally.add(set.items[i]->status, result.success);
             if (result.success && !result.noop) {
-                tally.add_attempt(*set.items[i], result.dlq, result.dropped);
+                tally.add_attempt(request_.group, *set.items[i], result.dlq, result.dropped);
                 finished.add(*set.items[i]);
                 logged.add(*set.items[i], result.dlq || result.dropped);
             }
@@ -322,7 +322,7 @@ private:
             tally.dropped += result.dropped ? 1U : 0U;
         }
         if (row) {
-            tally.add(*row);
+            tally.add_effect(request_.group, *row);
             parts_.announcer.completed(request_.tenant, row->queue, request_.group, finished.count,
                                        finished.seconds);
             logged.write(parts_.activity.deliveries, *row);

@@ -1,5 +1,7 @@
 #include "broker/ack/cursor_acks.hpp"
 
+#include <utility>
+
 namespace queen::broker {
 
 AckArgument ack_argument(std::size_t set, const LeasedCursor& cursor, const AckItem& item,
@@ -135,30 +137,51 @@ void AckTally::add(AckStatus status, bool accepted) {
     }
 }
 
-void AckTally::add(const AckEffect& effect) {
-    messages.acks[static_cast<std::size_t>(metrics::AckResult::completed)] +=
-        static_cast<std::uint64_t>(effect.completed);
-}
-
-void AckTally::add_attempt(const AckItem& item, bool dead_letter, bool is_dropped) {
+void AckTally::add_attempt(std::string_view group, const AckItem& item, bool dead_letter,
+                           bool is_dropped) {
     if (item.status == AckStatus::postponed && item.error_type == "UnknownTask" &&
         !item.task.empty()) {
         unknown_tasks.insert(item.task);
     }
     const bool failed =
         item.status == AckStatus::failed || item.status == AckStatus::dlq || item.redriven;
-    if (item.task.empty() || (!failed && item.status != AckStatus::completed)) {
+    if (!failed && item.status != AckStatus::completed) {
         return;
     }
-    metrics::TaskFigures& task = tasks[{item.task, failed ? item.error_type : std::string_view()}];
-    ++(failed ? task.failed : task.completed);
-    task.dead += dead_letter || item.redriven ? 1 : 0;
-    task.dropped += is_dropped && !item.redriven ? 1 : 0;
+    completing_acks += item.status == AckStatus::completed ? 1 : 0;
+    const auto count_in = [&](metrics::TaskBatch& batch,
+                              std::string_view name) -> metrics::TaskFigures& {
+        metrics::TaskFigures& sum = batch[{name, failed ? item.error_type : std::string_view()}];
+        ++(failed ? sum.failed : sum.completed);
+        sum.dead += dead_letter || item.redriven ? 1 : 0;
+        sum.dropped += is_dropped && !item.redriven ? 1 : 0;
+        return sum;
+    };
+    if (metrics::counts_for_group(group, item.task)) {
+        metrics::TaskFigures& sum = count_in(groups, group);
+        if (item.duration) {
+            sum.add_to_duration_totals(*item.duration);
+        }
+    }
+    if (item.task.empty()) {
+        return;
+    }
+    metrics::TaskFigures& task = count_in(tasks, item.task);
     if (item.duration) {
         task.add_duration(*item.duration);
     }
     if (item.wait) {
         task.add_wait(*item.wait);
+    }
+}
+
+void AckTally::add_effect(std::string_view group, const AckEffect& effect) {
+    messages.acks[static_cast<std::size_t>(metrics::AckResult::completed)] +=
+        static_cast<std::uint64_t>(effect.completed);
+    // A cumulative ack also completes the messages before its own.
+    const std::int64_t implied = effect.completed - std::exchange(completing_acks, 0);
+    if (implied > 0 && (group != kQueueModeGroup || tasks.empty())) {
+        groups[{group, std::string_view()}].completed += implied;
     }
 }
 
@@ -175,6 +198,7 @@ void AckTally::record(metrics::Activity& activity, std::string_view tenant,
     if (!queue.empty()) {
         activity.count(tenant, queue, messages, requests);
         activity.tasks.add(tenant, queue, tasks);
+        activity.groups.add(tenant, queue, groups);
     }
     for (const std::string_view task : unknown_tasks) {
         activity.events.add({std::string(tenant), std::string(queue),

@@ -95,14 +95,17 @@ struct AckTally {
     /// Not among the queue's failures: a nack ends the lease of the ordered messages behind it.
     std::uint64_t rejected_releases = 0;
     std::set<std::string_view> unknown_tasks;
-    metrics::TaskBatch tasks;
+    metrics::TaskBatch tasks, groups;
+    std::int64_t completing_acks = 0; ///< since the last effect
 
-    /// Completed messages are counted by add(AckEffect), because one ack can complete many and a
+    /// Completed messages are counted by add_effect(), because one ack can complete many and a
     /// resent one completes none.
     void add(AckStatus status, bool accepted);
-    void add(const AckEffect& effect);
-    /// Counts an accepted ack for its task, if it names one. The item must outlive the tally.
-    void add_attempt(const AckItem& item, bool dead_letter, bool is_dropped);
+    /// Counts an accepted ack for its task and its group. Both arguments must outlive the tally.
+    void add_attempt(std::string_view group, const AckItem& item, bool dead_letter,
+                     bool is_dropped);
+    /// Call it after add_attempt() for the acks that had this effect.
+    void add_effect(std::string_view group, const AckEffect& effect);
     /// @param queue empty if it is unknown; the acks then count only for the process
     void record(metrics::Activity& activity, std::string_view tenant, std::string_view queue) const;
 };

@@ -122,6 +122,18 @@ bool contains(std::span<const OffsetRange> ranges, Offset offset) {
     });
 }
 
+void count_expired_lease(const PopState& pop, std::string_view queue, std::string_view task) {
+    const auto count_in = [&](metrics::TaskTable& table, std::string_view name) {
+        table.add(pop.request.tenant, queue, {{{name, "LeaseExpired"}, {.failed = 1}}});
+    };
+    if (!task.empty()) {
+        count_in(pop.context.activity->tasks, task);
+    }
+    if (metrics::counts_for_group(pop.request.group, task)) {
+        count_in(pop.context.activity->groups, pop.request.group);
+    }
+}
+
 } // namespace
 
 Delivery::Delivery(std::unique_ptr<PopState> pop) : pop_(std::move(pop)) {}
@@ -176,10 +188,8 @@ std::vector<std::string> Delivery::read(std::size_t index,
             const auto content = detach_headers(payload.value_or(frame.payload));
             sealed = sealed || !payload;
             carried.read(content.options);
-            if (!carried.task().empty() && contains(batch.expired, offset)) {
-                pop_->context.activity->tasks.add(
-                    pop_->request.tenant, batch.queue,
-                    {{{carried.task(), "LeaseExpired"}, {.failed = 1}}});
+            if (contains(batch.expired, offset)) {
+                count_expired_lease(*pop_, batch.queue, carried.task());
             }
             static const ClaimedJob kUntracked;
             const auto found = batch.jobs.find(offset);

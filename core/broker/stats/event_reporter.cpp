@@ -56,6 +56,8 @@ struct TaskBucket {
 const Query<void(std::vector<TaskCounts>, std::vector<TaskBucket>,
                  std::vector<std::int64_t> dropped)>
     kRecordTasks{"record_tasks", "select queen.record_tasks_v1($1, $2, $3)"};
+const Query<void(std::vector<TaskCounts>)> kRecordGroups{"record_groups",
+                                                         "select queen.record_groups_v1($1)"};
 const Query<void(std::vector<EventArgument>, std::vector<std::string> errors)> kNoteEvents{
     "note_events", "select queen.note_events_v2($1, $2)", {.repeat = Repeat::once}};
 const Query<std::optional<std::string>(Tenant, Text queue)> kQueueConditions{
@@ -65,6 +67,13 @@ const Query<std::optional<std::string>(Tenant)> kTenantConditions{
     "tenant_conditions", "select queen.tenant_conditions_v1($1, 200)", {.repeat = Repeat::once}};
 
 constexpr std::size_t kMaxSourceErrorBytes = 500;
+
+/// The result refers to the line.
+TaskCounts task_counts_of(const metrics::TaskTable::Line& line) {
+    const metrics::TaskFigures& sum = line.figures;
+    return {line.tenant, line.queue, line.task,       line.error_type, sum.completed, sum.failed,
+            sum.dead,    sum.timed,  sum.duration_ms, sum.longest_ms,  sum.started,   sum.wait_ms};
+}
 
 } // namespace
 
@@ -110,9 +119,7 @@ Task<Result<void>> EventReporter::report_tasks() {
     counts.reserve(lines.size());
     for (const auto& line : lines) {
         const metrics::TaskFigures& sum = line.figures;
-        counts.push_back({line.tenant, line.queue, line.task, line.error_type, sum.completed,
-                          sum.failed, sum.dead, sum.timed, sum.duration_ms, sum.longest_ms,
-                          sum.started, sum.wait_ms});
+        counts.push_back(task_counts_of(line));
         dropped.push_back(sum.dropped);
         const auto number = static_cast<std::int32_t>(counts.size());
         for (const auto& bucket : sum.durations.buckets()) {
@@ -125,9 +132,24 @@ Task<Result<void>> EventReporter::report_tasks() {
     QUEEN_RETURN(with_.database.run(kRecordTasks(counts, buckets, dropped)));
 }
 
+Task<Result<void>> EventReporter::report_groups() {
+    const auto lines = with_.groups.take_new();
+    if (lines.empty()) {
+        co_return {};
+    }
+    std::vector<TaskCounts> counts;
+    counts.reserve(lines.size());
+    for (const auto& line : lines) {
+        counts.push_back(task_counts_of(line));
+        counts.back().dead += line.figures.dropped;
+    }
+    QUEEN_RETURN(with_.database.run(kRecordGroups(counts)));
+}
+
 Task<Result<void>> EventReporter::report() {
     QUEEN_AWAIT(const auto turn, turn_.lock());
     QUEEN_CHECK(report_tasks());
+    QUEEN_CHECK(report_groups());
     const std::vector<QueueEvent> events = take_due();
     if (events.empty()) {
         co_return {};

@@ -14,8 +14,8 @@ namespace queen::broker {
 
 class Consumers;
 
-/// Stores this broker's queue events and task counts, from which the database derives the
-/// conditions of queues, and logs the events that harm messages.
+/// Stores this broker's queue events and the counts of tasks and groups, from which the database
+/// derives the conditions of queues, and logs the events that harm messages.
 /// Locks: `turn_`, then `mutex_`, which is a leaf.
 /// @thread any
 class EventReporter {
@@ -28,6 +28,7 @@ public:
         store::Database& database;
         metrics::QueueEvents& events;
         metrics::TaskTable& tasks;
+        metrics::TaskTable& groups;
         const Consumers& consumers;
         Ticker& ticker;
         Workers& workers;
@@ -48,6 +49,7 @@ public:
 private:
     std::vector<metrics::QueueEvent> take_due();
     Task<Result<void>> report_tasks();
+    Task<Result<void>> report_groups();
 
     const Dependencies with_;
     AsyncMutex turn_;

@@ -221,17 +221,17 @@ private:
         parts_.activity.push.duplicates.add(request_.pushes.size() - stored);
         for (const AppliedAcks& acks : committed.acks) {
             AckTally& tally = by_queue[acks.effect.queue];
-            tally.add(acks.effect);
             LoggedAcks logged({request_.tenant, acks.partition_id, acks.group, acks.lease});
             FinishedJobs finished;
             for (const auto i : acks.positions) {
                 tally.add(request_.acks.at(i).item.status, true);
                 const bool is_filed = std::ranges::count(acks.filed, i) > 0;
                 const bool is_dropped = std::ranges::count(acks.dropped, i) > 0;
-                tally.add_attempt(request_.acks.at(i).item, is_filed, is_dropped);
+                tally.add_attempt(acks.group, request_.acks.at(i).item, is_filed, is_dropped);
                 finished.add(request_.acks.at(i).item);
                 logged.add(request_.acks.at(i).item, is_filed || is_dropped);
             }
+            tally.add_effect(acks.group, acks.effect);
             parts_.announcer.completed(request_.tenant, acks.effect.queue, acks.group,
                                        finished.count, finished.seconds);
             logged.write(parts_.activity.deliveries, acks.effect);

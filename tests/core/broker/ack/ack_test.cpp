@@ -63,6 +63,36 @@ TEST_F(AcksTest, TheRejectedReleasesBehindANackAreNotFailuresOfTheQueue) {
     EXPECT_EQ(activity_.ack.refused.value(), 2U);
 }
 
+TEST_F(AcksTest, AGroupCountsEveryMessageThatACumulativeAckCompletes) {
+    AckItem third = lease("p", 5).item(2);
+    third.duration = 70ms;
+    EXPECT_TRUE(ack({third}).at(0).success);
+    EXPECT_EQ(commit(request({lease("r", 2).item(1)})).verdict, Verdict::committed);
+    const auto lines = activity_.groups.take_new();
+    ASSERT_EQ(lines.size(), 1U);
+    EXPECT_EQ(lines[0].queue, "in");
+    EXPECT_EQ(lines[0].task, "g");
+    EXPECT_EQ(lines[0].figures.completed, 5);
+    EXPECT_EQ(lines[0].figures.timed, 1);
+    EXPECT_EQ(lines[0].figures.longest_ms, 70);
+    EXPECT_TRUE(activity_.tasks.totals().empty());
+}
+
+TEST_F(AcksTest, QueueModeCountsAsAGroupOnlyForAcksWithoutATask) {
+    AckItem unnamed = Batch{}.item(0, AckStatus::dlq);
+    AckItem named = unnamed;
+    named.task = "t";
+    AckTally tally;
+    for (const std::string_view group : {kQueueModeGroup, std::string_view("g")}) {
+        tally.add_attempt(group, unnamed, true, false);
+        tally.add_attempt(group, named, true, false);
+    }
+    const std::string_view no_type;
+    EXPECT_EQ(tally.groups.at({kQueueModeGroup, no_type}).dead, 1);
+    EXPECT_EQ(tally.groups.at({"g", no_type}).dead, 2);
+    EXPECT_EQ(tally.tasks.at({"t", no_type}).dead, 2);
+}
+
 TEST_F(AcksTest, TwoAcksOfOneCursorInOneBatchBothApply) {
     const auto batch = lease("p", 5);
     std::vector<Acking> acks;
