@@ -972,6 +972,23 @@ CREATE TABLE group_losses (
 ) WITH (fillfactor=50,
         vacuum_truncate=false);
 
+CREATE TABLE group_minutes (
+    queue_id uuid NOT NULL,
+    minute timestamp with time zone NOT NULL,
+    completed bigint NOT NULL,
+    failed bigint NOT NULL,
+    dead bigint NOT NULL,
+    timed bigint NOT NULL,
+    longest_ms bigint NOT NULL,
+    consumer_group text NOT NULL,
+    error_type text NOT NULL,
+    FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
+    PRIMARY KEY (queue_id, minute, consumer_group, error_type)
+) WITH (fillfactor=80,
+        vacuum_truncate=false);
+CREATE INDEX group_minutes_group ON queen.group_minutes USING btree (queue_id, consumer_group, minute) WHERE (error_type = ''::text);
+CREATE INDEX group_minutes_minute ON queen.group_minutes USING btree (minute);
+
 CREATE TABLE group_progress (
     queue_id uuid NOT NULL,
     consumer_group text NOT NULL,
@@ -1964,6 +1981,7 @@ CREATE TABLE task_minutes (
     PRIMARY KEY (queue_id, minute, task, error_type)
 ) WITH (fillfactor=80,
         vacuum_truncate=false);
+CREATE INDEX task_minutes_dead ON queen.task_minutes USING btree (queue_id, task, minute) WHERE ((dead > 0) OR (dropped > 0));
 CREATE INDEX task_minutes_minute ON queen.task_minutes USING btree (minute);
 CREATE INDEX task_minutes_task ON queen.task_minutes USING btree (queue_id, task, minute) WHERE (error_type = ''::text);
 

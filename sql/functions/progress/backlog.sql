@@ -50,7 +50,8 @@ BEGIN
 END $$;
 
 -- [{group, jobs, waitMs, endsInMs, message}] for the ten largest backlogs of a queue that are over a minute old. The
--- estimate is for the jobs that wait now, at the pace of the last 15 minutes.
+-- estimate is for the jobs that wait now, at the pace of the last 15 minutes. That pace says nothing about jobs that a
+-- candidate source withholds.
 CREATE OR REPLACE FUNCTION queen._backlog_forecasts(p_qid uuid, p_now timestamptz) RETURNS jsonb
 LANGUAGE sql STABLE AS $$
     SELECT to_jsonb(ARRAY(
@@ -70,5 +71,8 @@ LANGUAGE sql STABLE AS $$
                              queen._in_ms(g.checked_at - (o.sample).at) * b.backlog
                              / nullif(queen._finished_since(g, o.sample), 0) AS rest) e
         WHERE g.queue_id = p_qid AND e.wait > 60000 AND e.rest IS NOT NULL
+          AND NOT EXISTS (SELECT FROM queen.queue_events t
+                          WHERE (t.queue_id, t.kind, t.consumer_group) = (p_qid, 'throttled', g.consumer_group)
+                            AND t.at > p_now - interval '2 minutes')
         ORDER BY b.backlog DESC LIMIT 10))
 $$;

@@ -57,7 +57,9 @@ LANGUAGE sql STABLE AS $$
     SELECT c.tenant_id, c.queue, k.ord, c.reason, l.level, c.task, c.error_type, jsonb_build_object(
                'reason', c.reason, 'needsAction', k.needs_action, 'level', l.level, 'group', c.consumer_group,
                'messages', c.messages, 'at', queen._iso_ms(c.at),
-               'message', concat(k.message, c.detail, queen._option_hint(c.queue, c.reason, c.outcome)),
+               'message', concat(
+                   coalesce(CASE WHEN c.reason = 'limited' THEN queen._hold_message(c.queue_id, p_now) END, k.message),
+                   c.detail, queen._option_hint(c.queue, c.reason, c.outcome)),
                'nextStep', coalesce(queen._advice(c.queue_id, c.reason, c.consumer_group, c.messages, c.error_type),
                                     k.next_step))
            || jsonb_strip_nulls(jsonb_build_object(

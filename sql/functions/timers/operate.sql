@@ -1,5 +1,27 @@
 -- What operators see of timers, and do with schedules, which are the recurring ones.
 
+-- {state, at} for the last job of a schedule that has ended, or null. Only a finished job with the schedule's job id is
+-- certain to be its own. Otherwise the statistics of its task give the minute, and a death outweighs a completion.
+CREATE OR REPLACE FUNCTION queen._last_outcome(t queen.log_timers) RETURNS jsonb
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_qid uuid := (queen._queue(t.tenant_id, t.queue COLLATE "default")).id;
+BEGIN
+    RETURN (SELECT jsonb_build_object('state', o.state, 'at', queen._iso_ms(o.at))
+            FROM (SELECT j.outcome AS state, j.finished_at AS at, true AS is_own FROM queen.jobs j
+                  WHERE j.queue_id = v_qid AND j.job_id = t.job_id COLLATE "C" AND j.finished_at IS NOT NULL
+                    AND (queen._job_status(j)).state = j.outcome
+                  UNION ALL
+                  (SELECT 'completed', m.minute, false FROM queen.task_minutes m
+                   WHERE m.queue_id = v_qid AND m.task BETWEEN t.task AND t.task AND m.error_type = ''
+                     AND m.completed > 0 ORDER BY m.task DESC, m.minute DESC LIMIT 1)
+                  UNION ALL
+                  (SELECT 'dead', m.minute, false FROM queen.task_minutes m
+                   WHERE m.queue_id = v_qid AND m.task BETWEEN t.task AND t.task AND (m.dead > 0 OR m.dropped > 0)
+                   ORDER BY m.task DESC, m.minute DESC LIMIT 1)) o
+            WHERE t.last_at IS NOT NULL ORDER BY o.is_own DESC, o.at DESC, o.state DESC LIMIT 1);
+END $$;
+
 CREATE OR REPLACE FUNCTION queen._schedule_json(t queen.log_timers) RETURNS jsonb
 LANGUAGE sql STABLE AS $$
     SELECT jsonb_build_object(
@@ -8,7 +30,7 @@ LANGUAGE sql STABLE AS $$
         queen._iso_ms(t.deliver_at),
         'lastAt', queen._iso_ms(t.last_at), 'skipped', coalesce(t.skipped, 0), 'lastSkippedAt',
         queen._iso_ms(t.skipped_at),
-        'paused', t.paused IS TRUE)
+        'paused', t.paused IS TRUE, 'lastOutcome', queen._last_outcome(t))
 $$;
 
 -- The schedules of a tenant, or of one of its queues. p_text is a part of their keys or tasks, in either case. The
