@@ -81,6 +81,8 @@ CAUSES = {
     "an outage ends": Cause(lambda job, now: ("fail", 1) if now < 13 else DONE),
     "one task of two fails": Cause(lambda job, now: ("fail", 2) if job.task == "t" else DONE, tasks=TWO),
     "one job in seven fails once": Cause(lambda job, now: DONE if job.number % 7 or job.attempts else ("fail", 0.5)),
+    "one job in twenty needs no gateway": Cause(lambda job, now: ("fail", 1) if job.number % 20 else DONE,
+                                                shapes=UNORDERED),
     "one job always fails": Cause(one_job("fail", 1)),
     "the second step fails": Cause(always("fail a step", 60), shapes=UNORDERED, tracked=True),
     "one task crashes its workers": Cause(lambda job, now: ("crash", 0.5) if job.task == "t" else DONE, tasks=TWO,

@@ -8,6 +8,7 @@ from alarm_simulation import ACTIONS, ONSET, Simulation
 
 LATE = 3  # the broker may be this late, and is never early
 TOLERANCE, TIMEOUT = 5, 60  # the defaults
+TIME_TO_START = 2  # for a consumer, once work is due
 
 
 class Sample(NamedTuple):
@@ -32,10 +33,10 @@ class Model:
         self.warnings: list[bool] = []  # for each minute, whether the queue needed action
 
     def running_time(self, task: str | None) -> float:
-        """How long a job may run. A named group has no history."""
+        """How long a job may run."""
         timed = [(job.ended, job.duration) for job in self.run.jobs
                  if job.state == "completed" and job.duration is not None and task in (None, job.task)]
-        if self.run.is_stream or len(timed) < 3:
+        if len(timed) < 3:
             return max(self.least_tolerance, TIMEOUT if self.run.running else 0)
         longest = sorted(dict(sorted(timed)).values())  # of each minute
         return max(self.least_tolerance, 3 * longest[ceil(0.9 * len(longest)) - 1])
@@ -69,24 +70,39 @@ class Model:
             return []
         return [job for job in self.older(now, self.tolerance(task), *states) if task in (None, job.task)]
 
+    def failing(self, now: float, task: str | None) -> list[Job]:
+        """The overdue failing jobs of a task, unless its progress excuses them. A few completions do not."""
+        overdue = [job for job in self.older(now, self.tolerance(task), "failed") if task in (None, job.task)]
+        recent = [action for at, job, action in self.run.attempts
+                  if now - self.least_tolerance <= at < now and task in (None, job.task)]
+        if 0 < 9 * recent.count("complete") < min(len(overdue), recent.count("fail")):
+            return overdue
+        return self.stalled(now, task, "failed")
+
     def hanging(self, now: float, task: str | None) -> list[Job]:
         allowed = self.running_time(task)
         return [job for job in self.stalled(now, task, "running") if now - job.due > allowed]
 
+    def is_unserved(self, now: float, minutes: float) -> bool:
+        """Whether the queue has no consumer, and work has been due for that long, or for the tolerated wait."""
+        run = self.run
+        if run.state not in ("absent", "stopped") or now - run.polled < 2:
+            return False
+        jobs = self.stalled(now, None, "waiting", "failed") if run.tolerated else [
+            job for job, age in self.ages(now) if age >= minutes]
+        return any(job.visible <= now for job in jobs)
+
     def has_stopped(self, now: float) -> bool:
         """Whether work is overdue, and nothing has progressed within the tolerance."""
         run = self.run
-        if run.state in ("absent", "stopped") and now - run.polled >= 2:
-            jobs = self.stalled(now, None, "waiting", "failed") if run.tolerated else [
-                job for job, age in self.ages(now) if age >= 0]
-            if any(job.visible <= now for job in jobs):
-                return True
+        if self.is_unserved(now, TIME_TO_START):
+            return True
         for task in self.tasks:
             started = {job.key for job in self.stalled(now, task, "running", "failed")}
             blocked = {job.key for job in self.older(now, self.tolerance(task), "waiting") if run.is_ordered}
             if started & blocked or started and run.is_skipping:
                 return True
-            if len(self.stalled(now, task, "failed") + self.hanging(now, task)) >= 5:
+            if len(self.failing(now, task) + self.hanging(now, task)) >= 5:
                 return True
         # Hooks have their own queue, which declares no wait.
         if run.cause.hook == "failed" and any(now - at > TOLERANCE for at in self.ends("dead")):
@@ -101,8 +117,9 @@ class Model:
         if "expired" in losses and self.ends("removed") or self.run.cause.hook == "dlq" and self.ends("dead"):
             return True
         for task in self.run.cause.tasks:
-            ended = [job for job in self.run.jobs if job.task == task and job.ended is not None
-                     and job.ended > now - 15]
+            ends = [(job.ended, job) for job in self.run.jobs if job.task == task and job.ended is not None]
+            completed = max((at for at, job in ends if job.state == "completed"), default=-1)
+            ended = [job for at, job in ends if at > min(now - 15, completed)]
             if sum(job.state in losses for job in ended) >= max(10, len(ended) / 2):
                 return True
         return False
@@ -144,7 +161,7 @@ class Model:
             hangs = any(now - job.started > self.running_time(task) for job in self.hanging(now, task))
             if is_failing or hangs or self.stalled(now, task, "postponed"):
                 return True
-        return self.is_behind(now)
+        return self.is_behind(now) or self.is_unserved(now, 0)
 
     def levels(self, now: int) -> set[str | None]:
         """The right levels. It must be called once for each minute."""

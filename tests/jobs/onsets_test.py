@@ -1,9 +1,7 @@
 """Since when a condition says that its problem has lasted. The tests move the database's clock."""
-from datetime import datetime
-
 import progress_test
 from harness import HOUR, Queue
-from progress_test import Progress, end, minutes, wait
+from progress_test import Progress, age, end, minutes, wait
 from support.waiting import eventually
 
 
@@ -11,12 +9,6 @@ def setUpModule() -> None:
     global broker
     progress_test.setUpModule()
     broker = progress_test.broker
-
-
-def age(queue: Queue, reason: str) -> int:
-    """In minutes."""
-    since = datetime.fromisoformat(queue.conditions()[reason]["since"])
-    return round((float(broker.sql("select extract(epoch from queen._clock())")) - since.timestamp()) / 60)
 
 
 class Onsets(Progress):

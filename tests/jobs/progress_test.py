@@ -1,5 +1,6 @@
 """The conditions stalled and falling_behind, and the counts of suspended jobs. The tests move the database's clock."""
 from collections.abc import Iterator
+from datetime import datetime
 from typing import Any
 
 from clock import Clock
@@ -39,6 +40,12 @@ def end(jobs: list[Json], status: str = "completed", ms: int = 50, **fields: Any
         broker.post("/ack/batch", acknowledgments=[
             {**fence(job), "status": status, "taskName": job.get("taskName"), "durationMs": ms, **fields}
             for job in jobs])
+
+
+def age(queue: Queue, reason: str) -> int:
+    """Of a condition, in minutes."""
+    since = datetime.fromisoformat(queue.conditions()[reason]["since"])
+    return round((float(broker.sql("select extract(epoch from queen._clock())")) - since.timestamp()) / 60)
 
 
 class Tasks(Queue):
