@@ -34,6 +34,18 @@ class Handles(Scenario):
                              "JobNotFoundError")
             self.assertNotIn("error", driver.job("reschedule", "later", delayMs=2 * HOUR))
 
+    def test_a_cancellation_ends_the_wait_of_a_handler_for_a_job_that_needs_its_slot(self):
+        self.create_queue(leaseTime=2)
+        producer = self.driver()
+        producer.send([{"args": {"n": 0, "awaits": "inner"}, "jobId": "outer"},
+                       {"args": {"n": 1, "result": 7}, "jobId": "inner"}])
+        self.worker(1)
+        self.events.wait("start", n=0)
+        producer.job("cancel", "outer")
+        self.assertEqual(producer.job("result", "inner")["value"], 7)
+        self.assertEqual(self.events.numbers("end"), [1])
+        self.assertEqual(self.broker.dead_letters(self.queue), [])
+
     def test_an_older_broker_is_named(self):
         proxy = self.proxy()
         proxy.announce("workflows")

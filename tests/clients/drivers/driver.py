@@ -110,6 +110,8 @@ def run_plain(**step: Any) -> object:
     begin(job, step)
     while is_held(job, step):
         threading.Event().wait(0.02)
+    if "awaits" in step:
+        app.job(job.queue, step["awaits"]).result()
     if in_step(step):
         job.step("call", lambda: throttle(step))
     return finish(job, step)
@@ -125,6 +127,8 @@ async def run_async(**step: Any) -> object:
             if not step.get("deaf"):
                 emit("interrupted", n=step["n"], reason=job.interruption)
                 raise
+    if "awaits" in step:
+        await app.job(job.queue, step["awaits"]).result_async()
     if in_step(step):
         await job.step_async("call", lambda: throttle(step))
     return finish(job, step)

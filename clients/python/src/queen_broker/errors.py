@@ -94,7 +94,7 @@ class Unwind(BaseException):
 
 
 class Interrupted(BaseException):
-    """Is raised in a plain handler that must stop, if it runs in a child process."""
+    """Stops a plain handler in a child process, or a cancelled one that waits for a result."""
 
 
 class UnknownTask(LookupError):

@@ -129,7 +129,9 @@ export function execute(app: Internals, { context }: Started, job: Attempt, hand
 export function callIsolated(app: Internals, job: Attempt, handler: Handler, done: Done): void {
   const storesLog = app.storesLogs && job.jobId !== undefined && !job.batch && job.features.includes('output');
   const call = storesLog ? callLogged : callHandler;
-  new AsyncResource('queen-broker.job').runInAsyncScope(call, undefined, app, job, handler, done);
+  const resource = new AsyncResource('queen-broker.job');
+  if (job.jobId === undefined) resource.runInAsyncScope(call, undefined, app, job, handler, done);
+  else resource.runInAsyncScope(() => job.cancellation.run(() => call(app, job, handler, done)));
 }
 
 function callLogged(app: Internals, job: Attempt, handler: Handler, done: Done): void {

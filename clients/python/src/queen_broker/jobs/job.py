@@ -3,6 +3,7 @@ import json
 import math
 import threading
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
+from concurrent.futures import Future
 from contextvars import ContextVar
 from copy import copy
 from dataclasses import dataclass, field
@@ -126,6 +127,12 @@ class Job:
         # Few jobs need an event, and it is expensive. With `setdefault`, all threads get the same.
         event: threading.Event | None = vars(self).get("_interrupted")
         return event or vars(self).setdefault("_interrupted", threading.Event())
+
+    @property
+    def _result_waits(self) -> set[Future[Any]]:
+        """The calls of `JobHandle.result` in which the handler blocks."""
+        waits: set[Future[Any]] = vars(self).setdefault("_results", set())
+        return waits
 
     @property
     def enqueued_at(self) -> datetime:
@@ -442,6 +449,9 @@ class Job:
             if self._steps:
                 self._steps.functions.interrupt()
             self._attempt_interrupted.set()
+            if interruption == "cancelled":
+                for wait in self._result_waits.copy():
+                    wait.cancel()
             for job in self.batch:
                 job._interrupt(interruption)
 
