@@ -52,6 +52,21 @@ export class Tab {
   button = (name, within = this.page) => within.getByRole('button', { name, exact: true });
   follow = (name) => this.page.getByRole('link', { name, exact: true }).first().click();
 
+  /** The row of a queue on Overview. */
+  troubled = (queue) =>
+    this.page
+      .locator('.troubled > li')
+      .filter({ has: this.page.locator('.names a:first-child').getByText(queue, { exact: true }) });
+
+  /** Unfolds the row of a queue on Overview, and returns its conditions. */
+  async unfold(queue) {
+    const button = this.troubled(queue).getByRole('button');
+    if ((await button.getAttribute('aria-expanded')) === 'false') await button.click();
+    const conditions = this.troubled(queue).getByRole('listitem');
+    await conditions.first().waitFor();
+    return conditions;
+  }
+
   get dialog() {
     return this.page.getByRole('dialog');
   }

@@ -30,16 +30,17 @@ describe('conditions in the console', () => {
   }
 
   const link = (name, within = page) => within.getByRole('link', { name, exact: true });
+  const toggle = (queue) => tab.troubled(queue).getByRole('button');
   const condition = (label, name) =>
-    tab
-      .card('Needs action')
-      .getByRole('listitem')
+    page
+      .locator('.conditions > li')
       .filter({ has: page.locator(`.badge:text-is("${label}")`) })
       .filter({ has: link(name) });
 
   async function fromOverview(...targets) {
     assert.ok(targets.length <= MAX_CLICKS);
     await api.post('stats/refresh');
+    await page.goto('about:blank'); // folds the rows
     await tab.open('overview');
     for (const target of targets) await target.click();
   }
@@ -87,35 +88,13 @@ describe('conditions in the console', () => {
     await api.report(consumerId, 'video', [], { stopped: true });
   });
 
-  it('shows all of 18 conditions, with the critical ones first', async () => {
-    const queues = range(20).map((n) => `shop-${n}`);
-    skip(-600);
-    for (const queue of queues) await api.unordered(queue);
-    for (const queue of queues.slice(12, 18)) await enqueue(queue, 'ship', 8);
-    await api.post('stats/refresh');
-    skip(600);
-    for (const queue of queues.slice(0, 12)) await api.run(queue, [{ taskName: 'bill', ack: { status: 'dlq' } }]);
-    await fromOverview();
-    await tab.sees('6 critical, 12 warnings');
-    await tab.sees(/^10(\.\d+)? min/, tab.tile('Oldest waiting')); // in a queue that has no group yet
-    const list = tab.card('Needs action').getByRole('list');
-    assert.deepEqual(
-      await list.evaluate(({ children }) => [...children].map(({ dataset }) => dataset.level)),
-      range(18).map((n) => (n < 6 ? 'critical' : 'warning')),
-    );
-    assert.ok(await list.evaluate(({ scrollHeight, clientHeight }) => scrollHeight <= clientHeight));
-    const folder = process.env.SCREENSHOTS;
-    if (folder) await page.screenshot({ path: `${folder}/18-conditions.png`, fullPage: true });
-    for (const queue of queues) await api.call('DELETE', `resources/queues/${queue}`);
-  });
-
   it('names a failing task, and retries its jobs', async () => {
     await api.unordered('mail');
     await enqueue('mail', 'invoice', 8);
     const failure = { taskName: 'invoice', errorType: 'SMTPError', error: python('SMTPError: relay denied') };
     await api.work('mail', () => ({ status: 'failed', delayMs: HOUR_MS, ...failure }));
     await fromOverview(
-      link('invoice', condition('Jobs failing', 'mail')),
+      link('invoice', tab.troubled('mail').filter({ hasText: 'Jobs failing' })),
       tab.button('Retry all', tab.row('SMTPError: relay denied')),
       tab.button('Retry all', tab.dialog),
     );
@@ -130,6 +109,7 @@ describe('conditions in the console', () => {
     const unknown = { status: 'postponed', delayMs: 300_000, taskName: 'digest', errorType: 'UnknownTask' };
     await api.work('reports', () => unknown);
     await fromOverview(
+      toggle('reports'),
       link('Show workers', condition('Unknown task', 'digest')),
       tab.button('View', tab.row('outdated, pid 4242')),
     );
@@ -143,7 +123,11 @@ describe('conditions in the console', () => {
       skip(11);
       assert.equal((await api.get('pop/queue/images/partition/Default?batch=2')).messages.length, 2);
     }
-    await fromOverview(link('Show jobs', condition('Task crashing', 'thumbnail')), link('thumbnail-1'));
+    await fromOverview(
+      toggle('images'),
+      link('Show jobs', condition('Task crashing', 'thumbnail')),
+      link('thumbnail-1'),
+    );
     await tab.sees('{ "id": 1 }', tab.card('Arguments'));
     await tab.sees('5', tab.fact('Attempts'));
   });
@@ -159,7 +143,10 @@ describe('conditions in the console', () => {
                       where q.name = 'exports' and e.kind = 'polled'`;
     api.sql(`do $$ begin while not exists (${recorded}) loop perform pg_sleep(0.1); end loop; end $$`);
     skip(30);
-    await fromOverview(link('Show workers', condition('No worker', 'exports')));
+    await fromOverview(
+      toggle('exports'),
+      link('Show workers', tab.troubled('exports').getByRole('listitem').filter({ hasText: 'No worker' })),
+    );
     const worker = tab.row(`${MARKUP}, pid 4242`);
     await tab.sees('Lost', worker);
     await link('export-0', worker).click();
@@ -205,14 +192,17 @@ describe('conditions in the console', () => {
     assert.equal((await api.pop(queue))[0].jobId, 'payslip-37');
   });
 
-  it('lists the conditions in the order of the broker, each with its next step', async () => {
+  it('lists the conditions of each queue in the order of the broker, each with its next step', async () => {
     await tab.open('overview');
     await tab.card('Needs action').waitFor();
     const { conditions } = await api.get('resources/conditions');
-    const rows = await tab.card('Needs action').getByRole('listitem').allTextContents();
-    assert.equal(rows.length, conditions.length);
-    for (const [index, { message, nextStep }] of conditions.entries()) {
-      assert.ok(nextStep && rows[index].includes(message + nextStep), rows[index]);
+    for (const queue of new Set(conditions.map((each) => each.queue))) {
+      const own = conditions.filter((each) => each.queue === queue);
+      const rows = await (await tab.unfold(queue)).allTextContents();
+      assert.equal(rows.length, own.length);
+      for (const [index, { message, nextStep }] of own.entries()) {
+        assert.ok(nextStep && rows[index].includes(message + nextStep), rows[index]);
+      }
     }
   });
 });

@@ -113,11 +113,7 @@ async function nextMinute(served) {
 }
 
 const link = (name, within = page) => within.getByRole('link', { name, exact: true });
-const conditionsOf = (queue) =>
-  tab
-    .card('Needs action')
-    .getByRole('listitem')
-    .filter({ has: link(queue) });
+const conditionsOf = (queue) => tab.troubled(queue).getByRole('listitem');
 const numbers = (row) => row.locator('td.number').allTextContents();
 
 function shell(command) {
@@ -167,7 +163,7 @@ describe('incidents with real workers', () => {
   it('shows the same conditions as queenctl', async () => {
     await tab.open('overview');
     for (const { queue, reason, nextStep } of (await api.get('resources/conditions')).conditions) {
-      await conditionsOf(queue).filter({ hasText: nextStep }).first().waitFor();
+      await (await tab.unfold(queue)).filter({ hasText: nextStep }).first().waitFor();
       assert.match(shell(`queenctl why '${queue}'`), new RegExp(`^${reason} `, 'm'));
     }
   });
@@ -177,16 +173,20 @@ describe('incidents with real workers', () => {
     const incident = (name) =>
       conditionsOf(queue(name)).filter({ has: page.locator(`.badge:text-is("${INCIDENTS[name]}")`) });
 
-    it(`${language}: names every incident on Overview, and no healthy queue`, async () => {
+    async function openIncidents() {
       await tab.open('overview');
-      await tab.card('Needs action').waitFor();
+      for (const name of Object.keys(INCIDENTS)) await tab.unfold(queue(name));
+    }
+
+    it(`${language}: names every incident on Overview, and no healthy queue`, async () => {
+      await openIncidents();
       const shown = await tab.card('Needs action').innerText();
       for (const name of Object.keys(INCIDENTS)) assert.equal(await incident(name).count(), 1, `${name} in ${shown}`);
-      for (const name of QUIET) assert.deepEqual(await conditionsOf(queue(name)).allTextContents(), []);
+      for (const name of QUIET) assert.deepEqual(await tab.troubled(queue(name)).allTextContents(), []);
     });
 
     it(`${language}: gives the evidence`, async () => {
-      await tab.open('overview');
+      await openIncidents();
       await tab.sees(/^Held until/, incident('social'));
       const holders = incident('sync').getByRole('link', { name: `pid ${shops[language].worker.pid}` });
       assert.equal(await holders.count(), 4);
@@ -244,7 +244,7 @@ describe('incidents with real workers', () => {
     });
 
     it(`${language}: tells three causes of a plain error apart`, async () => {
-      await tab.open('overview');
+      await openIncidents();
       await link('invoice', incident('mail')).click();
       await tab.sees(/^shop\.(py|mjs):\d+/, tab.card('Failures'));
       const places = await tab.card('Failures').locator('td code').allTextContents();

@@ -48,8 +48,7 @@ it('retries one kind of failure of the worst task among a million jobs, in three
   await rejectGarbage(page);
   const tab = new Tab(page, api.broker.url);
   await tab.open('overview');
-  const failing = tab.card('Needs action').getByRole('listitem').filter({ hasText: 'Jobs failing' });
-  await failing.getByRole('link', { name: 'task-7' }).click();
+  await tab.troubled(queue).getByRole('link', { name: 'task-7' }).click();
   await tab.button('Retry all', tab.row('KeyError')).click();
   await tab.button('Retry all', tab.dialog).click();
 

@@ -47,15 +47,17 @@ describe('tasks in the console', () => {
       jobs(2, 'digest', retrying('TimeoutError')),
     );
     await tab.open('overview');
-    const failing = tab.card('Needs action').getByRole('listitem').filter({ hasText: 'Jobs failing' });
-    await failing.first().waitFor();
-    assert.deepEqual(await failing.locator('small').allTextContents(), [
-      'Warning · send · 250 failures',
-      'Warning · resize · 5 failures',
-    ]);
-    assert.match(await failing.locator('time').first().textContent(), /^Since \d{4}-/);
-    assert.deepEqual(await failing.locator('.subject a').allTextContents(), ['mail', 'images']);
-    await failing.getByRole('link', { name: 'send' }).click();
+    for (const [queue, details] of [
+      ['images', 'Warning · resize · 5 failures'],
+      ['mail', 'Warning · send · 250 failures'],
+    ]) {
+      const failing = (await tab.unfold(queue)).filter({ hasText: 'Jobs failing' });
+      assert.equal(await failing.locator('small').textContent(), details);
+      assert.match(await failing.locator('time').first().textContent(), /^Since \d{4}-/);
+    }
+    assert.doesNotMatch((await (await tab.unfold('reports')).allTextContents()).join(), /Jobs failing/);
+    await page.reload();
+    await tab.troubled('mail').getByRole('link', { name: 'send' }).click();
     await tab.sees('TimeoutError: no luck', tab.row('TimeoutError'));
     assert.deepEqual(await cells(tab.row('TimeoutError')), ['110', '120']);
     await tab.act('Retry all', {}, tab.row('TimeoutError'));
@@ -83,7 +85,7 @@ describe('tasks in the console', () => {
     }
     await tab.open('queue', { queue: 'a-tenth' });
     await tab.sees('Jobs failing');
-    await tab.sees(/^a-tenth · 5 failures$/);
+    await tab.sees(/^Warning · a-tenth · 5 failures$/);
   });
 
   it('lists and charts the tasks of a queue', async () => {
@@ -248,14 +250,16 @@ describe('tasks in the console', () => {
     const queue = MARKUP;
     await fill(queue, jobs(600, text, dead(text, text), MARKUP), jobs(1, text, retrying(text, text)));
     await page.setViewportSize({ width: 390, height: 844 });
-    const firstCard = () =>
-      [...document.querySelectorAll('.card, .tiles')].sort((a, b) => a.offsetTop - b.offsetTop)[0].ariaLabel;
+    const topToBottom = () =>
+      [...document.querySelectorAll('.card, .tiles')]
+        .sort((a, b) => a.offsetTop - b.offsetTop)
+        .map((each) => each.ariaLabel ?? 'Tiles');
     const clipped = () =>
       [document.documentElement, ...document.querySelectorAll('.scroll, .card, .conditions')].filter(
         (each) => each.scrollWidth > each.clientWidth,
       ).length;
-    for (const [view, params, card, first, texts] of [
-      ['overview', {}, 'Needs action', 'Needs action', [name]],
+    for (const [view, params, card, first, texts, above = []] of [
+      ['overview', {}, 'Needs action', 'Needs action', [name], ['Tiles']],
       ['tasks', { queue }, 'Most failures first', 'Most failures first', [name]],
       ['task', { queue, taskName: name }, 'Failures', 'Failures', [name, text]],
       ['queue', { queue }, 'Retrying', 'Why messages are not delivered', [name, text]],
@@ -271,7 +275,7 @@ describe('tasks in the console', () => {
         await page.setViewportSize({ width, height: 844 });
         assert.equal(await page.evaluate(clipped), 0, `${view} at ${width} px`);
       }
-      assert.equal(await page.evaluate(firstCard), first);
+      assert.deepEqual((await page.evaluate(topToBottom)).slice(0, above.length + 1), [...above, first]);
     }
     await tab.open('task', { queue, taskName: name });
     await tab.act('Retry all');

@@ -3,11 +3,11 @@ import { plural, QUEUE_MODE, time } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href } from '../lib/router';
 import { v1 } from '../lib/url';
-import { Badge, Card, GroupLink, Loaded, QueueLink, TaskLink } from '../ui/layout';
+import { Badge, Card, GroupLink, Loaded, TaskLink } from '../ui/layout';
 import { Evidence, type Findings } from './evidence';
 import { SuspendedJobs, type Wait } from './suspended';
 
-interface Condition {
+export interface Condition {
   reason: string;
   needsAction: boolean;
   level: 'critical' | 'warning' | null;
@@ -82,11 +82,13 @@ const PAGES: Record<string, [page: string, text: string]> = {
 
 const TONES = { critical: 'bad', warning: 'warn' } as const;
 
-export const ReasonBadge = ({ reason, level }: Condition) => (
-  <Badge tone={level ? TONES[level] : undefined}>{LABELS[reason] ?? reason}</Badge>
+export const labelOf = ({ reason }: Condition) => LABELS[reason] ?? reason;
+
+export const ReasonBadge = (condition: Condition) => (
+  <Badge tone={condition.level ? TONES[condition.level] : undefined}>{labelOf(condition)}</Badge>
 );
 
-function Row({ queue, condition, namesQueue }: { queue: string; condition: Condition; namesQueue?: boolean }) {
+function Row({ queue, condition }: { queue: string; condition: Condition }) {
   const { reason, level, group, messages, at, since, message, nextStep, taskName, evidence } = condition;
   const [page, text] = PAGES[reason] ?? [];
   const target = {
@@ -94,17 +96,14 @@ function Row({ queue, condition, namesQueue }: { queue: string; condition: Condi
     taskName: page === 'jobs' ? taskName : null,
   };
   const details: ComponentChildren[] = [
-    namesQueue && (level === 'critical' ? 'Critical' : 'Warning'),
+    level && (level === 'critical' ? 'Critical' : 'Warning'),
     taskName && <TaskLink queue={queue} taskName={taskName} />,
     group !== null && group !== QUEUE_MODE && <GroupLink group={group} queue={queue} />,
     messages !== null && plural(messages, ['failing', 'crashing'].includes(reason) ? 'failure' : 'message'),
   ].filter(Boolean);
   return (
     <li class={level ? 'needs-action' : undefined} data-level={level}>
-      <div class="subject">
-        {namesQueue && <QueueLink queue={queue} />}
-        <ReasonBadge {...condition} />
-      </div>
+      <ReasonBadge {...condition} />
       <div>
         <p>{message}</p>
         {evidence && <Evidence queue={queue} findings={evidence} />}
@@ -121,35 +120,20 @@ function Row({ queue, condition, namesQueue }: { queue: string; condition: Condi
   );
 }
 
-function describeLevels(conditions: Condition[]) {
-  const critical = conditions.filter(({ level }) => level === 'critical').length;
-  return `${critical} critical, ${plural(conditions.length - critical, 'warning')}`;
+export function ConditionList({ queue, conditions }: { queue: string; conditions: Condition[] }) {
+  return (
+    <ul class="conditions">
+      {conditions.map((condition) => (
+        <Row queue={queue} condition={condition} />
+      ))}
+    </ul>
+  );
 }
 
 /** The conditions of all queues that need action, worst first. */
 export function useUrgentConditions() {
   type Report = { conditions: (Condition & { queue: string })[]; truncated: boolean; oldestSnapshotSeconds: number };
   return usePoll<Report>(v1`resources/conditions`, { atLeast: 4000 });
-}
-
-export function UrgentConditions({ report }: { report: ReturnType<typeof useUrgentConditions> }) {
-  return (
-    <Loaded from={report}>
-      {({ conditions, truncated }) =>
-        conditions.length === 0 ? (
-          <p class="muted">No queue needs action.</p>
-        ) : (
-          <Card title="Needs action" note={`${truncated ? 'The worst ' : ''}${describeLevels(conditions)}`}>
-            <ul class="conditions">
-              {conditions.map((condition) => (
-                <Row queue={condition.queue} condition={condition} namesQueue />
-              ))}
-            </ul>
-          </Card>
-        )
-      }
-    </Loaded>
-  );
 }
 
 /** Why the messages of a queue are not being delivered. The broker lists those that need action first. */
@@ -169,11 +153,7 @@ export function Conditions({ queue }: { queue: string }) {
         return (
           <>
             <Card title="Why messages are not delivered" note={note}>
-              <ul class="conditions">
-                {conditions.map((condition) => (
-                  <Row queue={queue} condition={condition} />
-                ))}
-              </ul>
+              <ConditionList queue={queue} conditions={conditions} />
             </Card>
             {forecast && <p class="muted">{forecast}</p>}
             <SuspendedJobs waits={suspended} />

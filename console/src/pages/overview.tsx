@@ -5,9 +5,10 @@ import { v1 } from '../lib/url';
 import { Badge, Card, Loaded, Page, Tiles } from '../ui/layout';
 import { describeAge, type SearchResult } from '../ui/search-table';
 import { Table } from '../ui/table';
-import { UrgentConditions, useUrgentConditions } from './conditions';
+import { useUrgentConditions } from './conditions';
 import { groupColumns, type GroupRow } from './groups';
 import { Health } from './health';
+import { NeedsAction } from './needs-action';
 import { PushMessage } from './queue-actions';
 import type { QueueRow } from './queues';
 import { SuspendedJobs } from './suspended';
@@ -42,7 +43,6 @@ export function Overview() {
   const suspended = useReport(1).data?.suspended;
   return (
     <Page title="Overview" note={describeAge(totals.data?.statsAge)} actions={<PushMessage />}>
-      <UrgentConditions report={urgent} />
       <Loaded from={totals}>
         {({ queues, messages }) => (
           <Tiles
@@ -57,6 +57,7 @@ export function Overview() {
           />
         )}
       </Loaded>
+      <NeedsAction report={urgent} />
       <SuspendedJobs waits={suspended} limit={8} />
       <Traffic />
       <div class="columns wide-first">
