@@ -78,7 +78,7 @@ describe('controls in the console', () => {
     await api.push(queue, [1], { jobId: 'order-7', taskName: 'checkout' });
     await api.steps((await api.pop(queue))[0], { op: 'wait', name: 'paid', timeoutMs: HOUR_MS });
     await tab.open('timers', { queue });
-    await tab.sees('Job suspended', tab.row('order-7'));
+    await tab.sees('Suspended', tab.row('order-7'));
     await tab.button('Delete').click();
     await tab.sees(/^This also cancels the suspended job order-7 of the task checkout/);
     await tab.dialog.getByRole('link', { name: 'order-7' }).click();

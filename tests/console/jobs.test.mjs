@@ -164,7 +164,7 @@ describe('jobs in the console', () => {
     await api.push(queue, range(3));
     await api.pop(queue, { consumerGroup, batch: 1 });
     await tab.button('Refresh').click();
-    await tab.sees('1 message', row('Leased'));
+    await tab.sees('1 message', row('Running'));
     await tab.sees('No action is needed', card);
     assert.deepEqual(await urgent(), []);
 

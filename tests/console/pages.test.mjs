@@ -117,7 +117,7 @@ describe('the console', () => {
     await tab.open('queue', { queue: 'wide' });
     await tab.button('Next').click();
     await tab.sees('26–30 of 30');
-    await tab.button('Pending').click();
+    await tab.button('Waiting').click();
     const rows = tab.card('Partitions').locator('tbody tr');
     await tab.sees('p27', rows.first());
     await page.getByLabel('Search partitions').fill('P38');
@@ -128,7 +128,7 @@ describe('the console', () => {
     await tab.button('Next').click();
     await tab.sees('Page 2');
     assert.equal(await page.locator('tbody tr').count(), 6);
-    await page.getByLabel('Status').selectOption('completed');
+    await page.getByLabel('State').selectOption('completed');
     await tab.button('Filter').click();
     await tab.sees('No messages match.');
   });
@@ -140,11 +140,11 @@ describe('the console', () => {
     await tab.open('groups');
     await tab.follow('readers');
     await tab.act('Seek all partitions', { 'The beginning': true });
-    await tab.sees('3', tab.tile('Pending'));
+    await tab.sees('3', tab.tile('Waiting'));
     await tab.act('Seek', { 'The end': true });
-    await tab.sees('0', tab.tile('Pending'));
+    await tab.sees('0', tab.tile('Waiting'));
     await tab.act('Seek', { 'A point in time': true, 'Local time': '2001-01-01T00:00' });
-    await tab.sees('3', tab.tile('Pending'));
+    await tab.sees('3', tab.tile('Waiting'));
     await tab.act('Delete group');
     await tab.sees('Deleted readers from history. It had not finished 3 messages.');
     assert.equal((await api.request('GET', 'consumer-groups/readers')).status, 404);
@@ -313,14 +313,16 @@ describe('the console', () => {
     await tab.act('Find by id', { 'Transaction id': MARKUP });
     await tab.sees('{ "origin": "shop" }', tab.card('Headers'));
     await tab.act('Change lease', { 'Lease id': leaseId, 'Remaining time': '0' });
-    await tab.sees('Awaiting redelivery');
+    await tab.sees('Retrying', tab.row('mail'));
     assert.equal((await pop()).messages[0].deliveryAttempt, 2);
     await tab.button('Refresh').click();
     await tab.sees('2', tab.row('mail'));
     await tab.act('Redeliver', { Delay: '3600' });
-    await tab.sees('Delayed', tab.row('mail'));
+    await tab.sees('Retrying', tab.row('mail'));
+    const hidden = await tab.row('mail').locator('[data-label="Hidden until"]').textContent();
+    assert.ok(Date.parse(hidden) > Date.now(), hidden);
     await tab.act('Dead-letter', { Reason: 'crashes the worker' });
-    await tab.sees('Finished', tab.row('mail'));
+    await tab.sees('Consumed', tab.row('mail'));
 
     await tab.open('dead-letters', { queue });
     await tab.sees('crashes the worker');
@@ -334,7 +336,7 @@ describe('the console', () => {
     await api.push('ordered', range(2));
     const [first, second] = (await api.get('pop/queue/ordered?batch=2')).messages;
     await tab.open('message', { partitionId: second.partitionId, transactionId: second.transactionId });
-    await tab.sees('Leased');
+    await tab.sees('Running');
     assert.ok(await tab.button('Redeliver').isDisabled());
     assert.ok(await tab.button('Dead-letter').isDisabled());
     await tab.open('messages', { queue: 'ordered' });
@@ -342,7 +344,7 @@ describe('the console', () => {
     await tab.act('Redeliver');
     await tab.sees('The message will be delivered to (default) again.');
     await tab.act('Dead-letter');
-    await tab.sees('Finished');
+    await tab.sees('Consumed');
     assert.deepEqual(payloads((await api.get('pop/queue/ordered?batch=2')).messages), [1]);
   });
 

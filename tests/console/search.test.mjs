@@ -58,7 +58,7 @@ describe('the search for a job', () => {
     await page.getByLabel('Arguments').fill(`order=${ORDER}`);
     await tab.button('Filter').click();
     await tab.sees(/^Searched [\d,]+ jobs$/);
-    await tab.sees('Finished', tab.row('confirm'));
+    await tab.sees('Consumed', tab.row('confirm'));
     await tab.sees(/the mailbox is full/, tab.row('invoice'));
     assert.equal(await tab.card('Jobs').locator('tbody tr').count(), 2);
   });

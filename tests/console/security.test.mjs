@@ -152,14 +152,14 @@ describe('browser security', () => {
       await tab.sees(`The role ${role} cannot read reports. Use a read-only, read-write or admin token.`);
     }
     await signIn({ role: 'read-only' });
-    await tab.sees('1', tab.tile('Pending'));
+    await tab.sees('1', tab.tile('Waiting'));
     assert.ok(await tab.button('Push message').isDisabled());
     assert.ok(await tab.button('Find job').isEnabled());
     await tab.sees('No message is waiting for a retry.');
     await tab.button('Sign out').click();
     await signIn({ role: 'read-write' });
     await tab.act('Push message', { Payload: '2' });
-    await tab.sees('2', tab.tile('Pending'));
+    await tab.sees('2', tab.tile('Waiting'));
     assert.ok(await tab.button('Delete queue').isDisabled());
     tab.check();
   });

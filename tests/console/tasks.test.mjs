@@ -212,7 +212,7 @@ describe('tasks in the console', () => {
     await byTask(MARKUP).waitFor();
     assert.deepEqual(await cells(byTask('resize')), ['2', '0', '1', '2', '4']);
     assert.deepEqual(await cells(byTask(MARKUP)), ['1', '0', '0', '0', '0']);
-    await tab.follow('Finished 4');
+    await tab.follow('Consumed 4');
     await tab.follow('Running 1');
     await tab.sees('{"id":0}', tab.card('Jobs'));
   });

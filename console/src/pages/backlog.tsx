@@ -31,7 +31,7 @@ export function BacklogHistory({ queue, group, hours, current }: Props) {
       {(history) => {
         const times = bucketTimes(history);
         const values = [...backlogs(times.slice(0, -1), history), current];
-        return <Chart title="Backlog" times={times} format={compactCount} series={{ Unfinished: values }} />;
+        return <Chart title="Backlog" times={times} format={compactCount} series={{ Unconsumed: values }} />;
       }}
     </Loaded>
   );

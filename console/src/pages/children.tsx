@@ -3,11 +3,12 @@ import { useState } from 'preact/hooks';
 import { count, NONE } from '../lib/format';
 import { parseExact } from '../lib/json';
 import { usePoll } from '../lib/poll';
+import { STATES, type State } from '../lib/states';
 import { query, v1 } from '../lib/url';
 import { ErrorSummary } from '../ui/failure';
 import { Card, JobLink, Loaded, Preview } from '../ui/layout';
 import { PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
-import type { ChildCounts, JobName, State } from './job-model';
+import type { ChildCounts, JobName } from './job-model';
 import { SendSignal } from './job-signal';
 import { StateBadge } from './job-state';
 import type { FanOut } from './step-listing';
@@ -38,11 +39,13 @@ const columns: Column<Child>[] = [
   },
 ];
 
-const OUTCOMES = ['Unfinished', 'Completed', 'Dead', 'Cancelled', 'Removed'];
+const OUTCOMES = ['unfinished', 'completed', 'dead', 'cancelled', 'removed'] as const;
+const labelOf = (outcome: (typeof OUTCOMES)[number]) =>
+  outcome === 'unfinished' ? 'Unfinished' : STATES[outcome].label;
 
 export function describeChildren(counts: ChildCounts) {
-  const outcomes = OUTCOMES.map((label) => label.toLowerCase()).filter((outcome) => counts[outcome]);
-  return outcomes.map((outcome) => `${count(counts[outcome])} ${outcome}`).join(', ') || 'None';
+  const outcomes = OUTCOMES.filter((outcome) => counts[outcome]);
+  return outcomes.map((outcome) => `${count(counts[outcome])} ${labelOf(outcome).toLowerCase()}`).join(', ') || 'None';
 }
 
 export function Children({ parent, fanOut: { name, created, finished } }: { parent: JobName; fanOut: FanOut }) {
@@ -56,8 +59,8 @@ export function Children({ parent, fanOut: { name, created, finished } }: { pare
   const filter = (
     <select aria-label="State" value={outcome} onInput={(event) => setOutcome(event.currentTarget.value)}>
       <option value="">Any state</option>
-      {OUTCOMES.map((label) => (
-        <option value={label.toLowerCase()}>{label}</option>
+      {OUTCOMES.map((each) => (
+        <option value={each}>{labelOf(each)}</option>
       ))}
     </select>
   );

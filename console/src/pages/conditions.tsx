@@ -2,6 +2,7 @@ import type { ComponentChildren } from 'preact';
 import { plural, QUEUE_MODE, time } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href } from '../lib/router';
+import { STATES } from '../lib/states';
 import { v1 } from '../lib/url';
 import { Badge, Card, GroupLink, Loaded, TaskLink } from '../ui/layout';
 import { Evidence, type Findings } from './evidence';
@@ -31,7 +32,7 @@ const LABELS: Record<string, string> = {
   unknown_task: 'Unknown task',
   declaration_failed: 'Options rejected',
   declaration_conflict: 'Options conflict',
-  declaration_waiting: 'Options pending',
+  declaration_waiting: 'Options outdated',
   declaration_differs: 'Options differ',
   weights_ignored: 'Weights ignored',
   source_paused: 'Source paused',
@@ -54,13 +55,13 @@ const LABELS: Record<string, string> = {
   expired: 'Expired',
   dead_letters: 'Dead letters',
   messages_unread: 'Messages unread',
-  leased: 'Leased',
-  backing_off: 'Backing off',
+  leased: STATES.running.label,
+  backing_off: STATES.retrying.label,
   in_flight_limit: 'In-flight limit',
   limited: 'Limited',
   throttled: 'Throttled',
   delayed: 'Delayed',
-  scheduled: 'Scheduled',
+  scheduled: STATES.scheduled.label,
 };
 
 /** The page to open next for a reason, and the text of its link. */

@@ -1,11 +1,13 @@
 // The state of one message in each consumer group, and the actions on a message that is stuck.
 import { send } from '../lib/api';
 import { count, groupName, time } from '../lib/format';
+import { STATES } from '../lib/states';
 import { query, v1 } from '../lib/url';
 import { Action } from '../ui/dialog';
 import { Field, milliseconds, type Values } from '../ui/form';
-import { Badge, Card, GroupLink, type MessageAddress } from '../ui/layout';
+import { Card, GroupLink, type MessageAddress } from '../ui/layout';
 import { Table, type Column } from '../ui/table';
+import { WordBadge } from './job-state';
 
 /** A message that a group has received and not finished. */
 export interface Delivery {
@@ -33,13 +35,9 @@ export interface Tracked extends MessageAddress {
 
 type Row = Position & { delivery?: Delivery };
 
-export const isDelayed = ({ leased, visibleAt }: Delivery) =>
-  !leased && !!visibleAt && Date.parse(visibleAt) > Date.now();
-
 function state({ consumed, delivery }: Row) {
-  if (!delivery) return consumed ? <Badge tone="good">Finished</Badge> : <Badge>Pending</Badge>;
-  if (delivery.leased) return <Badge tone="info">Leased</Badge>;
-  return <Badge tone="warn">{isDelayed(delivery) ? 'Delayed' : 'Awaiting redelivery'}</Badge>;
+  if (!delivery) return consumed ? STATES.finished : STATES.waiting;
+  return delivery.leased ? STATES.running : STATES.retrying;
 }
 
 function check(result?: { success: boolean; error?: string | null }) {
@@ -53,7 +51,7 @@ function RowActions({ message, row: { name, committed, delivery } }: { message: 
   const individual = delivery?.leaseExpiries != null;
   // In a cumulative queue, acting on a later message would complete the ones before it.
   const outOfTurn = individual || committed + 1 === offset ? undefined : 'The group has earlier messages to finish';
-  const notLeased = delivery?.leased ? undefined : 'The message is not leased';
+  const notLeased = delivery?.leased ? undefined : 'The message is not running';
 
   async function retry({ delay }: Values) {
     const nack = { partitionId, transactionId, offset, status: 'retry', delayMs: milliseconds(delay) };
@@ -106,7 +104,7 @@ export function Deliveries({ message }: { message: Tracked }) {
   }));
   const columns: Column<Row>[] = [
     { title: 'Group', kind: 'name', cell: (row) => <GroupLink group={row.name} queue={message.queue} /> },
-    { title: 'State', cell: state },
+    { title: 'State', cell: (row) => <WordBadge word={state(row)} /> },
     { title: 'Deliveries', kind: 'number', cell: (row) => count(row.delivery?.attempts) },
     { title: 'Failures', kind: 'number', cell: (row) => count(row.delivery?.failures) },
     { title: 'Expired leases', kind: 'number', cell: (row) => count(row.delivery?.leaseExpiries) },

@@ -3,6 +3,7 @@ import { count, NONE, plural } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href } from '../lib/router';
 import { bounded, runBulk, UNNAMED } from '../lib/selection';
+import { STATES } from '../lib/states';
 import { v1 } from '../lib/url';
 import { Action, type Progress } from '../ui/dialog';
 import { ErrorSummary, ErrorText, HookWarning } from '../ui/failure';
@@ -71,7 +72,7 @@ const columns = (queue: string, oneTask: boolean, atLeast: boolean): Column<Grou
         <span class="muted">Postponed, or no error was reported</span>
       ),
   },
-  { title: 'Retrying', kind: 'number', cell: (row) => bounded(count(row.retrying), atLeast) },
+  { title: STATES.retrying.label, kind: 'number', cell: (row) => bounded(count(row.retrying), atLeast) },
   {
     title: 'Dead letters',
     kind: 'number',

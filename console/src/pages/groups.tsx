@@ -2,6 +2,7 @@ import { send } from '../lib/api';
 import { count, groupName, plural, QUEUE_MODE, seconds } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { navigate, useParams } from '../lib/router';
+import { STATUSES } from '../lib/states';
 import { v1 } from '../lib/url';
 import { Action } from '../ui/dialog';
 import { GroupLink, Loaded, Page, QueueLink, Tiles } from '../ui/layout';
@@ -107,10 +108,10 @@ export function Group() {
           <>
             <Tiles
               items={{
-                Pending: count(counts.pending),
+                [STATUSES.pending.label]: count(counts.pending),
                 Deliverable: count(counts.ready),
                 Delayed: count(counts.delayed),
-                Processing: count(counts.processing),
+                [STATUSES.processing.label]: count(counts.processing),
                 'Partitions behind': count(counts.partitionsPending),
                 'Partitions ready': count(counts.partitionsReady),
                 Conflation: counts.conflation ? 'On' : 'Off',

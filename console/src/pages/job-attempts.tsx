@@ -2,9 +2,11 @@
 import { count, duration, NONE, since, time } from '../lib/format';
 import { MAX_ATTEMPTS, type Attempt } from '../lib/log-attempts';
 import { printable } from '../lib/log-line';
+import { STATES } from '../lib/states';
 import { Badge, Card, type Tone } from '../ui/layout';
 import { Table, type Column } from '../ui/table';
 import type { JobDetail } from './job-model';
+import { WordBadge } from './job-state';
 
 interface Row extends Attempt {
   running: boolean;
@@ -16,7 +18,7 @@ const TONES = new Map<string, Tone>([
 ]);
 
 function Outcome({ running, end }: Row) {
-  if (!end) return running ? <Badge tone="info">Running</Badge> : <Badge tone="warn">No end logged</Badge>;
+  if (!end) return running ? <WordBadge word={STATES.running} /> : <Badge tone="warn">No end logged</Badge>;
   return <Badge tone={TONES.get(end.outcome)}>{end.outcome.replace(/^./, (first) => first.toUpperCase())}</Badge>;
 }
 

@@ -1,20 +1,6 @@
 // A job as the API describes it.
+import type { State } from '../lib/states';
 import type { WorkerName } from './workers';
-
-export const STATES = {
-  scheduled: { label: 'Scheduled' },
-  suspended: { label: 'Suspended' },
-  waiting: { label: 'Waiting' },
-  running: { label: 'Running', tone: 'info' },
-  retrying: { label: 'Retrying', tone: 'warn' },
-  completed: { label: 'Completed', tone: 'good' },
-  finished: { label: 'Finished' },
-  dead: { label: 'Dead', tone: 'bad' },
-  cancelled: { label: 'Cancelled' },
-  removed: { label: 'Removed', tone: 'warn' },
-} as const;
-
-export type State = keyof typeof STATES;
 
 export const UNFINISHED = ['scheduled', 'suspended', 'waiting', 'running', 'retrying'];
 

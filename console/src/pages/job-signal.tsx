@@ -1,11 +1,12 @@
 // The dialog that sends a signal to a job.
 import { send } from '../lib/api';
 import { validPayload } from '../lib/json';
+import type { State } from '../lib/states';
 import { v1 } from '../lib/url';
 import { Action } from '../ui/dialog';
 import { Field, type Values } from '../ui/form';
 import { Loaded } from '../ui/layout';
-import type { JobName, State } from './job-model';
+import type { JobName } from './job-model';
 import { useSteps } from './step-listing';
 
 /** Fills in the name only if there is no choice, because "approved" and "rejected" may both be awaited. */

@@ -1,7 +1,13 @@
-import { Badge, type Tone } from '../ui/layout';
-import { stateOf, STATES, type HasState } from './job-model';
+import { STATES, type Word } from '../lib/states';
+import { Badge } from '../ui/layout';
+import { stateOf, type HasState } from './job-model';
 
-export function StateBadge({ job }: { job: HasState }) {
-  const { label, tone }: { label: string; tone?: Tone } = STATES[stateOf(job)];
-  return <Badge tone={tone}>{label}</Badge>;
+export function WordBadge({ word: { label, meaning, tone } }: { word: Word }) {
+  return (
+    <Badge tone={tone} title={meaning}>
+      {label}
+    </Badge>
+  );
 }
+
+export const StateBadge = ({ job }: { job: HasState }) => <WordBadge word={STATES[stateOf(job)]} />;

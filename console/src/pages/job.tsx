@@ -4,6 +4,7 @@ import { count, time } from '../lib/format';
 import { parseExact } from '../lib/json';
 import { usePoll } from '../lib/poll';
 import { href, useParams } from '../lib/router';
+import type { State } from '../lib/states';
 import { query, v1 } from '../lib/url';
 import { ErrorText } from '../ui/failure';
 import {
@@ -23,7 +24,7 @@ import {
 import { describeChildren } from './children';
 import { JobActions } from './job-actions';
 import { JobLog } from './job-log';
-import { argumentsOf, UNFINISHED, type Failure, type JobDetail, type State } from './job-model';
+import { argumentsOf, UNFINISHED, type Failure, type JobDetail } from './job-model';
 import { StateBadge } from './job-state';
 import { BROWSING } from './messages';
 import { Steps } from './steps';

@@ -3,12 +3,12 @@ import type { ComponentChildren } from 'preact';
 import { count, plural } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { runBulk, selectionQuery, type Selection } from '../lib/selection';
+import type { State } from '../lib/states';
 import { v1 } from '../lib/url';
 import { Action, type Progress } from '../ui/dialog';
 import { HookWarning } from '../ui/failure';
 import { Check, type Values } from '../ui/form';
 import { Loaded } from '../ui/layout';
-import type { State } from './job-model';
 import { canRemove } from './jobs-removal';
 
 interface Selected {

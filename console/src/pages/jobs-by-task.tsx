@@ -3,6 +3,7 @@ import { count } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href } from '../lib/router';
 import { bounded } from '../lib/selection';
+import { STATES } from '../lib/states';
 import { query, v1 } from '../lib/url';
 import { Card, Loaded, TaskLink } from '../ui/layout';
 import { Table, type Column } from '../ui/table';
@@ -39,11 +40,19 @@ export function JobsByTask({ queue }: { queue: string }) {
     bounded(count(groups.reduce((sum, each) => sum + (each.taskName === task ? each[field] : 0), 0)), atLeast);
   const columns: Column<string>[] = [
     { title: 'Task', cell: (task) => <TaskLink queue={queue} taskName={task} /> },
-    { title: 'Waiting', kind: 'number', cell: (task) => bounded(count(waiting.of(task).length), waiting.atLeast) },
-    { title: 'Of these, retrying', kind: 'number', cell: (task) => failed(task, 'retrying') },
-    { title: 'Running', kind: 'number', cell: (task) => bounded(count(running.of(task).length), running.atLeast) },
     {
-      title: 'Dead',
+      title: STATES.waiting.label,
+      kind: 'number',
+      cell: (task) => bounded(count(waiting.of(task).length), waiting.atLeast),
+    },
+    { title: 'Of these, retrying', kind: 'number', cell: (task) => failed(task, 'retrying') },
+    {
+      title: STATES.running.label,
+      kind: 'number',
+      cell: (task) => bounded(count(running.of(task).length), running.atLeast),
+    },
+    {
+      title: STATES.dead.label,
       kind: 'number',
       cell: (task) => <a href={href('dead-letters', { queue, taskName: task })}>{failed(task, 'deadLetters')}</a>,
     },

@@ -4,11 +4,11 @@ import { parseArguments, scan } from '../lib/job-search';
 import { usePoll } from '../lib/poll';
 import { href } from '../lib/router';
 import type { Selection } from '../lib/selection';
+import { STATES } from '../lib/states';
 import { v1 } from '../lib/url';
 import { Action, type Progress } from '../ui/dialog';
 import type { Values } from '../ui/form';
 import { Facts, Loaded } from '../ui/layout';
-import { STATES } from './job-model';
 
 const REMOVABLE = ['waiting', 'scheduled', 'retrying', 'suspended'] as const;
 const TOTALS = ['removed', 'cancelled', 'started', 'scheduled', 'unreadable'] as const;

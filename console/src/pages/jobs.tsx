@@ -13,6 +13,7 @@ import {
 import { refreshes, usePoll } from '../lib/poll';
 import { href, useParams } from '../lib/router';
 import { select, selectionQuery, type Selection } from '../lib/selection';
+import { STATES, STATUSES, type State } from '../lib/states';
 import { useStore } from '../lib/store';
 import { v1 } from '../lib/url';
 import { ErrorSummary, FailureFields } from '../ui/failure';
@@ -20,7 +21,7 @@ import { Field, Filters } from '../ui/form';
 import { Badge, Card, JobLink, Loaded, MessageLink, Page, Preview, QueueLink, TaskLink } from '../ui/layout';
 import { SearchTable } from '../ui/search-table';
 import { numeric, PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
-import { argumentsOf, STATES, taskCall, UNFINISHED, type State } from './job-model';
+import { argumentsOf, taskCall, UNFINISHED } from './job-model';
 import { SendSignal } from './job-signal';
 import { StateBadge } from './job-state';
 import { BulkActions, type Counts } from './jobs-bulk';
@@ -53,11 +54,11 @@ function StateTabs({ queues, selection, onlyTracked }: View) {
   const isCounted = onlyTracked || !(params.taskName || params.args);
   const search = selectionQuery(onlyTracked ? selection : { finished: 'true' }, { count: 'true' });
   const { data } = useEachQueue(isCounted ? queues : [], search, read<Counts>);
-  const tab = (state: string, label: string) => {
+  const tab = (state: string, label: string, meaning?: string) => {
     const states = (state ? [state] : Object.keys(STATES)) as State[];
     const total = data?.flatMap((each) => states.map((name) => each.states[name] ?? 0)).reduce((a, b) => a + b, 0);
     return (
-      <a href={href('jobs', { ...params, state })} aria-current={state === (params.state ?? '')}>
+      <a href={href('jobs', { ...params, state })} title={meaning} aria-current={state === (params.state ?? '')}>
         {label} {isCounted && <b class={total ? undefined : 'muted'}>{count(total)}</b>}
       </a>
     );
@@ -65,7 +66,7 @@ function StateTabs({ queues, selection, onlyTracked }: View) {
   return (
     <div class="tabs" role="group" aria-label="States">
       {tab('', 'All')}
-      {Object.entries(STATES).map(([state, { label }]) => tab(state, label))}
+      {Object.entries(STATES).map(([state, { label, meaning }]) => tab(state, label, meaning))}
     </div>
   );
 }
@@ -204,8 +205,8 @@ function SearchResults({ queues, isStream, selection, args }: View & { args: str
 
 const queueColumns: Column<{ name: string } & Record<'pending' | 'processing' | 'deadLetter', number>>[] = [
   { title: 'Name', sort: 'name', cell: ({ name }) => <a href={href('jobs', { queue: name })}>{name}</a> },
-  numeric('Pending', 'pending'),
-  numeric('Processing', 'processing'),
+  numeric(STATUSES.pending.label, 'pending'),
+  numeric(STATUSES.processing.label, 'processing'),
   numeric('Dead letters', 'deadLetter'),
 ];
 

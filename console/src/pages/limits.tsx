@@ -3,6 +3,7 @@ import { send } from '../lib/api';
 import { count, NONE, plural, time } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href } from '../lib/router';
+import { STATES } from '../lib/states';
 import { query, v1 } from '../lib/url';
 import { Action } from '../ui/dialog';
 import { Field, type Values } from '../ui/form';
@@ -138,8 +139,8 @@ const heldColumns = ({ queue, overrides }: Report): Column<HeldKey>[] => [
   { title: 'Held key', cell: ({ key }) => <a href={href('messages', { queue, partition: key })}>{key}</a> },
   { title: 'Held by', cell: ({ reason }) => <Badge>{REASONS[reason]}</Badge> },
   { title: 'Until', cell: ({ reason, until }) => holdEnd(reason, until) },
-  numeric('Running', 'running'),
-  numeric('Waiting', 'waiting'),
+  numeric(STATES.running.label, 'running'),
+  numeric(STATES.waiting.label, 'waiting'),
   {
     title: '',
     kind: 'controls',
@@ -156,7 +157,7 @@ const overridden = (value?: number | string | null) => (value == null ? NONE : v
 
 const overrideColumns = (queue: string): Column<Override>[] => [
   { title: 'Overridden key', cell: ({ key }) => key },
-  { title: 'Running', kind: 'number', cell: ({ running }) => overridden(running) },
+  { title: STATES.running.label, kind: 'number', cell: ({ running }) => overridden(running) },
   { title: 'Rate', kind: 'number', cell: ({ rate }) => overridden(rate) },
   { title: 'Burst', kind: 'number', cell: ({ burst }) => count(burst || null) },
   {

@@ -2,35 +2,29 @@ import { clip, count, time, toIso } from '../lib/format';
 import { parseExact } from '../lib/json';
 import { usePoll } from '../lib/poll';
 import { href, useParams } from '../lib/router';
+import { STATES, STATUSES, type Status } from '../lib/states';
 import { query, v1 } from '../lib/url';
 import { ErrorText } from '../ui/failure';
 import { Choice, Field, Filters } from '../ui/form';
-import { Badge, Card, Facts, Json, Loaded, MessageLink, Page, Preview, QueueLink, type Tone } from '../ui/layout';
+import { Card, Facts, Json, Loaded, MessageLink, Page, Preview, QueueLink } from '../ui/layout';
 import { PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
-import { Deliveries, isDelayed, type Delivery, type Tracked } from './deliveries';
+import { Deliveries, type Delivery, type Tracked } from './deliveries';
 import { FindMessage } from './find-message';
+import { WordBadge } from './job-state';
 import { PushMessage } from './queue-actions';
 import { TraceEvents } from './traces';
 
-const STATUSES: Record<string, [label: string, tone?: Tone]> = {
-  pending: ['Pending'],
-  processing: ['Processing', 'info'],
-  completed: ['Finished'], // also a message whose dead letter was deleted
-  dropped: ['Dropped', 'warn'],
-  dead_letter: ['Dead letter', 'bad'],
-};
-const STATUS_OPTIONS = [['', 'Any'], ...Object.entries(STATUSES).map(([value, [label]]) => [value, label])];
+const STATUS_OPTIONS = [['', 'Any'], ...Object.entries(STATUSES).map(([value, { label }]) => [value, label])];
 
 function StatusBadge({ message: { status, deliveries } }: { message: StoredMessage }) {
-  if (status === 'pending' && deliveries?.some(isDelayed)) return <Badge tone="warn">Delayed</Badge>;
-  const [label, tone] = STATUSES[status] ?? [status];
-  return <Badge tone={tone}>{label}</Badge>;
+  const retrying = status === 'pending' && deliveries?.some(({ leased }) => !leased);
+  return <WordBadge word={retrying ? STATES.retrying : STATUSES[status]} />;
 }
 
 export interface StoredMessage extends Tracked {
   id: string;
   partition: string;
-  status: string;
+  status: Status;
   createdAt: string;
   data: unknown;
   headers?: object;
@@ -62,7 +56,7 @@ const columns = (oneQueue: boolean): Column<StoredMessage>[] => [
   ...(oneQueue ? [] : [queueColumn]),
   { title: 'Partition', kind: 'name', cell: (row) => row.partition },
   { title: 'Offset', kind: 'number', cell: (row) => count(row.offset) },
-  { title: 'Status', cell: (row) => <StatusBadge message={row} /> },
+  { title: 'State', cell: (row) => <StatusBadge message={row} /> },
   { title: 'Deliveries', kind: 'number', cell: (row) => mostDeliveries(row.deliveries) },
   {
     title: 'Payload',
@@ -93,7 +87,7 @@ export function Messages() {
       <Filters>
         <Field label="Queue" name="queue" defaultValue={queue} />
         <Field label="Partition" name="partition" defaultValue={partition} />
-        <Choice label="Status" name="status" options={STATUS_OPTIONS} initial={status} />
+        <Choice label="State" name="status" options={STATUS_OPTIONS} initial={status} />
         <Field label="From" name="from" type="datetime-local" defaultValue={from} />
         <Field label="To" name="to" type="datetime-local" defaultValue={to} />
       </Filters>
@@ -128,7 +122,7 @@ function Properties({ message }: { message: Detail }) {
     <Card title="Properties">
       <Facts
         items={{
-          Status: <StatusBadge message={message} />,
+          State: <StatusBadge message={message} />,
           Queue: <QueueLink queue={queue} />,
           Partition: <a href={href('messages', { queue, partition })}>{partition}</a>,
           Offset: count(message.offset),

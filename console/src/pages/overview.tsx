@@ -1,6 +1,7 @@
 import { count, QUEUE_MODE, seconds } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href } from '../lib/router';
+import { STATUSES } from '../lib/states';
 import { v1 } from '../lib/url';
 import { Badge, Card, Loaded, Page, Tiles } from '../ui/layout';
 import { describeAge, type SearchResult } from '../ui/search-table';
@@ -49,8 +50,10 @@ export function Overview() {
             items={{
               Workers: <WorkerCount />,
               Queues: <a href={href('queues')}>{count(queues)}</a>,
-              Pending: <a href={href('queues', { 'queues.sort': 'pending' })}>{count(messages.pending)}</a>,
-              Processing: count(messages.processing),
+              [STATUSES.pending.label]: (
+                <a href={href('queues', { 'queues.sort': 'pending' })}>{count(messages.pending)}</a>
+              ),
+              [STATUSES.processing.label]: count(messages.processing),
               'Oldest waiting': seconds(oldest.data && (oldest.data.rows[0]?.oldestSeconds ?? 0)),
               'Dead letters': <a href={href('dead-letters')}>{count(messages.deadLetter)}</a>,
             }}

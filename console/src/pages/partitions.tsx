@@ -1,5 +1,6 @@
 import { bytes, seconds, time } from '../lib/format';
 import { href } from '../lib/router';
+import { STATUSES } from '../lib/states';
 import { SearchTable } from '../ui/search-table';
 import { numeric, type Column } from '../ui/table';
 import { Seek } from './seek';
@@ -17,8 +18,8 @@ export function Partitions({ queue, group }: { queue: string; group?: string }) 
       sort: 'name',
       cell: ({ name }) => <a href={href('messages', { queue, partition: name })}>{name}</a>,
     },
-    numeric('Pending', 'pending'),
-    numeric('Processing', 'processing'),
+    numeric(STATUSES.pending.label, 'pending'),
+    numeric(STATUSES.processing.label, 'processing'),
     { ...numeric('Oldest waiting', 'lagSeconds', seconds), sort: undefined },
     numeric('Stored', 'total'),
     numeric('Size', 'retainedBytes', bytes),

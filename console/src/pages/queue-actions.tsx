@@ -56,7 +56,7 @@ export function PurgeQueue({ queue }: { queue: string }) {
   return (
     <Action label="Purge" needs="admin" danger confirm={queue} run={run}>
       <p>
-        This permanently deletes the messages of the queue for all groups, including leased and delayed ones. Its
+        This permanently deletes the messages of the queue for all groups, including running and delayed ones. Its
         options, groups and dead letters stay.
       </p>
     </Action>

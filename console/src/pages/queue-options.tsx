@@ -36,7 +36,7 @@ const OPTIONS = Object.entries<Option>({
   leaseTime: { label: 'Lease (s)', help: 'How long a consumer has before its messages are delivered again.' },
   maxInFlight: {
     label: 'In-flight limit',
-    help: 'Leased messages for each partition and group of an unordered queue. 0 means no limit.',
+    help: 'Running messages for each partition and group of an unordered queue. 0 means no limit.',
   },
   dedupWindowSeconds: {
     label: 'Deduplication window (s)',

@@ -2,6 +2,7 @@ import { bytes, count, perSecond, time } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { RATE_MINUTES, useRates, useStrategies } from '../lib/queue-facts';
 import { href, useParams } from '../lib/router';
+import { STATUSES } from '../lib/states';
 import { v1 } from '../lib/url';
 import { Badge, Loaded, Page, Tiles } from '../ui/layout';
 import { Conditions } from './conditions';
@@ -38,7 +39,7 @@ function Activity({ queue, keyed }: { queue: string; keyed: boolean }) {
       items={{
         [`Pushed, last ${RATE_MINUTES} min`]: perSecond(rates.pushPerSecond),
         [`Delivered, last ${RATE_MINUTES} min`]: perSecond(rates.popPerSecond),
-        'Pending but delayed': count(held.data?.delayed),
+        [`${STATUSES.pending.label} but delayed`]: count(held.data?.delayed),
         'Delayed pushes': (
           <a href={href('timers', { queue, order: 'key', start: 'delay:' })}>{count(pushes.data?.count)}</a>
         ),
@@ -87,10 +88,10 @@ export function Queue() {
             <Tiles
               items={{
                 Partitions: count(partitionCount),
-                Pending: messages('pending', totals.pending),
-                Processing: messages('processing', totals.processing),
-                Completed: messages('completed', totals.completed),
-                Dropped: messages('dropped', totals.dropped),
+                [STATUSES.pending.label]: messages('pending', totals.pending),
+                [STATUSES.processing.label]: messages('processing', totals.processing),
+                [STATUSES.completed.label]: messages('completed', totals.completed),
+                [STATUSES.dropped.label]: messages('dropped', totals.dropped),
                 'Dead letters': <a href={href('dead-letters', { queue })}>{count(totals.deadLetter)}</a>,
                 Size: bytes(retainedBytes),
               }}

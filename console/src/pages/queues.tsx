@@ -1,5 +1,6 @@
 import { bytes, perSecond, seconds } from '../lib/format';
 import { RATE_MINUTES, useRates, useStrategies } from '../lib/queue-facts';
+import { STATUSES } from '../lib/states';
 import { Badge, Page, QueueLink } from '../ui/layout';
 import { SearchTable } from '../ui/search-table';
 import { numeric, type Column } from '../ui/table';
@@ -12,8 +13,8 @@ export type QueueRow = { name: string; paused: boolean; keyed: boolean } & Recor
 
 const counts: Column<QueueRow>[] = [
   numeric('Partitions', 'partitions'),
-  numeric('Pending', 'pending'),
-  numeric('Processing', 'processing'),
+  numeric(STATUSES.pending.label, 'pending'),
+  numeric(STATUSES.processing.label, 'processing'),
   numeric('Oldest waiting', 'oldestSeconds', seconds),
   numeric('Dead letters', 'deadLetter'),
   numeric('Stored', 'total'),

@@ -2,6 +2,7 @@
 import { count, duration, NONE, percent, perSecond, time } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href, setParams, useParams } from '../lib/router';
+import { STATES } from '../lib/states';
 import { query, v1 } from '../lib/url';
 import { Chart } from '../ui/chart';
 import { ErrorSummary } from '../ui/failure';
@@ -149,7 +150,7 @@ const columns: Column<TaskRow>[] = [
     cell: (row) => <Badge tone={keepsFailing(row) ? 'bad' : undefined}>{percent(failureRate(row))}</Badge>,
   },
   numeric('Failed', 'failed'),
-  numeric('Completed', 'completed'),
+  numeric(STATES.completed.label, 'completed'),
   numeric('p50 run', 'durationP50Ms', duration),
   numeric('p95 run', 'durationP95Ms', duration),
   { title: 'Longest run', kind: 'number', cell: (row) => <LongestRun {...row} /> },
@@ -217,7 +218,7 @@ export function Task() {
                   'Failure rate': percent(failureRate(task)),
                   Failed: count(task.failed),
                   'Dead-lettered': <a href={href('dead-letters', { queue, taskName })}>{count(task.deadLettered)}</a>,
-                  Completed: count(task.completed),
+                  [STATES.completed.label]: count(task.completed),
                 }}
               />
               <Tiles

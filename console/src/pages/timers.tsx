@@ -3,6 +3,7 @@ import { NONE, recurrence, time, toIso, type Recurrence } from '../lib/format';
 import { parseExact, validHeaders, validPayload, withVerbatim } from '../lib/json';
 import { usePoll } from '../lib/poll';
 import { href, useParams } from '../lib/router';
+import { STATES } from '../lib/states';
 import { query, v1 } from '../lib/url';
 import { Action } from '../ui/dialog';
 import {
@@ -19,6 +20,7 @@ import {
 import { Badge, Card, Empty, Facts, Headers, JobLink, Json, Loaded, Page } from '../ui/layout';
 import { SearchTable } from '../ui/search-table';
 import { numeric, PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
+import { WordBadge } from './job-state';
 
 interface Timer extends Recurrence {
   timerKey: string;
@@ -78,8 +80,8 @@ function Schedule({ queue }: { queue?: string }) {
   return (
     <Action label="Schedule timer" run={schedule}>
       <p>
-        A timer replaces any pending timer with the same queue and key. For one that repeats, the delay or time is an
-        optional start.
+        A timer replaces any timer with the same queue and key. For one that repeats, the delay or time is an optional
+        start.
       </p>
       <Field label="Key" name="timerKey" required />
       <div class="pairs">
@@ -186,7 +188,7 @@ function RowActions({ queue, timer }: { queue: string; timer: Timer }) {
 function state({ claimed, attempts, paused, suspended }: Timer) {
   if (paused) return <Badge tone="warn">Paused</Badge>;
   if (claimed) return <Badge tone="info">Firing</Badge>;
-  return attempts > 0 ? <Badge tone="warn">Retrying</Badge> : <Badge>{suspended ? 'Job suspended' : 'Waiting'}</Badge>;
+  return <WordBadge word={attempts > 0 ? STATES.retrying : suspended ? STATES.suspended : STATES.scheduled} />;
 }
 
 const ORDERS = Object.entries({ due: 'Due time', key: 'Key' });
@@ -218,7 +220,7 @@ function QueueTimers({ queue, order, start }: { queue: string; order: string; st
         <Choice label="Order" name="order" options={ORDERS} initial={order} />
         {byKey && <Field label="Keys after" name="start" defaultValue={start} />}
       </Filters>
-      <Card title="Pending timers" note={byKey ? 'By key' : 'Next due first'}>
+      <Card title="Timers" note={byKey ? 'By key' : 'Next due first'}>
         <Loaded from={page}>
           {({ rows, truncated, nextAfter }) => (
             <>
@@ -250,7 +252,7 @@ export function Timers() {
           list="timers"
           defaultSort="nextDue"
           columns={queueColumns}
-          empty="No timers are pending."
+          empty="No timers are set."
         />
       )}
     </Page>

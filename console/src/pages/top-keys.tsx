@@ -2,6 +2,7 @@
 import { seconds, since } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href } from '../lib/router';
+import { STATES } from '../lib/states';
 import { v1 } from '../lib/url';
 import { Card, Loaded } from '../ui/layout';
 import { numeric, Table, type Column } from '../ui/table';
@@ -21,7 +22,7 @@ const columns = (queue: string): Column<Key>[] => [
   numeric('Backlog', 'backlog'),
   numeric('Wait', 'waitSeconds', seconds),
   numeric('Weight', 'weight'),
-  numeric('Running', 'running'),
+  numeric(STATES.running.label, 'running'),
 ];
 
 export function TopKeys({ queue }: { queue: string }) {

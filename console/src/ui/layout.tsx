@@ -108,8 +108,12 @@ export function Facts({ items, help }: Labelled & { help?: Record<string, string
 
 export type Tone = 'good' | 'warn' | 'bad' | 'info';
 
-export function Badge({ tone, children }: { tone?: Tone; children: ComponentChildren }) {
-  return <span class={`badge ${tone ?? ''}`}>{children}</span>;
+export function Badge({ tone, title, children }: { tone?: Tone; title?: string; children: ComponentChildren }) {
+  return (
+    <span class={`badge ${tone ?? ''}`} title={title}>
+      {children}
+    </span>
+  );
 }
 
 /** Laying out more text than this stalls the tab. */
