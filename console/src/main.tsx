@@ -21,6 +21,7 @@ import { Timers } from './pages/timers';
 import { Traces } from './pages/traces';
 import { Workers } from './pages/workers';
 import { Overlays } from './ui/dialog';
+import { isolateRightToLeftText } from './ui/direction';
 import { Field, submitted } from './ui/form';
 import { Page } from './ui/layout';
 
@@ -131,5 +132,6 @@ function App() {
   );
 }
 
+isolateRightToLeftText();
 render(<App />, document.body);
 void signIn();

@@ -50,7 +50,7 @@ describe('logs in the console', () => {
   }
 
   const open = (queue) => tab.open('job', { queue, jobId });
-  const texts = () => panel.locator('bdi').allTextContents();
+  const texts = () => panel.locator('p > span').allTextContents();
   const isAtEnd = () => panel.evaluate((box) => box.scrollHeight - box.scrollTop - box.clientHeight < 2);
   // A search by text or role would examine every line of a long log.
   const endsWith = (text) =>
@@ -183,6 +183,6 @@ describe('logs in the console', () => {
     );
     assert.ok(await isAtEnd());
     await tab.sees(/^The last [\d,]+ lines$/, page.locator('h2'));
-    assert.deepEqual(await page.locator('.attempts bdi').allTextContents(), ['copy']);
+    assert.deepEqual(await page.locator('.attempts .step').allTextContents(), ['copy']);
   });
 });

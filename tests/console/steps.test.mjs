@@ -7,6 +7,7 @@ import { Api, HOUR_MS, MARKUP, path, range } from './support.mjs';
 
 /** Step names cannot have ASCII control characters, but they can change the direction of text. */
 const NAME = `${MARKUP}\u202e`;
+const SHOWN = `${MARKUP}\\u202e`;
 
 describe('steps in the console', () => {
   let api, browser, page, tab;
@@ -39,11 +40,11 @@ describe('steps in the console', () => {
     );
     await tab.open('job', { queue, jobId });
     await tab.sees('Suspended', tab.fact('State'));
-    await tab.sees(NAME, tab.fact('Waits for'));
+    await tab.sees(SHOWN, tab.fact('Waits for'));
     assert.ok(await tab.button('Retry now').isDisabled());
     await tab.sees(/^\d{4}-/, tab.fact('Waits until'));
     await tab.sees('{"rows":7}', tab.fact('Progress'));
-    await tab.sees(JSON.stringify(value), tab.row(`saved ${NAME}`));
+    await tab.sees(JSON.stringify(value), tab.row(`saved ${SHOWN}`));
     await tab.sees(`{ "trip": ${JSON.stringify(MARKUP)} }`, tab.card('Arguments'));
     assert.equal(await page.locator('main img').count(), 0);
 
@@ -71,7 +72,7 @@ describe('steps in the console', () => {
     ];
     await api.work('rows', (n) => outcomes[n], { batch: 2 });
     await tab.open('job', { queue: 'parents', jobId: 'parent' });
-    await tab.sees('2 of 30 finished', tab.card(`Children of ${NAME}`));
+    await tab.sees('2 of 30 finished', tab.card(`Children of ${SHOWN}`));
     await tab.sees('"fine"', tab.row('row-0'));
     await tab.sees(MARKUP, tab.row('row-1'));
     await tab.button('Next').click();
@@ -79,7 +80,7 @@ describe('steps in the console', () => {
     assert.equal(await page.locator('td.id').count(), 5);
     await tab.follow('row-29');
     await tab.fact('Parent').getByRole('link', { name: 'parent' }).click();
-    await tab.sees(NAME, tab.fact('Waits for'));
+    await tab.sees(SHOWN, tab.fact('Waits for'));
     await tab.act('Send signal', { Name: NAME });
     await tab.sees(/this step waits for children/);
     await tab.button('Cancel').click();
@@ -143,7 +144,7 @@ describe('steps in the console', () => {
     await tab.sees('1 dead', tab.card('Timeline'));
     await tab.sees('NoSeats: none left', tab.row('flight'));
     assert.deepEqual(await tab.card('Timeline').locator('tr:has(.badge.bad) td.name').allTextContents(), ['flight']);
-    await tab.act('Retry now', { [NAME]: true, 'dead children (1)': true });
+    await tab.act('Retry now', { [SHOWN]: true, 'dead children (1)': true });
     await tab.sees('The job forgot 1 step, and is due now.');
     const { steps } = await api.get(`${path('jobs', queue, jobId, 'steps')}?version=2`);
     assert.deepEqual(

@@ -268,7 +268,7 @@ describe('tasks in the console', () => {
       ['dead-letters', { queue, errorType: name }, 'Newest first', 'Newest first', [name, text]],
     ]) {
       await tab.open(view, params);
-      for (const each of texts) await tab.sees(each, tab.card(card));
+      for (const each of texts) await tab.sees(each.replace('\u202e', '\\u202e'), tab.card(card));
       await tab.card(first).waitFor();
       assert.equal(await page.locator('main img').count(), 0, view);
       for (const width of [1366, 390]) {

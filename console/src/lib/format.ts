@@ -71,5 +71,11 @@ export const plural = (n: number, noun: string) => `${count(n)} ${noun}${n === 1
 export const groupName = (name: string) => (name === QUEUE_MODE ? '(default)' : name);
 export const clip = (text: string, length: number) => (text.length > length ? `${text.slice(0, length)}…` : text);
 
+/** The escape of a character, such as `\x1b` or `\u202e`. */
+export function spelledOut(character: string) {
+  const code = character.charCodeAt(0).toString(16);
+  return code.length > 2 ? `\\u${code.padStart(4, '0')}` : `\\x${code.padStart(2, '0')}`;
+}
+
 /** Converts the value of a datetime-local input. The API reports an invalid one. */
 export const toIso = (local?: string) => local && (new Date(local).toJSON() ?? local);

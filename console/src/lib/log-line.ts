@@ -1,3 +1,5 @@
+import { spelledOut } from './format';
+
 export interface LogLine {
   offset: number;
   at: string;
@@ -14,9 +16,4 @@ export interface LogLine {
 const CONTROL = /(?![\t\n]|\r\n)[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu;
 
 /** Spells out the characters that would be invisible or would reorder the text. Tabs and line ends stay. */
-export function printable(text: string) {
-  return text.replace(CONTROL, (character) => {
-    const code = character.charCodeAt(0).toString(16);
-    return code.length > 2 ? `\\u${code.padStart(4, '0')}` : `\\x${code.padStart(2, '0')}`;
-  });
-}
+export const printable = (text: string) => text.replace(CONTROL, spelledOut);

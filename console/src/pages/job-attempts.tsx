@@ -28,7 +28,7 @@ function OpenSteps({ running, openSteps }: Row) {
     <div class="lines">
       {openSteps.map(({ name, startedAt }) => (
         <div>
-          <bdi>{printable(name)}</bdi>{' '}
+          <span class="step">{printable(name)}</span>{' '}
           {running && <small>{startedAt ? `running for ${since(startedAt)}` : 'running'}</small>}
         </div>
       ))}

@@ -5,6 +5,7 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { useRole, type Role, warnings } from '../lib/api';
 import { refresh } from '../lib/poll';
 import { Store, useStore } from '../lib/store';
+import { withoutOverrides } from './direction';
 import { Field, submitted, type Values } from './form';
 
 export interface Progress {
@@ -49,6 +50,7 @@ function Dialog({ label, title = label, danger, wide, confirm, run, children }: 
   const [progress, setProgress] = useState('');
   const [error, setError] = useState('');
   const [typed, setTyped] = useState('');
+  const confirmed = withoutOverrides(typed) === withoutOverrides(confirm ?? '');
   useLayoutEffect(() => element.current?.showModal(), []);
 
   function close() {
@@ -96,7 +98,7 @@ function Dialog({ label, title = label, danger, wide, confirm, run, children }: 
             {run && !progress && !label.startsWith('Cancel') ? 'Cancel' : 'Close'}
           </button>
           {run && (
-            <button class={danger ? 'primary danger' : 'primary'} disabled={!!progress || typed !== (confirm ?? '')}>
+            <button class={danger ? 'primary danger' : 'primary'} disabled={!!progress || !confirmed}>
               {label}
             </button>
           )}

@@ -4,6 +4,7 @@ import { isForbidden } from '../lib/api';
 import { clip, groupName, NONE } from '../lib/format';
 import { refresh, type Resource } from '../lib/poll';
 import { href } from '../lib/router';
+import { withoutOverrides } from './direction';
 
 interface Section {
   title: string;
@@ -16,7 +17,7 @@ const LONG_TITLE = 40;
 
 export function Page({ title, note, actions, children }: Section) {
   useEffect(() => {
-    document.title = `${title} · Queen`;
+    document.title = `${withoutOverrides(title)} · Queen`;
   }, [title]);
   return (
     <main>

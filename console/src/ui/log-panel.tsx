@@ -11,7 +11,7 @@ function renderLine({ at, level, event, step, text, attempt }: LogLine) {
       <time title={at}>{clock.format(Date.parse(at) || 0)} </time>
       {level !== 'info' && <b>{level} </b>}
       {step !== null && <i>{`[${printable(step)}] `}</i>}
-      <bdi>{printable(event ? text.replace(/^attempt /, `attempt ${attempt} `) : text)}</bdi>
+      <span>{printable(event ? text.replace(/^attempt /, `attempt ${attempt} `) : text)}</span>
     </p>
   );
 }
