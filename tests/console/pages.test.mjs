@@ -427,6 +427,12 @@ describe('the console', () => {
     await tab.sees('Delivery is running.');
   });
 
+  it('lists the source of keyed queues among the routes', async () => {
+    await tab.open('strategies');
+    await tab.sees('fairshare', tab.row('* (keyed)'));
+    await tab.sees('hotlist', tab.row('* (default)'));
+  });
+
   it('reloads the configuration and charts both arms of a canary', async () => {
     appendFileSync(
       api.broker.file,

@@ -64,16 +64,24 @@ const sourceColumns: Column<Source>[] = [
   },
 ];
 
+/** What serves the queues that no route matches. */
+function implicitRoutes(keyed: string, fallback: string): Route[] {
+  const rest = { queue: '* (default)', source: fallback };
+  return keyed === fallback ? [rest] : [{ queue: '* (keyed)', source: keyed }, rest];
+}
+
 function Routing() {
   return (
-    <Loaded from={usePoll<{ default: string; routes: Route[]; sources: Source[] }>(v1`system/candidates`)}>
-      {({ default: fallback, routes, sources }) => (
+    <Loaded
+      from={usePoll<{ default: string; keyed: string; routes: Route[]; sources: Source[] }>(v1`system/candidates`)}
+    >
+      {({ default: fallback, keyed, routes, sources }) => (
         <>
           {routes.map((route) => (
             <Split key={[route.queue, route.tenant, target(route)].join()} route={route} />
           ))}
           <Card title="Routes" note="The first match wins">
-            <Table rows={[...routes, { queue: '* (default)', source: fallback }]} columns={routeColumns} empty="" />
+            <Table rows={[...routes, ...implicitRoutes(keyed, fallback)]} columns={routeColumns} empty="" />
             {!routes.some((route) => route.split) && (
               <Empty>
                 To compare two sources live, add a <code>split</code> with a <code>period</code> to{' '}
