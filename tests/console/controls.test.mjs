@@ -54,6 +54,27 @@ describe('controls in the console', () => {
     assert.equal(await page.locator('main img').count(), 0);
   });
 
+  it('shows the last outcome of each schedule', async () => {
+    const queue = 'backups';
+    const at = '2026-01-31T12:00:00Z';
+    const outcomes = {
+      broken: { state: 'dead', at },
+      healthy: { state: 'completed', at },
+      new: null,
+      unreported: undefined,
+    };
+    await api.unordered(queue);
+    for (const name of Object.keys(outcomes)) await declareSchedule(queue, name);
+    const list = await api.get(`schedules?queue=${queue}`);
+    for (const each of list.schedules) each.lastOutcome = outcomes[each.timerKey.replace('schedule:', '')];
+    await page.route(`**/schedules?queue=${queue}*`, (route) => route.fulfill({ json: list }));
+    await tab.open('schedules', { queue });
+    const outcome = (name) => tab.row(name).locator('[data-label="Last outcome"]');
+    await tab.sees(/^Dead2026-0/, outcome('broken'));
+    await tab.sees('Completed', outcome('healthy'));
+    for (const name of ['new', 'unreported']) await tab.sees('–', outcome(name));
+  });
+
   it('offers a pause in place of deleting a schedule, and the pause survives a deploy', async () => {
     const queue = 'cleanups';
     await api.unordered(queue);

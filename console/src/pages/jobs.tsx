@@ -1,6 +1,6 @@
 // One list of tracked and untracked jobs, for a queue or for all task queues.
 import { useCallback } from 'preact/hooks';
-import { count, NONE, plural, since, time, toIso } from '../lib/format';
+import { count, NONE, plural, since, toIso } from '../lib/format';
 import {
   fillPage,
   MAX_MATCHES,
@@ -18,7 +18,18 @@ import { useStore } from '../lib/store';
 import { v1 } from '../lib/url';
 import { ErrorSummary, FailureFields } from '../ui/failure';
 import { Field, Filters } from '../ui/form';
-import { Badge, Card, JobLink, Loaded, MessageLink, Page, Preview, QueueLink, TaskLink } from '../ui/layout';
+import {
+  Badge,
+  Card,
+  DayAndTime,
+  JobLink,
+  Loaded,
+  MessageLink,
+  Page,
+  Preview,
+  QueueLink,
+  TaskLink,
+} from '../ui/layout';
 import { SearchTable } from '../ui/search-table';
 import { numeric, PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
 import { argumentsOf, taskCall, UNFINISHED } from './job-model';
@@ -84,15 +95,6 @@ function durationOf({ state, startedAt, finishedAt }: ListedJob) {
   return UNFINISHED.includes(state) ? since(startedAt) : NONE;
 }
 
-function Created({ createdAt }: ListedJob) {
-  const [day, clock] = time(createdAt).split(' ');
-  return (
-    <div class="lines">
-      <small>{day}</small> {clock}
-    </div>
-  );
-}
-
 function JobTable({ jobs, isStream, empty }: { jobs: ListedJob[]; isStream: boolean; empty: string }) {
   const namesQueue = !useParams().queue;
   const columns: Column<ListedJob>[] = [
@@ -136,7 +138,7 @@ function JobTable({ jobs, isStream, empty }: { jobs: ListedJob[]; isStream: bool
     },
     { title: 'Attempts', kind: 'number', cell: (row) => count(row.stepFailures ?? row.attempts) },
     { title: 'Duration', kind: 'number', cell: durationOf, neededFor: (row) => durationOf(row) !== NONE },
-    { title: 'Created', cell: (row) => <Created {...row} /> },
+    { title: 'Created', cell: (row) => <DayAndTime at={row.createdAt} /> },
     {
       title: '',
       kind: 'controls',

@@ -3,11 +3,13 @@ import { send } from '../lib/api';
 import { count, NONE, recurrence, time, type Recurrence } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { setParams, useParams } from '../lib/router';
+import type { State } from '../lib/states';
 import { query, v1 } from '../lib/url';
 import { Action } from '../ui/dialog';
 import { Field, Filters } from '../ui/form';
-import { Badge, Card, Loaded, Page, QueueLink, TaskLink } from '../ui/layout';
+import { Badge, Card, DayAndTime, Loaded, Page, QueueLink, TaskLink } from '../ui/layout';
 import { OffsetPager, PAGE_SIZE, Table, type Column } from '../ui/table';
+import { StateBadge } from './job-state';
 
 interface Schedule extends Recurrence, Record<'owner' | 'nextAt' | 'lastAt' | 'lastSkippedAt', string | null> {
   queue: string;
@@ -15,6 +17,7 @@ interface Schedule extends Recurrence, Record<'owner' | 'nextAt' | 'lastAt' | 'l
   taskName: string | null;
   skipped: number;
   paused: boolean;
+  lastOutcome?: { state: State; at: string } | null;
 }
 
 /** The libraries put a prefix before the name of a schedule. */
@@ -48,6 +51,18 @@ function Controls({ schedule }: { schedule: Schedule }) {
         </Action>
       )}
     </>
+  );
+}
+
+function Outcome({ lastOutcome }: Schedule) {
+  if (!lastOutcome) return <span class="muted">{NONE}</span>;
+  return (
+    <div class="lines">
+      <span>
+        <StateBadge job={lastOutcome} />
+      </span>
+      <small>{time(lastOutcome.at)}</small>
+    </div>
   );
 }
 
@@ -85,8 +100,12 @@ const columns: Column<Schedule>[] = [
     ),
   },
   { title: 'Owner', kind: 'name', cell: (row) => row.owner ?? NONE },
-  { title: 'Next run', cell: (row) => (row.paused ? <Badge tone="warn">Paused</Badge> : time(row.nextAt)) },
-  { title: 'Last run', cell: (row) => time(row.lastAt) },
+  {
+    title: 'Next run',
+    cell: (row) => (row.paused ? <Badge tone="warn">Paused</Badge> : <DayAndTime at={row.nextAt} />),
+  },
+  { title: 'Last run', cell: (row) => <DayAndTime at={row.lastAt} /> },
+  { title: 'Last outcome', cell: (row) => <Outcome {...row} /> },
   { title: 'Skipped', kind: 'number', cell: (row) => <Skipped {...row} /> },
   { title: '', kind: 'controls', cell: (row) => <Controls schedule={row} /> },
 ];

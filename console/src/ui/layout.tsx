@@ -1,7 +1,7 @@
 import { Fragment, type ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { isForbidden } from '../lib/api';
-import { clip, groupName, NONE } from '../lib/format';
+import { clip, groupName, NONE, time } from '../lib/format';
 import { refresh, type Resource } from '../lib/poll';
 import { href } from '../lib/router';
 import { withoutOverrides } from './direction';
@@ -114,6 +114,16 @@ export function Badge({ tone, title, children }: { tone?: Tone; title?: string; 
     <span class={`badge ${tone ?? ''}`} title={title}>
       {children}
     </span>
+  );
+}
+
+/** A time on two lines, for a table that is short of width. */
+export function DayAndTime({ at }: { at: string | null }) {
+  const [day, clock] = time(at).split(' ');
+  return (
+    <div class="lines">
+      <small>{day}</small> {clock}
+    </div>
   );
 }
 
