@@ -46,7 +46,7 @@ describe('Overview', () => {
     }
     for (const queue of Object.keys(PAUSED)) await api.post(`resources/queues/${queue}/pause`);
     for (const [queue, task] of Object.entries(DEAD_LETTER)) await run(queue, task, 1, dead);
-    await api.report('worker-1', 'mail', ['send']);
+    await api.report('worker-1', 'reports', ['digest']); // no job is due there, so its later loss is no condition
     await api.get('resources/conditions'); // stores what the broker has counted
     await api.post('stats/refresh');
   }

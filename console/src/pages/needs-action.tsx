@@ -2,6 +2,7 @@
 import { useId, useLayoutEffect, useState } from 'preact/hooks';
 import { count, plural, since, time } from '../lib/format';
 import { Card, Loaded, QueueLink, TaskLink } from '../ui/layout';
+import { revealClipped } from '../ui/table';
 import { ConditionList, labelOf, ReasonBadge, type Condition, type useUrgentConditions } from './conditions';
 
 interface Troubled {
@@ -36,11 +37,11 @@ function QueueRow({ queue, worst, others }: Troubled) {
     <li class="needs-action" data-level={worst.level}>
       <div class="line" onClick={toggle}>
         <button aria-label={`Conditions of ${queue}, ${worst.level}`} aria-expanded={open} aria-controls={id} />
-        <span class="names">
+        <span class="names" onMouseEnter={revealClipped}>
           <QueueLink queue={queue} /> {worst.taskName && <TaskLink queue={queue} taskName={worst.taskName} />}
         </span>
         <ReasonBadge {...worst} />
-        <p>{worst.message}</p>
+        <p onMouseEnter={revealClipped}>{worst.message}</p>
         <small class="others" title={others.map(labelOf).join(', ')}>
           {others.length > 0 && `+${count(others.length)} more`}
         </small>

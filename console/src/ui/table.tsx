@@ -79,7 +79,8 @@ export function Table<Row>({ rows, columns: all, empty, sorted, onSort }: Props<
   );
 }
 
-function revealClipped({ currentTarget: cell }: { currentTarget: HTMLElement }) {
+/** Gives an element a tooltip with its text, if that is cut off. */
+export function revealClipped({ currentTarget: cell }: { currentTarget: HTMLElement }) {
   const parts = [cell, ...cell.querySelectorAll('.lines > *')];
   cell.title = parts.some((part) => part.scrollWidth > part.clientWidth) ? cell.innerText : '';
 }
