@@ -72,7 +72,7 @@ describe('steps in the console', () => {
     ];
     await api.work('rows', (n) => outcomes[n], { batch: 2 });
     await tab.open('job', { queue: 'parents', jobId: 'parent' });
-    await tab.sees('2 of 30 finished', tab.card(`Children of ${SHOWN}`));
+    await tab.sees('2 of 30 finished', tab.card(`Children of ${NAME}`));
     await tab.sees('"fine"', tab.row('row-0'));
     await tab.sees(MARKUP, tab.row('row-1'));
     await tab.button('Next').click();
