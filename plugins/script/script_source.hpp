@@ -31,6 +31,7 @@ private:
     SteadyTime not_before(const plugin::PendingPartition& key) const override;
     std::string reserved_for(const plugin::Scope& scope, std::string_view key) const override;
     Nanoseconds reservation_wait() const noexcept override;
+    bool ages_own_partitions() const noexcept override { return true; }
 
     /// Reports the error of a call, if it has one.
     template <class Value>

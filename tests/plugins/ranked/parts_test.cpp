@@ -11,6 +11,11 @@ using namespace std::chrono_literals;
 
 constexpr SteadyTime kBegin{1h};
 
+struct NoKeys final : Keys {
+    std::uint32_t weight_of(std::string_view /*key*/) const override { return 1; }
+    void recount(const Uuid& /*partition_id*/) override {}
+};
+
 TEST(ReadyKeys, ADelayBlocksAKeyUntilItsOldestMessageIsDue) {
     ReadyKeys keys;
     keys.configure({.delay = 5s});
@@ -25,10 +30,7 @@ TEST(ReadyKeys, ADelayBlocksAKeyUntilItsOldestMessageIsDue) {
 }
 
 TEST(Usage, AJobMayHaveEndedIfThePopAsksForMoreThanTheFreeSlots) {
-    struct NoKeys final : Keys {
-        std::uint32_t weight_of(std::string_view /*key*/) const override { return 1; }
-        void recount(const Uuid& /*partition_id*/) override {}
-    } host;
+    NoKeys host;
     RankedEntry::Account account;
     account.duration.observe(6);
     RankedEntry entry;
@@ -39,14 +41,37 @@ TEST(Usage, AJobMayHaveEndedIfThePopAsksForMoreThanTheFreeSlots) {
                 kBegin);
 
     usage.prepare({.batch = 5, .unordered = true, .keys = &host, .slots = 10});
-    EXPECT_TRUE(usage.has_its_slots(entry, 0.5, kBegin + 6s));
+    EXPECT_TRUE(usage.has_its_slots(account, 0.5, kBegin + 6s));
     usage.prepare({.batch = 6, .unordered = true, .keys = &host, .slots = 10});
-    EXPECT_FALSE(usage.has_its_slots(entry, 0.5, kBegin + 6s));
-    EXPECT_TRUE(usage.has_its_slots(entry, 0.5, kBegin + 1s));
+    EXPECT_FALSE(usage.has_its_slots(account, 0.5, kBegin + 6s));
+    usage.prepare({.batch = 6, .unordered = true, .keys = &host, .slots = 10});
+    EXPECT_TRUE(usage.has_its_slots(account, 0.5, kBegin + 1s));
     EXPECT_DOUBLE_EQ(usage.count(entry, {.finished = 1, .duration = 8s}, kBegin + 8s), 2);
 
     usage.prepare({.batch = 3, .unordered = true, .keys = &host, .slots = 2}); // a batch handler
-    EXPECT_FALSE(usage.has_its_slots(entry, 0.5, kBegin + 1s));
+    EXPECT_FALSE(usage.has_its_slots(account, 0.5, kBegin + 1s));
+}
+
+TEST(Usage, TheSlotsOfAShareAreThoseOfAllItsKeys) {
+    RankedEntry::Account account;
+    account.duration.observe(6);
+    RankedEntry first{.account = &account, .sequence = 1};
+    RankedEntry second{.account = &account, .sequence = 2};
+    Usage usage;
+    usage.set_charges_time(true);
+    for (RankedEntry* entry : {&first, &second}) {
+        usage.start(*entry, {.kind = VerdictKind::took_acked, .frames = 2, .until = kBegin}, 6, 0,
+                    kBegin);
+    }
+    NoKeys host;
+    usage.prepare({.batch = 7, .unordered = true, .keys = &host, .slots = 10});
+    EXPECT_FALSE(usage.has_its_slots(account, 0.5, kBegin));
+    second.reserve(1);
+    EXPECT_TRUE(usage.has_its_slots(account, 0.5, kBegin));
+
+    usage.count(first, {.jobs = 0}, kBegin);
+    EXPECT_FALSE(usage.has_its_slots(account, 0.5, kBegin));
+    EXPECT_EQ(account.jobs.holders.size(), 1U);
 }
 
 TEST(Usage, AnAckThatACountHasOvertakenEndsNoNewerJobs) {
@@ -60,14 +85,14 @@ TEST(Usage, AnAckThatACountHasOvertakenEndsNoNewerJobs) {
     usage.start(entry, {.kind = VerdictKind::took_acked, .frames = 5, .until = now}, 0, 0, now);
     double cost = usage.count(entry, {.jobs = 5}, now);
     cost += usage.count(entry, {.finished = 10, .duration = 60s, .leased_for = 6s}, now);
-    EXPECT_EQ(entry.running, 5U);
+    EXPECT_EQ(entry.running.count(), 5U);
     EXPECT_DOUBLE_EQ(cost, 15 * 6);
 }
 
 TEST(Turns, TheLeastServedShareIsNextAndTheOldestKeyBecomesOverdue) {
     Turns turns(30s, false);
-    RankedEntry old{.name = "old", .ready_at = kBegin};
-    RankedEntry recent{.name = "recent", .ready_at = kBegin + 1s};
+    RankedEntry old{.name = "old", .ready = ReadyTime(kBegin)};
+    RankedEntry recent{.name = "recent", .ready = ReadyTime(kBegin + 1s)};
     for (RankedEntry* entry : {&old, &recent}) {
         turns.join(
             *entry, {entry->name}, [] { return ShareLimits(); }, kBegin);

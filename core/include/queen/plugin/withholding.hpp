@@ -49,10 +49,14 @@ public:
     /// reservations until it polls again.
     virtual Nanoseconds consumer_timeout() const noexcept { return std::chrono::seconds(5); }
     /// Above zero, a reservation is a preference: the partition keeps its place among the shares,
-    /// and any consumer may take it once its oldest message has waited this long. This replaces
-    /// the rules for consumers that are behind or absent. If the source shares time, a consumer
-    /// takes its own partitions first, until they are a few jobs ahead. The result must not change.
+    /// and any consumer may take it once its oldest message has waited this long. A retry waits
+    /// from the end of its back-off. This replaces the rules for consumers that are behind or
+    /// absent. If the source shares time, a consumer takes its own partitions first, until they are
+    /// a few jobs ahead. The result must not change.
     virtual Nanoseconds reservation_wait() const noexcept { return Nanoseconds{0}; }
+    /// Whether a consumer's own partition is ranked as if it were reservation_wait() older. It
+    /// applies within a share, if the source does not share time. The result must not change.
+    virtual bool ages_own_partitions() const noexcept { return false; }
     /// Reports that a pop has received messages. `consumer` is empty if the pop had no id. Without
     /// a reservation_wait(), it is also empty in an unordered queue.
     virtual void delivered(const Scope&, std::string_view /*partition*/,

@@ -8,6 +8,7 @@
 #include <bit>
 #include <deque>
 #include <limits>
+#include <map>
 #include <set>
 #include <tuple>
 #include <unordered_map>
@@ -41,6 +42,11 @@ public:
     static constexpr int kTopLevel = 5;
     using ByLevel = std::array<double, kTopLevel + 1>;
 
+    /// The jobs of all items of a share.
+    struct Jobs {
+        std::uint64_t running = 0, reserved = 0;
+        std::map<std::uint64_t, Item*> holders{}; ///< the items with running jobs, by sequence
+    };
     /// The state of one share.
     struct Account {
         std::string_view name{};
@@ -56,6 +62,7 @@ public:
         Throttle throttle{};
         std::optional<SteadyTime> resumes_at{}; ///< max() while it is at its limit of partitions
         UsualDuration duration{};
+        Jobs jobs{};
         std::uint64_t arrival = 0;              ///< orders the shares that have equal service
         std::optional<std::uint64_t> left_at{}; ///< `turns_` when it was last in `active_`
         std::optional<typename std::set<Account*, ByKey>::iterator> place{}; ///< in `active_`

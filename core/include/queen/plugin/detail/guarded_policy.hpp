@@ -33,6 +33,9 @@ public:
     Nanoseconds reservation_wait() const {
         return withholding_ != nullptr ? withholding_->reservation_wait() : Nanoseconds{0};
     }
+    bool ages_own_partitions() const {
+        return withholding_ != nullptr && withholding_->ages_own_partitions();
+    }
     Nanoseconds consumer_timeout() const {
         return withholding_ != nullptr ? withholding_->consumer_timeout() : Nanoseconds{0};
     }

@@ -51,16 +51,15 @@ private:
     }
 
     /// A key that may go ahead of one that prefers another worker, or null. That worker will come
-    /// for its key. If it cannot keep up, its key falls behind by more than the slack, and moves.
+    /// for its key. If it cannot keep up, its key falls too far behind, and moves.
     Entry* own_instead_of(const Entry& fair) {
-        constexpr double kSlackJobs = 4; // in simulations with caches, fewer lose hits
+        const bool shares_time = state_.policy.ranking().shares_time();
         if (!fair.preference || fair.waiting_priority > 0 ||
-            !state_.policy.ranking().shares_time()) {
+            !(shares_time || state_.policy.ages_own_partitions())) {
             return nullptr;
         }
-        const Usage& usage = state_.usage;
         // A worker does not poll while all its slots are busy.
-        const std::chrono::duration<double> busy(2 * usage.job_cost(*fair.account));
+        const std::chrono::duration<double> busy(2 * state_.usage.expected_seconds(fair));
         const auto since =
             now_ - state_.policy.consumer_timeout() - std::chrono::ceil<Nanoseconds>(busy);
         const auto is_own = [&](const Entry& entry) {
@@ -74,12 +73,27 @@ private:
         if (own == nullptr || own->level != fair.level || own->account->resumes_at) {
             return nullptr;
         }
-        const double job = std::min(usage.job_cost(*own->account), usage.job_cost(*fair.account));
-        return shares_.lead(*own->account, *fair.account) <= kSlackJobs * job ? own : nullptr;
+        return (shares_time ? is_within_slack(*own, fair) : leads_if_aged(*own, fair)) ? own
+                                                                                       : nullptr;
+    }
+    bool is_within_slack(const Entry& own, const Entry& fair) const {
+        constexpr double kSlackJobs = 4; // in simulations with caches, fewer lose hits
+        const Usage& usage = state_.usage;
+        const double job = std::min(usage.job_cost(*own.account), usage.job_cost(*fair.account));
+        return shares_.lead(*own.account, *fair.account) <= kSlackJobs * job;
+    }
+    bool leads_if_aged(const Entry& own, const Entry& fair) const {
+        if (own.account != fair.account) {
+            return false;
+        }
+        PendingPartition aged = state_.describe(own);
+        aged.backlog.oldest -= state_.placement_wait;
+        return std::pair(state_.policy.rank(aged), aged.backlog.oldest) <
+               std::pair(fair.rank, fair.backlog.oldest);
     }
 
     /// The first accepted key by time, unless the slots speak for another of its priority. Time
-    /// alone would let a key fill every slot at once, and a job cannot be interrupted.
+    /// alone would let a share fill every slot at once, and a job cannot be interrupted.
     Entry* within_slots(const auto& accepts) {
         Entry* next = by_time(accepts);
         const auto pass_to = [&](const auto& deserves) {
@@ -91,6 +105,7 @@ private:
             return other != nullptr && other->level == next->level ? other : next;
         };
         if (next != nullptr && has_its_slots(*next)) {
+            charge_all_keys(*next->account);
             next = pass_to([&](const Entry& entry) { return is_owed_slot(entry, *next); });
         }
         // The first round has found the cursor still locked.
@@ -101,15 +116,15 @@ private:
         }
         return next;
     }
-    /// The slots decide between shares and between equal ranks, and never against a rank.
+    /// The slots never decide against a rank.
     static bool leads_its_share(const Entry& entry) {
         return entry.rank <= (*entry.account->queued.begin())->rank;
     }
     bool has_its_slots(const Entry& entry) const {
-        return state_.usage.has_its_slots(entry, shares_.part_of(*entry.account), now_);
+        return state_.usage.has_its_slots(*entry.account, shares_.part_of(*entry.account), now_);
     }
-    /// Whether a key goes before one that has its slots. Until a job of each has finished, their
-    /// times are guesses, and only the slots decide.
+    /// Whether a key goes before one whose share has its slots. Until a job of each has finished,
+    /// their times are guesses, and only the slots decide.
     bool is_owed_slot(const Entry& entry, const Entry& full) const {
         if (entry.is_stalled(now_)) { // its jobs may have ended, but their acks wait
             return true;
@@ -123,24 +138,34 @@ private:
                 shares_.is_behind(account, state_.usage.job_cost(account)));
     }
     bool may_lack_slots(const Entry& entry) const {
-        return state_.usage.may_lack_slots(entry, shares_.part_of(*entry.account), now_);
+        return state_.usage.may_lack_slots(*entry.account, shares_.part_of(*entry.account), now_);
     }
 
-    /// The first accepted key after its running jobs have been charged their time so far. A count
-    /// that may keep a key from a claim is checked in the database.
+    /// The first accepted key after its running jobs have been charged their time so far.
     Entry* by_time(const auto& accepts) {
         Entry* next = shares_.front(accepts);
         for (int i = 0; i < RankedState::kMaxSteps && next != nullptr && is_charge_due(*next);
              ++i) {
-            next->charged_at = now_;
-            const double seconds = next->ledger.charge_until(now_);
-            state_.turns.serve(*next, next->ledger_level, seconds);
-            if (seconds > 0 || has_its_slots(*next)) {
-                state_.recounts.doubt(*next);
-            }
+            charge(*next);
             next = shares_.front(accepts);
         }
         return next;
+    }
+    /// A key without a backlog gets no turn, so nothing else would check its count.
+    void charge_all_keys(const Entry::Account& share) {
+        for (const auto& [sequence, entry] : share.jobs.holders) {
+            if (is_charge_due(*entry)) {
+                charge(*entry);
+            }
+        }
+    }
+    /// A count that may keep a key from a claim is checked in the database.
+    void charge(Entry& entry) {
+        const double seconds = entry.running.charge_until(now_);
+        state_.turns.serve(entry, entry.running.level(), seconds);
+        if (seconds > 0 || has_its_slots(entry)) {
+            state_.recounts.doubt(entry);
+        }
     }
     bool is_charge_due(const Entry& entry) const {
         return state_.usage.counts_slots() && state_.recounts.is_due(entry, now_);
@@ -152,7 +177,7 @@ private:
         if (longest == nullptr || !may_take(*longest)) {
             return nullptr;
         }
-        if (state_.policy.ranking().shares_time() && longest->running > 0) {
+        if (state_.policy.ranking().shares_time() && longest->running.count() > 0) {
             state_.turns.excuse_overdue(now_); // it has its share of the workers
             return nullptr;
         }

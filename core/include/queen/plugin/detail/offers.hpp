@@ -12,6 +12,7 @@ struct Offer {
     // These three are the entry's, from before the claim.
     std::uint64_t marked, priority_reports;
     bool unverified;
+    bool strays;             ///< the entry prefers another worker
     std::uint64_t count = 0; ///< the reserved messages
     double service = 0;      ///< its part of Account::reserved
 };
@@ -121,7 +122,7 @@ private:
         Entry& entry = *offer.entry;
         const double cost = static_cast<double>(count) * offer.job_cost;
         offer.count += count;
-        entry.reserved += count;
+        entry.reserve(count);
         state_.turns.serve(entry, offer.level, cost);
         if (state_.keyed) {
             offer.service += cost / entry.account->weight;
@@ -176,6 +177,7 @@ private:
     bool has_room() const { return offers_.list.size() < take_.limit; }
 
     Offer& add_offer(Entry& entry) {
+        const bool strays = entry.preference && !entry.preference->is_among(choice_.targets());
         state_.detach(entry);
         ++entry.claims;
         entry.shareable = offers_.counted;
@@ -183,7 +185,7 @@ private:
         state_.throttle(entry, 0, true, now_);
         offers_.list.push_back({&entry, entry.level, state_.usage.job_cost(*entry.account),
                                 entry.marked, entry.priority_reports,
-                                std::exchange(entry.unverified, false)});
+                                std::exchange(entry.unverified, false), strays});
         return offers_.list.back();
     }
 
@@ -206,7 +208,7 @@ private:
                 return fits ? entry : nullptr;
             }
             state_.detach(*entry);
-            entry->ready_at = allowed;
+            entry->ready.expect_at(allowed);
             state_.attach(*entry, now_);
         }
         return nullptr;

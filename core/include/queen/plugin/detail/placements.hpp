@@ -42,11 +42,11 @@ public:
         return targets;
     }
 
-    Place insert(const std::string& target, Item& item, SteadyTime deadline) {
+    /// @param review_at when expired() returns the item
+    Place insert(const std::string& target, Item& item, SteadyTime deadline, SteadyTime review_at) {
         const auto at = by_target_.try_emplace(target).first;
         at->second.woken = false;
-        return {at, at->second.items.emplace(deadline, &item),
-                all_.emplace(target.empty() ? SteadyTime::max() : deadline, &item)};
+        return {at, at->second.items.emplace(deadline, &item), all_.emplace(review_at, &item)};
     }
     void erase(const Place& place) {
         all_.erase(place.in_all);
@@ -72,7 +72,7 @@ public:
     SteadyTime next_deadline() const {
         return all_.empty() ? SteadyTime::max() : all_.begin()->first;
     }
-    /// An item that any worker may now take, or null.
+    /// An item that has to be placed again, or null.
     Item* expired(SteadyTime now) const {
         return next_deadline() <= now ? all_.begin()->second : nullptr;
     }

@@ -2,6 +2,7 @@
 #pragma once
 #include <queen/plugin/candidates.hpp>
 
+#include <algorithm>
 #include <map>
 #include <string>
 #include <unordered_map>
@@ -27,6 +28,10 @@ public:
     struct Place {
         typename ByTarget::iterator target;
         typename ByService::iterator item;
+
+        bool is_among(const std::vector<std::string>& targets) const {
+            return std::ranges::find(targets, target->first) != targets.end();
+        }
     };
 
     /// @param service of the item's share, which may change without notice

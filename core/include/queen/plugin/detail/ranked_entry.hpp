@@ -4,6 +4,7 @@
 #include <queen/plugin/detail/placements.hpp>
 #include <queen/plugin/detail/preferences.hpp>
 #include <queen/plugin/detail/reservations.hpp>
+#include <queen/plugin/detail/running_jobs.hpp>
 
 #include <algorithm>
 #include <map>
@@ -20,6 +21,22 @@ inline Backlog sum(const Backlog& a, const Backlog& b) {
     }
     return {a.messages + b.messages, std::min(a.oldest, b.oldest)};
 }
+
+/// When a partition became claimable, or is expected to.
+class ReadyTime {
+public:
+    ReadyTime() = default;
+    explicit ReadyTime(SteadyTime time) : time_(time) {}
+
+    SteadyTime time() const { return time_; }
+    /// Replaces whatever was expected before.
+    void expect_at(SteadyTime time) { time_ = time; }
+    void no_later_than(SteadyTime time) { time_ = std::min(time_, time); }
+    void no_earlier_than(SteadyTime time) { time_ = std::max(time_, time); }
+
+private:
+    SteadyTime time_;
+};
 
 /// What the parts of a RankedState know about one partition.
 struct RankedEntry {
@@ -43,17 +60,7 @@ struct RankedEntry {
     State state = State::added;
     Backlog backlog; ///< without `batch`
     Backlog batch;   ///< leased through this source
-    std::uint64_t running = 0;
-    std::uint32_t running_limit = 0; ///< 0: none is known
-    JobLedger ledger;                ///< if the source shares time
-    int ledger_level = 0;            ///< at which those jobs were charged
-    Nanoseconds last_duration{0};    ///< of a job, by the latest ack; 0: none is known
-    SteadyTime ended_at;             ///< when a job was last seen to end, or the entry was added
-    std::uint64_t last_claimed = 0;  ///< the jobs of the latest claim
-    SteadyTime running_trusted_until;
-    SteadyTime charged_at; ///< when its running jobs were last charged their time so far
-    /// A count is outdated if a claim or an ack may have overtaken it.
-    enum class Recount { none, asked, outdated } recount = Recount::none;
+    RunningJobs running;
 
     int claims = 0;             ///< the pops that have it on offer
     bool shareable = false;     ///< with further pops
@@ -65,8 +72,10 @@ struct RankedEntry {
     std::uint64_t turn = 0;      ///< among equal ranks; zero if they take no turns
     double rank = 0;
     std::int32_t waiting_priority = 0;
-    int level = 0;       ///< in the FairQueue; kept while it is claimed
-    SteadyTime ready_at; ///< when it became claimable, or will
+    int level = 0; ///< in the FairQueue; kept while it is claimed
+    ReadyTime ready;
+    /// The end of its lease or of its retry's back-off, which a claim cannot tell apart.
+    SteadyTime held_until = SteadyTime::min();
     SteadyTime not_before = SteadyTime::min();
     std::uint64_t sequence = 0; ///< orders entries with the same due()
     SteadyTime marked_at = SteadyTime::min();
@@ -75,6 +84,7 @@ struct RankedEntry {
     int misses = 0;                       ///< consecutive claims that delivered nothing
     bool leased = false;                  ///< as far as this source knows
     bool released = false;                ///< a lease ended during the claim
+    bool strayed = false;                 ///< its lease is with a worker that it does not prefer
     bool unverified = false; ///< only another claim can show that the partition is empty
     bool in_flight = false;  ///< counted by its account
 
@@ -83,18 +93,22 @@ struct RankedEntry {
     }
     /// The messages that further pops could take, within the key's limit.
     std::uint64_t unreserved() const {
-        const std::uint64_t room =
-            running_limit == 0 ? UINT64_MAX
-                               : running_limit - std::min<std::uint64_t>(running_limit, running);
-        return std::max(std::min(backlog.messages, room), reserved) - reserved;
+        return std::max(std::min(backlog.messages, running.room()), reserved) - reserved;
+    }
+    void reserve(std::uint64_t messages) {
+        reserved += messages;
+        account->jobs.reserved += messages;
+    }
+    void unreserve(std::uint64_t messages) {
+        reserved -= messages;
+        account->jobs.reserved -= messages;
     }
     /// Whether it keeps its share of the slots although its cursor stays locked.
     bool is_stalled(SteadyTime now) const {
         return stalled_at && now - *stalled_at < std::chrono::seconds(2); // a slow commit; a guess
     }
-    void outdate_recount() { recount = recount == Recount::asked ? Recount::outdated : recount; }
     bool can_be_offered() const { return claims == 0 || (shareable && unreserved() > 0); }
-    SteadyTime due() const { return std::max(ready_at, not_before); }
+    SteadyTime due() const { return std::max(ready.time(), not_before); }
     ByWait::key_type ready_time() const { return {due(), sequence}; }
     const Account* metered() const { return account->throttle.limits_rate() ? account : nullptr; }
 };

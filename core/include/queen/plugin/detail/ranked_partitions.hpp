@@ -115,7 +115,7 @@ public:
         if (origin == Origin::peer && entry.leased) { // that broker may have ended the wait
             state_.detach(entry);
             entry.misses = 0;
-            entry.ready_at = std::min(entry.ready_at, entry.settled_at + Entry::kLeaseRecheck);
+            entry.ready.no_later_than(entry.settled_at + Entry::kLeaseRecheck);
         }
         set_backlog(entry, sum(entry.backlog, {frames, now}), now);
     }
@@ -139,7 +139,12 @@ public:
         }
         Entry& entry = *found;
         const Backlog batch = std::exchange(entry.batch, {});
-        entry.leased = false;
+        // A worker also releases messages that it has only fetched. If their key has strayed, they
+        // must not wait again for a worker that does not come.
+        const bool has_strayed = std::exchange(entry.strayed, false);
+        if (std::exchange(entry.leased, false)) {
+            entry.held_until = covered || has_strayed ? SteadyTime::min() : now;
+        }
         if (entry.shareable && covered) {
             return; // an unordered partition has nothing new
         }
@@ -149,7 +154,7 @@ public:
         }
         state_.detach(entry);
         state_.throttle(entry, 0, false, now);
-        entry.ready_at = std::min(entry.ready_at, now);
+        entry.ready.no_later_than(now);
         entry.settled_at = now;
         if (!covered) {
             entry.backlog = sum(entry.backlog, batch);
@@ -197,7 +202,7 @@ public:
         for (const auto& [name, entry] : state_.keys.by_name()) {
             if (entry->state == State::ready || entry->state == State::blocked) {
                 state_.detach(*entry);
-                entry->ready_at = std::min(entry->ready_at, now);
+                entry->ready.no_later_than(now);
                 state_.attach(*entry, now);
             }
         }
@@ -205,23 +210,23 @@ public:
 
     void count_running(const Running& running, SteadyTime now) {
         Entry* found = state_.keys.find(running.partition_id);
-        if (found == nullptr || !Recounts::accept(*found, running)) {
+        if (found == nullptr || !found->running.accept(running)) {
             return;
         }
         Entry& entry = *found;
         if (running.finished > 0) {
             entry.stalled_at.reset();
         }
-        const std::uint64_t before = entry.running;
-        state_.turns.serve(entry, entry.ledger_level, state_.usage.count(entry, running, now));
+        const std::uint64_t before = entry.running.count();
+        state_.turns.serve(entry, entry.running.level(), state_.usage.count(entry, running, now));
         if (running.weight > 0) {
-            entry.running_limit = running.limit;
+            entry.running.set_limit(running.limit);
             state_.turns.set_key_weight(entry, running.weight);
         }
         if (state_.policy.ranking().evens_running_jobs()) {
             state_.recounts.trust(entry, state_.usage.last_duration(entry), now);
         }
-        if (entry.running != before || entry.state == State::resting) {
+        if (entry.running.count() != before || entry.state == State::resting) {
             state_.detach(entry);
             state_.attach_or_remove(entry, now); // which ranks it again
         }
@@ -233,7 +238,7 @@ private:
         // that arrives now would get every slot for a round.
         const bool arrives = entry.state == State::added || entry.state == State::resting;
         if (arrives && state_.keys.partitions() == 1 && !state_.turns.shares().empty()) {
-            (*state_.turns.shares().least()->queued.begin())->ledger.waive_until(now);
+            (*state_.turns.shares().least()->queued.begin())->running.waive_until(now);
         }
         state_.detach(entry);
         entry.backlog = backlog;
@@ -251,7 +256,7 @@ private:
         }
         state_.keys.remove_joinable(entry);
         --entry.claims;
-        entry.reserved -= offer.count;
+        entry.unreserve(offer.count);
         entry.account->reserved -= offer.service;
         state_.keys.identify(entry, verdict.partition_id);
         if (verdict.kind == VerdictKind::requeue) {
@@ -288,20 +293,25 @@ private:
         const int backoff = 1 << std::min(entry.misses++, 3);
         if (verdict.kind == VerdictKind::leased) {
             entry.leased = !entry.released;
-            entry.ready_at =
-                entry.leased ? std::min(verdict.until, now + Entry::kLeaseRecheck * backoff) : now;
+            entry.ready.expect_at(
+                entry.leased ? std::min(verdict.until, now + Entry::kLeaseRecheck * backoff) : now);
             entry.unverified = true;
         } else if (verdict.kind == VerdictKind::empty) {
             entry.leased = false;
             entry.batch = {};
-            entry.ready_at = left.messages > 0 ? now + Entry::kEmptyRecheck * backoff : now;
+            entry.ready.expect_at(left.messages > 0 ? now + Entry::kEmptyRecheck * backoff : now);
         } else {
             entry.misses = 0;
             entry.leased = verdict.kind == VerdictKind::took_leased;
             entry.batch = {entry.leased ? verdict.frames : 0, entry.backlog.oldest};
-            entry.ready_at =
-                entry.leased ? std::min(verdict.until, now + Entry::kLeaseRecheck) : now;
+            entry.strayed = offer.strays;
+            entry.ready.expect_at(entry.leased ? std::min(verdict.until, now + Entry::kLeaseRecheck)
+                                               : now);
             entry.unverified |= !verdict.drained;
+        }
+        // After a release during the claim, its verdict is already out of date.
+        if (entry.leased || !entry.released) {
+            entry.held_until = entry.leased ? verdict.until : SteadyTime::min();
         }
         // The verdict `leased` also counts the batch that this source has leased.
         if (verdict.kind != VerdictKind::leased || entry.batch.messages == 0) {

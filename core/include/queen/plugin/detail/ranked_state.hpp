@@ -52,7 +52,7 @@ struct RankedState {
     /// For an entry that is not ready.
     void remove(Entry& entry, SteadyTime now) {
         recounts.forget(entry);
-        usage.set_running(entry, 0);
+        usage.drop(entry, entry.running.count());
         turns.leave(entry, now);
         keys.remove(entry);
         --policy.counters().partitions;
@@ -73,6 +73,12 @@ struct RankedState {
         keys.detach(entry);
     }
 
+    /// An entry as the plugin sees it.
+    PendingPartition describe(const Entry& entry) const {
+        return {policy.scope(), entry.name, sum(entry.backlog, entry.batch), keys.queue_priority(),
+                entry.running.count() + entry.reserved};
+    }
+
     /// Leaves an entry detached if pops are taking all that it has.
     void attach(Entry& entry, SteadyTime now) {
         if (!entry.can_be_offered()) {
@@ -80,15 +86,14 @@ struct RankedState {
         }
         // The database's clock may be ahead of the broker's.
         entry.backlog.oldest = std::min(entry.backlog.oldest, now);
-        const PendingPartition pending{policy.scope(), entry.name, sum(entry.backlog, entry.batch),
-                                       keys.queue_priority(), entry.running + entry.reserved};
+        const PendingPartition pending = describe(entry);
         entry.not_before = policy.not_before(pending);
         if (!keys.attach(entry, now)) {
             return;
         }
         rank(entry, pending);
         if (Turns::needs_turn(entry)) {
-            place(entry, now);
+            places() ? place(entry, now) : reserve(entry, now);
         }
         if (entry.consumer == nullptr) {
             turns.insert(entry);
@@ -98,7 +103,7 @@ struct RankedState {
     void attach_or_remove(Entry& entry, SteadyTime now) {
         if (entry.backlog.messages > 0 || entry.leased || entry.unverified || entry.claims > 0) {
             attach(entry, now);
-        } else if (!entry.ledger.empty()) {
+        } else if (entry.running.are_timed()) {
             keys.rest(entry);
         } else {
             remove(entry, now);
@@ -119,7 +124,7 @@ struct RankedState {
         for (int i = 0; i < kMaxSteps && recounts.distrusted(now) != nullptr; ++i) {
             Entry& entry = *recounts.distrusted(now);
             detach(entry);
-            usage.set_running(entry, entry.running - 1);
+            usage.drop(entry, 1);
             recounts.trust(entry, usage.last_duration(entry), now);
             attach_or_remove(entry, now);
         }
@@ -150,16 +155,28 @@ private:
     }
 
     /// Any consumer may recheck a lease, because its holder may be gone.
-    void place(Entry& entry, SteadyTime now) {
+    void reserve(Entry& entry, SteadyTime now) {
         const std::string target = entry.leased ? "" : policy.reserved_for(entry.name);
-        if (places()) {
-            const SteadyTime until = keys.waiting_since(entry) + placement_wait;
-            const bool is_open = until <= now || preferred.is_stopped(target);
-            entry.placement = placed.insert(is_open ? "" : target, entry, until);
-            entry.preference = preferred.insert(target, entry, entry.account->service[entry.level]);
-        } else if (!target.empty()) {
+        if (!target.empty()) {
             entry.consumer = reserved.insert(target, entry, now);
         }
+    }
+
+    /// The wait for a worker begins again when a lease or a back-off ends. Either can end early on
+    /// another broker, so until then it also begins with each recheck.
+    void place(Entry& entry, SteadyTime now) {
+        const std::string target = policy.reserved_for(entry.name);
+        const bool is_held = entry.held_until > now;
+        const SteadyTime until =
+            std::max(keys.waiting_since(entry), is_held ? entry.due() : entry.held_until) +
+            placement_wait;
+        if (!target.empty() && until > now && !preferred.is_stopped(target)) {
+            entry.placement = placed.insert(target, entry, until, until);
+        } else {
+            const SteadyTime review_at = is_held ? entry.held_until : SteadyTime::max();
+            entry.placement = placed.insert("", entry, until, review_at);
+        }
+        entry.preference = preferred.insert(target, entry, entry.account->service[entry.level]);
     }
 };
 

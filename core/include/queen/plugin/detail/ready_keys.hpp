@@ -31,7 +31,8 @@ public:
     Entry& add(std::string_view name, SteadyTime now) {
         auto entry = std::make_unique<Entry>();
         entry->name = name;
-        entry->ready_at = entry->ended_at = now;
+        entry->ready = ReadyTime(now);
+        entry->running = RunningJobs(now);
         entry->sequence = ++added_;
         const std::string_view key = entry->name;
         return *entries_.emplace(key, std::move(entry)).first->second;
@@ -69,10 +70,10 @@ public:
     bool attach(Entry& entry, SteadyTime now) {
         if (config_.delay.count() > 0 && entry.backlog.messages > 0 && !entry.leased &&
             !entry.unverified) {
-            entry.ready_at = std::max(entry.ready_at, entry.backlog.oldest + config_.delay);
+            entry.ready.no_earlier_than(entry.backlog.oldest + config_.delay);
         }
         if (config_.window.count() > 0) {
-            entry.ready_at = std::max(entry.ready_at, entry.marked_at + config_.window);
+            entry.ready.no_earlier_than(entry.marked_at + config_.window);
         }
         if (entry.due() > now) {
             entry.state = State::blocked;

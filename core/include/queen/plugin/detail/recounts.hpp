@@ -13,7 +13,7 @@ public:
 
     /// Whether the running jobs of an entry should be charged and checked when its turn comes.
     bool is_due(const Entry& entry, SteadyTime now) const {
-        return entry.running > 0 && now - entry.charged_at >= kInterval &&
+        return entry.running.count() > 0 && now - entry.running.charged_at() >= kInterval &&
                doubted_.size() < Keys::kMaxRecounts;
     }
     void doubt(const Entry& entry) { doubted_.push_back(entry.id); }
@@ -28,26 +28,18 @@ public:
         next_ = now + kInterval;
         for (const Uuid& id : std::exchange(doubted_, {})) {
             if (Entry* entry = keys.find(id); entry != nullptr && entry != first) {
-                entry->recount = Entry::Recount::asked;
+                entry->running.await_recount();
                 host->recount(id);
             }
         }
     }
-    /// @return false for the result of a recount that a claim or an ack has overtaken
-    static bool accept(Entry& entry, const Running& running) {
-        if (running.finished > 0 || running.weight > 0) {
-            entry.outdate_recount();
-            return true;
-        }
-        return std::exchange(entry.recount, Entry::Recount::none) != Entry::Recount::outdated;
-    }
 
-    /// Trusts a count for the time of a job, and ever longer while its jobs are not seen to end.
+    /// See RunningJobs::trust().
     void trust(Entry& entry, Nanoseconds job, SteadyTime now) {
         forget(entry);
-        if (entry.running > 0) {
-            entry.running_trusted_until = now + std::max<Nanoseconds>(job, now - entry.ended_at);
-            trusted_.emplace(entry.running_trusted_until, &entry);
+        if (entry.running.count() > 0) {
+            entry.running.trust(job, now);
+            trusted_.emplace(entry.running.trusted_until(), &entry);
         }
     }
     /// An entry whose count should fall by one, or null.
@@ -55,14 +47,14 @@ public:
         return !trusted_.empty() && trusted_.begin()->first < now ? trusted_.begin()->second
                                                                   : nullptr;
     }
-    void forget(Entry& entry) { trusted_.erase({entry.running_trusted_until, &entry}); }
+    void forget(Entry& entry) { trusted_.erase({entry.running.trusted_until(), &entry}); }
 
 private:
     static constexpr Nanoseconds kInterval = std::chrono::milliseconds(250); ///< a guess
 
     std::vector<Uuid> doubted_;
     SteadyTime next_{};
-    std::set<std::pair<SteadyTime, Entry*>> trusted_; ///< by running_trusted_until
+    std::set<std::pair<SteadyTime, Entry*>> trusted_; ///< by trusted_until()
 };
 
 } // namespace queen::plugin::detail

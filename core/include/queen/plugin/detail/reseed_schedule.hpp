@@ -14,9 +14,11 @@ public:
 
     /// Whether a full scan has completed.
     bool loaded() const { return covered_until_.has_value(); }
+    /// Whether the latest scan has failed.
+    bool failing() const { return failures_ > 0; }
     /// Whether pops should wait for the first scan.
     bool loading(SteadyTime now) const {
-        return !loaded() && failures_ == 0 && now < created_ + kMaxLoadingWait;
+        return !loaded() && !failing() && now < created_ + kMaxLoadingWait;
     }
     bool running(Ticket ticket) const { return ticket_ == ticket; }
     SteadyTime started() const { return started_; }

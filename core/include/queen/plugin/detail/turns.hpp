@@ -108,7 +108,7 @@ public:
     void excuse_overdue(SteadyTime now) {
         auto node = unlimited_.extract(unlimited_.begin());
         Entry& entry = *node.mapped();
-        entry.ready_at = now;
+        entry.ready.expect_at(now);
         node.key() = entry.ready_time();
         entry.unlimited_place = unlimited_.insert(unlimited_.end(), std::move(node));
     }

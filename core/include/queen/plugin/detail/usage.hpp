@@ -4,8 +4,8 @@
 
 namespace queen::plugin::detail {
 
-/// What each key has used: the slots that its jobs hold, and what those jobs cost. The caller
-/// charges the returned costs to the key's share.
+/// What each share has used: the slots that the jobs of its keys hold, and what those jobs cost.
+/// The caller charges the returned costs to the key's share.
 class Usage {
 public:
     using Entry = RankedEntry;
@@ -23,31 +23,31 @@ public:
         // Leases include prefetched jobs, and reports include workers that were just lost.
         slots_ = std::min(take.slots > 0 ? take.slots : UINT64_MAX, running_ + take.batch);
         surplus_ = running_ + take.batch - slots_;
+        young_.clear();
     }
     /// Whether it follows the running jobs, which needs the host's counts.
     bool counts_slots() const { return charges_time_ && can_recount_; }
 
-    /// Whether another job would take a key beyond its `part` of the slots, for long. While the
+    /// Whether another job would take a share beyond its `part` of the slots, for long. While the
     /// length of its jobs is unknown, all that are leased count.
-    bool has_its_slots(const Entry& entry, double part, SteadyTime now) const {
+    bool has_its_slots(const Account& share, double part, SteadyTime now) const {
         constexpr double kPrefetched = 0.1; // seconds for each slot, by the libraries
-        const UsualDuration& duration = entry.account->duration;
-        if (!counts_slots() || has_short_jobs(entry)) {
+        if (!counts_slots() || has_short_jobs(share)) {
             return false;
         }
-        if (!duration.known()) {
-            return reaches(entry.running + entry.reserved, part);
+        if (!share.duration.known()) {
+            return reaches(share.jobs.running + share.jobs.reserved, part);
         }
         if (runs_batches(now)) {
             return false;
         }
-        const auto prefetched = static_cast<std::uint64_t>(static_cast<double>(slots_) *
-                                                           kPrefetched / duration.value_or(1));
-        return reaches(std::max(least_held(entry, now), prefetched) - prefetched, part);
+        const auto prefetched = static_cast<std::uint64_t>(
+            static_cast<double>(slots_) * kPrefetched / share.duration.value_or(1));
+        return reaches(std::max(least_held(share, now), prefetched) - prefetched, part);
     }
-    /// Whether a key may be below its `part` of the slots, or would soon return another.
-    bool may_lack_slots(const Entry& entry, double part, SteadyTime now) const {
-        return has_short_jobs(entry) || !reaches(least_held(entry, now), part);
+    /// Whether a share may be below its `part` of the slots, or would soon return another.
+    bool may_lack_slots(const Account& share, double part, SteadyTime now) const {
+        return has_short_jobs(share) || !reaches(least_held(share, now), part);
     }
 
     /// The expected cost of a job, judged by the shares of similar weight.
@@ -75,41 +75,58 @@ public:
                         : usual;
     }
 
-    void set_running(Entry& entry, std::uint64_t jobs) {
-        running_ += jobs - std::exchange(entry.running, jobs);
+    /// Takes jobs to have ended, although nothing has reported that.
+    void drop(Entry& entry, std::uint64_t jobs) {
+        const std::uint64_t before = entry.running.count();
+        entry.running.drop(jobs);
+        update_sums(entry, before);
     }
 
     /// Records the jobs of a claim, each of which has been charged `cost` at `level`.
     void start(Entry& entry, const Verdict& verdict, double cost, int level, SteadyTime now) {
-        entry.last_claimed = verdict.frames;
-        set_running(entry, entry.running + (verdict.shared() ? verdict.frames : 0));
+        const std::uint64_t before = entry.running.count();
+        entry.running.start(verdict);
+        update_sums(entry, before);
         if (charges_time_ && (entry.leased || verdict.shared())) {
-            entry.ledger.open(verdict.frames, cost, now);
-            entry.ledger_level = level;
+            entry.running.start_timing(verdict.frames, cost, level, now);
         }
     }
 
     /// Applies an ack, or the database's count. @return the cost to add
-    double count(Entry& entry, const Running& running, SteadyTime now) {
-        if (running.finished > 0 || running.jobs <= entry.last_claimed) {
-            entry.ended_at = now;
-        }
-        if (running.finished > 0) {
-            return finish(entry, running, now);
-        }
-        set_running(entry, running.jobs);
-        entry.charged_at = now;
-        return entry.ledger.confirm(running.jobs, job_cost(*entry.account), now).seconds;
+    double count(Entry& entry, const Running& report, SteadyTime now) {
+        const std::uint64_t before = entry.running.count();
+        const double cost = report.finished > 0
+                                ? finish(entry, report, now)
+                                : entry.running.confirm(report.jobs, job_cost(*entry.account), now);
+        update_sums(entry, before);
+        return cost;
     }
 
     /// How long the key's latest job took, or else that of any key.
     Nanoseconds last_duration(const Entry& entry) const {
-        return entry.last_duration.count() > 0 ? entry.last_duration : last_duration_;
+        const Nanoseconds own = entry.running.last_duration();
+        return own.count() > 0 ? own : last_duration_;
+    }
+    /// The seconds that the key's next job will probably take.
+    double expected_seconds(const Entry& entry) const {
+        return charges_time_ ? job_cost(*entry.account) : in_seconds(last_duration(entry));
     }
 
 private:
-    static bool has_short_jobs(const Entry& entry) {
-        return entry.account->duration.value_or(JobLedger::kShortJob) < JobLedger::kShortJob;
+    void update_sums(Entry& entry, std::uint64_t before) {
+        const std::uint64_t after = entry.running.count();
+        auto& share = entry.account->jobs;
+        running_ += after - before;
+        share.running += after - before;
+        if (before == 0 && after > 0) {
+            share.holders.emplace(entry.sequence, &entry);
+        } else if (before > 0 && after == 0) {
+            share.holders.erase(entry.sequence);
+        }
+    }
+
+    static bool has_short_jobs(const Account& share) {
+        return share.duration.value_or(JobLedger::kShortJob) < JobLedger::kShortJob;
     }
     /// Late acks and the prefetching of long jobs cannot explain this many, so a slot runs several.
     /// A bound would then mix the keys in each batch, whose jobs all report the same duration.
@@ -123,24 +140,31 @@ private:
     }
     /// A pop can overtake its worker's acks. If it asks for more jobs than there are free slots,
     /// that many leased jobs may have ended, but hardly one within half of its usual time.
-    std::uint64_t least_held(const Entry& entry, SteadyTime now) const {
-        if (surplus_ == 0) {
-            return entry.running + entry.reserved;
+    std::uint64_t least_held(const Account& share, SteadyTime now) const {
+        const std::uint64_t running = share.jobs.running;
+        if (surplus_ == 0 || running == 0) {
+            return running + share.jobs.reserved;
         }
-        const auto young = entry.ledger.younger_than(entry.account->duration.value_or(0) / 2, now);
-        return entry.reserved +
-               std::clamp(young, entry.running - std::min(entry.running, surplus_), entry.running);
+        return share.jobs.reserved +
+               std::clamp(young_jobs(share, now), running - std::min(running, surplus_), running);
+    }
+    std::uint64_t young_jobs(const Account& share, SteadyTime now) const {
+        const auto [young, added] = young_.try_emplace(&share, 0);
+        if (added) {
+            for (const auto& [sequence, entry] : share.jobs.holders) {
+                young->second += entry->running.younger_than(share.duration.value_or(0) / 2, now);
+            }
+        }
+        return young->second;
     }
 
     double finish(Entry& entry, const Running& ack, SteadyTime now) {
-        auto correction = entry.ledger.finish(ack, now);
-        set_running(entry,
-                    entry.running - std::min(entry.running, ack.finished - correction.counted));
+        auto correction = entry.running.finish(ack, now);
         if (correction.took) {
             if (!entry.account->duration.known()) {
                 first_duration_.observe(*correction.took);
                 // Its other jobs were priced like those of other keys.
-                correction.seconds += entry.ledger.reprice(*correction.took, now);
+                correction.seconds += entry.running.reprice(*correction.took, now);
             }
             if (*correction.took < JobLedger::kShortJob) {
                 short_job_at_ = now;
@@ -149,8 +173,7 @@ private:
             duration_by_class_[entry.account->weight_class].observe(*correction.took);
             entry.account->duration.observe(*correction.took);
         }
-        entry.last_duration = last_duration_ = ack.leased_for.value_or(
-            ack.duration.value_or(Nanoseconds{0}) / static_cast<Nanoseconds::rep>(ack.finished));
+        last_duration_ = entry.running.last_duration();
         return correction.seconds;
     }
 
@@ -162,6 +185,8 @@ private:
     SteadyTime short_job_at_ = SteadyTime::min();         ///< when the latest one ended
     std::uint64_t slots_ = 0;
     std::uint64_t surplus_ = 0; ///< with the pop, the jobs that find no slot
+    /// Counted once for each pop, because a share can have thousands of keys.
+    mutable std::map<const Account*, std::uint64_t> young_;
     bool charges_time_ = false;
     bool can_recount_ = false;
 };
