@@ -28,7 +28,9 @@ struct QueueEvent {
     std::string tenant, queue;
     Kind kind;
     std::string group{}; ///< or the unknown task or the source; empty: the whole queue
-    std::string error{}; ///< of the source; events that differ only in it count as one
+    /// The source's error, or its name if it has throttled the group. Events that differ only in
+    /// it count as one.
+    std::string error{};
 
     friend bool operator<(const QueueEvent& a, const QueueEvent& b) {
         return std::tie(a.tenant, a.queue, a.kind, a.group) <

@@ -57,13 +57,14 @@ public:
             if (overdue.empty()) {
                 break;
             }
+            const Cause cause = cause_of(overdue, idle);
             QUEEN_TRY(auto result, claim_overdue(std::move(overdue), idle));
             if (result.partitions.empty() && result.full_for) {
                 co_return nothing_taken();
             }
             if (!result.partitions.empty()) {
                 serving_->counted.count_starved(result.partitions.size());
-                context.guard.served(*pop.watch, serving_->name, idle);
+                context.guard.served(*pop.watch, serving_->name, cause);
                 co_return deliver(result, true);
             }
             ready = peek();
@@ -99,6 +100,7 @@ public:
 
 private:
     using Turn = GroupWatch::Turn;
+    using Cause = StarvationGuard::Cause;
 
     /// A hold would leave a part of a limit unused. In a split, it would count against one arm.
     bool may_gather(const plugin::Readiness& ready) const {
@@ -193,6 +195,9 @@ private:
         if (const auto hold = hold_while_loading()) {
             co_return *hold;
         }
+        if (withholds_ && !source_distrusted()) { // the source wakes the pop once it has loaded
+            co_return PollOutcome();
+        }
         QUEEN_RETURN(scan(Scan::full));
     }
 
@@ -229,7 +234,8 @@ private:
         if (withholds_ && !source_distrusted()) {
             if (ready.next_due != SteadyTime::max()) {
                 context.activity->events.add({request.tenant, request.queue,
-                                              metrics::QueueEvent::Kind::throttled, request.group});
+                                              metrics::QueueEvent::Kind::throttled, request.group,
+                                              serving_->name});
             }
             co_return empty;
         }
@@ -258,6 +264,12 @@ private:
         QUEEN_RETURN(scan(suspect ? Scan::full : Scan::recent));
     }
 
+    static Cause cause_of(const std::vector<GroupWatch::Overdue>& overdue, bool source_idle) {
+        return std::ranges::all_of(overdue, &GroupWatch::Overdue::withheld) ? Cause::withhold_limit
+               : source_idle                                                ? Cause::source_idle
+                                                                            : Cause::source_busy;
+    }
+
     Turn overdue_turn(bool source_idle) const {
         return source_idle                        ? Turn::every_pop
                : traits_.keyed || traits_.limited ? Turn::one_start_in_eight
@@ -282,8 +294,8 @@ private:
 
     std::vector<GroupWatch::Overdue> take_overdue(bool source_idle) const {
         return pop.watch->take_overdue(
-            static_cast<std::size_t>(size.partitions), overdue_turn(source_idle),
-            context.clock.now(), [this](std::string_view partition) {
+            static_cast<std::size_t>(size.partitions), overdue_turn(source_idle), context.clock,
+            [this](std::string_view partition) {
                 return withholds_ ? source_->withheld_until(scope(), partition) : SteadyTime::min();
             });
     }

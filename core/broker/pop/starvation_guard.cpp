@@ -38,10 +38,23 @@ std::vector<Item> take_last(std::vector<Item>& items, std::size_t count) {
     return taken;
 }
 
+const char* describe(StarvationGuard::Cause cause) {
+    switch (cause) {
+    case StarvationGuard::Cause::source_idle:
+        return "the source found nothing pending";
+    case StarvationGuard::Cause::source_busy:
+        return "consumers are behind, or the source skips the partition";
+    case StarvationGuard::Cause::withhold_limit:
+        return "the source has withheld everything for pop.withhold_limit, so one batch is "
+               "released";
+    }
+    return "";
+}
+
 } // namespace
 
 std::vector<GroupWatch::Overdue> GroupWatch::take_overdue(std::size_t count, Turn turn,
-                                                          SteadyTime now,
+                                                          const Clock& clock,
                                                           const WithheldUntil& withheld) {
     std::unique_lock lock(mutex_);
     if (overdue_.empty() || (turn == Turn::one_start_in_eight && owed_starts_ > 0) ||
@@ -49,13 +62,23 @@ std::vector<GroupWatch::Overdue> GroupWatch::take_overdue(std::size_t count, Tur
         return {};
     }
     std::vector<Overdue> taken;
+    bool releases = false;
     while (taken.size() < count && !overdue_.empty()) {
         Overdue next = std::move(overdue_.back());
         overdue_.pop_back();
         lock.unlock();
         const SteadyTime until = withheld(next.name);
+        const SteadyTime now = clock.now(); // after the call, which may state its own present
         lock.lock();
-        if (!served_.contains(next.name) && !excused(next, until, now)) {
+        if (served_.contains(next.name) || excused(next, until, now)) {
+            continue;
+        }
+        next.withheld = until > now;
+        if (next.withheld && now >= next_release_) {
+            next_release_ = now + withhold_limit_;
+            releases = true;
+        }
+        if (!next.withheld || releases) {
             taken.push_back(std::move(next));
         }
     }
@@ -74,6 +97,9 @@ void GroupWatch::note_claim(const ClaimResult& result, std::vector<Overdue> over
         if (!overdue_.empty()) {
             served_.insert(batch.partition);
         }
+    }
+    if (result.partitions.empty() && std::ranges::any_of(overdue, &Overdue::withheld)) {
+        next_release_ = SteadyTime::min();
     }
     for (auto taken = overdue.rbegin(); taken != overdue.rend(); ++taken) {
         if (std::ranges::count(result.states, taken->name, &CandidateState::partition) == 0) {
@@ -225,8 +251,8 @@ Task<Result<void>> StarvationGuard::audit(Watches groups) {
     co_return Result<void>();
 }
 
-void StarvationGuard::served(GroupWatch& watch, const std::string& source, bool source_idle) {
-    if (source_idle) {
+void StarvationGuard::served(GroupWatch& watch, const std::string& source, Cause cause) {
+    if (cause == Cause::source_idle) {
         watch.distrusted_audits_ = kDistrustedAudits;
     }
     {
@@ -238,10 +264,8 @@ void StarvationGuard::served(GroupWatch& watch, const std::string& source, bool 
         next_warning = clock_.now() + interval_;
     }
     warn_(std::string("the broker served a partition that its candidate source had not offered: ") +
-          (source_idle ? "the source found nothing pending"
-                       : "consumers are behind, or the source skips the partition") +
-          " plugin=" + json::quoted(source) + " queue=" + json::quoted(watch.query_.queue) +
-          " group=" + json::quoted(watch.query_.group));
+          describe(cause) + " plugin=" + json::quoted(source) + " queue=" +
+          json::quoted(watch.query_.queue) + " group=" + json::quoted(watch.query_.group));
 }
 
 } // namespace queen::broker

@@ -48,6 +48,7 @@ public:
     struct Overdue {
         std::string name;
         std::int64_t fingerprint;
+        bool withheld = false; ///< the source states a future time for it
     };
     /// What overdue partitions get.
     enum class Turn {
@@ -63,9 +64,10 @@ public:
     /// Removes and returns up to `count` overdue partitions, if it is their turn.
     ///
     /// A withheld partition is overdue only one interval after the time that the source states, or
-    /// once it has waited for the withhold limit while the source delivered nothing. `withheld` is
-    /// called with no lock held.
-    std::vector<Overdue> take_overdue(std::size_t count, Turn turn, SteadyTime now,
+    /// once it has waited for the withhold limit while the source delivered nothing. If that time
+    /// is in the future, only one pop for each limit gets such partitions. `withheld` is called
+    /// with no lock held.
+    std::vector<Overdue> take_overdue(std::size_t count, Turn turn, const Clock& clock,
                                       const WithheldUntil& withheld);
     /// Reports a claim of the group. Those of `overdue` that it has not reached keep their turn.
     void note_claim(const ClaimResult& result, std::vector<Overdue> overdue);
@@ -118,6 +120,7 @@ private:
     std::unordered_map<std::int64_t, Withheld> withheld_; ///< by fingerprint
     std::unordered_set<std::string> served_;              ///< by the source, since the last audit
     std::size_t owed_starts_ = 0; ///< to the source, before the next overdue partition
+    SteadyTime next_release_ = SteadyTime::min(); ///< of withheld partitions
     bool sources_turn_ = false;
 };
 
@@ -128,6 +131,9 @@ class StarvationGuard {
 public:
     using Warn = std::function<void(const std::string&)>;
 
+    /// Why a pop has received partitions that its source had not offered.
+    enum class Cause { source_idle, source_busy, withhold_limit };
+
     /// @param limit zero turns the guard off
     StarvationGuard(store::Database& database, Parking& parking, Workers& workers, Ticker& ticker,
                     const Clock& clock, Nanoseconds limit, Nanoseconds withhold_limit, Warn warn);
@@ -136,7 +142,7 @@ public:
     std::shared_ptr<GroupWatch> watch(const std::string& tenant, const std::string& queue,
                                       const std::string& group);
     /// Reports that a pop has delivered overdue partitions. Logs once per source and audit.
-    void served(GroupWatch& watch, const std::string& source, bool source_idle);
+    void served(GroupWatch& watch, const std::string& source, Cause cause);
 
 private:
     using Watches = std::vector<std::shared_ptr<GroupWatch>>;

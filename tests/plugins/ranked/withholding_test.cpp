@@ -149,6 +149,19 @@ TEST_F(WithholdingTest, APartitionWaitsUntilItsTimeOrUntilItChanges) {
     EXPECT_THAT(consume(), ElementsAre("a"));
 }
 
+TEST_F(WithholdingTest, NothingIsScannedWhileTheFirstReseedRunsButOnceItHasFailed) {
+    source_ = std::make_unique<Batching>(host_, clock_);
+    EXPECT_TRUE(withheld("unknown"));
+    NameList names(16);
+    source_->take({kScope}, names);
+    clock_.advance(2 * kMaxLoadingWait);
+    EXPECT_TRUE(source_->take({kScope}, names).loading);
+    EXPECT_TRUE(withheld("unknown"));
+    source_->reseed_done(kScope, host_.reseeds().back().ticket, false);
+    EXPECT_EQ(source_->take({kScope}, names).pick, Pick::scan);
+    EXPECT_FALSE(withheld("unknown"));
+}
+
 TEST_F(WithholdingTest, AFunctionThatThrowsWithholdsNothing) {
     start<Batching>();
     push("broken");

@@ -128,6 +128,7 @@ struct Selection {
     std::unique_ptr<Cookie> cookie;
     /// With Pick::none: the source is loading the scope and will call wake(). Even a non-waiting
     /// pop waits for that, for up to kMaxLoadingWait, before the database selects the partitions.
+    /// It does not select them for a source that withholds partitions: the pop then gets nothing.
     bool loading = false;
     /// With Pick::names: unless 0, the claim delivers at most this many messages. Needs ABI 1.3.
     std::uint64_t max_messages = 0;

@@ -44,9 +44,13 @@ public:
     bool withholds_partitions() const final { return withholding_ != nullptr; }
 
     SteadyTime withheld_until(const Scope& scope, std::string_view partition) final {
-        SteadyTime until = SteadyTime::min();
+        // Until a scope is loaded, as after a reload, any of its partitions may be withheld.
+        SteadyTime until =
+            withholds_partitions() ? clock_.now() + kMaxLoadingWait : SteadyTime::min();
         visit(scope, [&](const Tracked& tracked, SteadyTime now) {
-            until = tracked.partitions.withheld_until(partition, now);
+            if (tracked.reseeds.loaded() || tracked.reseeds.failing()) {
+                until = tracked.partitions.withheld_until(partition, now);
+            }
         });
         return until;
     }
@@ -87,7 +91,9 @@ public:
             selection.keeps_counts = claim->offers.keeps_counts;
             selection.cookie = std::move(claim);
         } else if (!tracked.reseeds.loaded()) {
-            selection.pick = Pick::scan; // the first reseed has failed or is very slow
+            // The first reseed has failed or is very slow. A scan would take withheld partitions.
+            selection.loading = withholds_partitions() && !tracked.reseeds.failing();
+            selection.pick = selection.loading ? Pick::none : Pick::scan;
         }
         unlock_and_wake(tracked, lock);
         return selection;

@@ -284,24 +284,55 @@ TEST_F(SourceOrder, APartitionThatIsNotOfferedAfterItsStatedTimeIsStarved) {
     EXPECT_EQ(starved(), 1u);
 }
 
-TEST_F(SourceOrder, ASourceCannotWithholdAPartitionBeyondTheLimit) {
+TEST_F(SourceOrder, ASourceThatWithholdsForEverYieldsOneBatchForEachLimit) {
     source_->withheld = SteadyTime::max();
-    push("held");
-    pop(waiting(1, 1h));
+    auto wanted = waiting(1, 1h);
+    wanted.auto_ack = true;
+    for (const char* name : {"a", "b", "c"}) {
+        push(name, 2);
+        pop(wanted);
+    }
     pass(5min);
     EXPECT_THAT(results_, IsEmpty());
     pass(31s);
+    EXPECT_EQ(results_.size(), 1u);
+    EXPECT_THAT(warnings_, ElementsAre(HasSubstr("pop.withhold_limit")));
+    pass(4min);
+    EXPECT_EQ(results_.size(), 1u) << "the source is still trusted";
+    pass(91s);
+    ASSERT_EQ(results_.size(), 2u);
+    EXPECT_NE(results_[0], results_[1]) << "the longest wait goes first";
+    EXPECT_EQ(starved(), 2u);
+}
+
+TEST_F(SourceOrder, ASourceThatStatesNoFutureTimeIsBypassedUntilItDelivers) {
+    source_->withheld = SteadyTime::min();
+    push("held");
+    pop(waiting(1, 1h));
+    pass(61s);
     EXPECT_THAT(results_, ElementsAre("held*1"));
-    EXPECT_EQ(starved(), 1u);
     push("next", 2);
-    auto wanted = request(1);
-    wanted.auto_ack = true;
-    EXPECT_EQ(pop(wanted), "next*1") << "a source that delivers nothing is bypassed";
+    EXPECT_EQ(take(), "next*1");
     offer({"next"});
-    EXPECT_EQ(pop(wanted), "next*1");
+    EXPECT_EQ(take(), "next*1");
     source_->readiness.state = ReadyState::nothing;
     push("last");
-    EXPECT_EQ(pop(wanted), "") << "it is trusted again once it delivers";
+    EXPECT_EQ(take(), "");
+}
+
+TEST_F(SourceOrder, NoPopScansPastAWithholdingSourceThatIsLoading) {
+    source_->withheld = SteadyTime::max();
+    push("held");
+    load();
+    pop(waiting(1, 1ms));
+    pop(request());
+    pop(waiting(1, 1h));
+    pass(2 * plugin::kMaxLoadingWait);
+    EXPECT_THAT(results_, ElementsAre("", ""));
+    source_->loading = false;
+    offer({"held"});
+    wake();
+    EXPECT_THAT(results_, ElementsAre("", "", "held*1"));
 }
 
 TEST_F(SourceOrder, ALongBacklogStaysWithheldWhileTheSourceDelivers) {

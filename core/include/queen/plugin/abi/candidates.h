@@ -54,7 +54,8 @@ enum queen_pick {
 
 #define QUEEN_HOLDS_WINDOW 0x1u /* the source has already applied windowBuffer */
 /* ABI 1.2, with QUEEN_PICK_NONE: the source is loading the scope and will call wake(). Even a
- * non-waiting pop waits for that, for up to 2 s, before the database selects the partitions. */
+ * non-waiting pop waits for that, for up to 2 s, before the database selects the partitions.
+ * It does not select them for a source that withholds partitions: the pop then gets nothing. */
 #define QUEEN_LOADING 0x2u
 /* ABI 1.6, with counts: a higher priority in one partition does not displace another's count. */
 #define QUEEN_OVERRIDES_PRIORITIES 0x4u
