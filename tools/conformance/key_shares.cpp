@@ -8,7 +8,7 @@ namespace queen::conformance {
 
 using namespace std::chrono_literals;
 
-Result<std::vector<KeyShare>> measure_key_shares(const Target& source) {
+Result<KeyShares> measure_key_shares(const Target& source) {
     constexpr Nanoseconds kLength = 3min;
     constexpr Nanoseconds kStarvationLimit = 1min; // the broker's default
     constexpr std::int64_t kSlots = 8;
@@ -32,21 +32,21 @@ Result<std::vector<KeyShare>> measure_key_shares(const Target& source) {
         traffic.jobs.insert(traffic.jobs.end(), jobs, {0s, key, key});
     }
     traffic.keys = keys;
-    const auto times =
-        simulate(scenario, traffic).map([](const auto& result) { return result.times; });
-    if (!times) {
-        return fail(times.error());
+    const auto result = simulate(scenario, traffic);
+    if (!result) {
+        return fail(result.error());
     }
+    const std::vector<JobTimes>& times = result->times;
 
     std::vector<Nanoseconds> last_start(shares.size());
     double starts = 0;
     double time = 0;
-    for (std::size_t i = 0; i < times->size(); ++i) {
+    for (std::size_t i = 0; i < times.size(); ++i) {
         const std::uint32_t key = traffic.jobs[i].key;
-        const Nanoseconds started = std::min((*times)[i].started, kLength);
+        const Nanoseconds started = std::min(times[i].started, kLength);
         shares[key].starves |= started - std::exchange(last_start[key], started) > kStarvationLimit;
         if (started < kLength) {
-            const auto worked = static_cast<double>((*times)[i].worked.count());
+            const auto worked = static_cast<double>(times[i].worked.count());
             shares[key].starts += 1;
             shares[key].time += worked;
             starts += 1;
@@ -57,7 +57,7 @@ Result<std::vector<KeyShare>> measure_key_shares(const Target& source) {
         share.starts /= std::max(starts, 1.0);
         share.time /= std::max(time, 1.0);
     }
-    return shares;
+    return KeyShares{shares, result->warnings};
 }
 
 } // namespace queen::conformance

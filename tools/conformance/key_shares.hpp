@@ -13,7 +13,12 @@ struct KeyShare {
     bool starves = false;        ///< for so long that the broker would override the source
 };
 
+struct KeyShares {
+    std::vector<KeyShare> keys;
+    std::vector<std::string> warnings; ///< that the source has logged
+};
+
 /// Simulates a keyed queue whose keys all have a backlog. @errors as simulate()
-Result<std::vector<KeyShare>> measure_key_shares(const Target& source);
+Result<KeyShares> measure_key_shares(const Target& source);
 
 } // namespace queen::conformance

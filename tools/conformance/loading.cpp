@@ -3,6 +3,8 @@
 #include "base/text/one_line.hpp"
 #include "check.hpp"
 
+#include <algorithm>
+
 namespace queen::conformance {
 
 Host load_plugin(const Target& target, pluginhost::HostServices services) {
@@ -19,21 +21,29 @@ Host load_plugin(const Target& target, pluginhost::HostServices services) {
     for (const auto& [name, text] : target.options) {
         plugin.options.push_back({name, {text}});
     }
-    struct FirstError {
+    struct Log {
         std::mutex mutex;
-        std::string text;
+        std::string first_error, warnings;
     };
-    const auto error = std::make_shared<FirstError>();
-    services.log = [error](std::string_view, auto level, std::string_view text) {
-        const std::lock_guard lock(error->mutex);
-        if (level == QUEEN_LOG_ERROR && error->text.empty()) {
-            error->text = one_line(text);
+    const auto log = std::make_shared<Log>();
+    services.log = [log](std::string_view, auto level, std::string_view text) {
+        constexpr std::ptrdiff_t kMaxWarnings = 5;
+        const std::lock_guard lock(log->mutex);
+        if (level == QUEEN_LOG_ERROR && log->first_error.empty()) {
+            log->first_error = one_line(text);
+        } else if (level == QUEEN_LOG_WARNING &&
+                   std::ranges::count(log->warnings, '\n') < kMaxWarnings) {
+            log->warnings += one_line(text) + "\n";
         }
     };
     auto host = std::make_shared<ObservedHost>(config, std::move(services));
-    host->first_error = [error] {
-        const std::lock_guard lock(error->mutex);
-        return error->text;
+    host->first_error = [log] {
+        const std::lock_guard lock(log->mutex);
+        return log->first_error;
+    };
+    host->warnings = [log] {
+        const std::lock_guard lock(log->mutex);
+        return log->warnings;
     };
     std::string problems;
     for (const std::string& problem : host->load({plugin})) {

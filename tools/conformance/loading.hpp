@@ -5,10 +5,11 @@
 
 namespace queen::conformance {
 
-/// A plugin host that keeps the first error that its plugin logs.
+/// A plugin host that keeps the first error and the warnings that its plugin logs.
 struct ObservedHost : pluginhost::PluginHost {
     using PluginHost::PluginHost;
     std::function<std::string()> first_error;
+    std::function<std::string()> warnings; ///< a line for each of the first few
 };
 using Host = std::shared_ptr<ObservedHost>;
 

@@ -1,5 +1,6 @@
 #include "simulated_broker.hpp"
 
+#include "check.hpp"
 #include "model/names.hpp"
 
 #include <algorithm>
@@ -21,19 +22,31 @@ constexpr std::size_t kReseedPage = 10'000;
 
 SimulatedBroker::SimulatedBroker(const Target& source, const QueueRules& rules, bool unordered,
                                  bool guarded, std::int64_t slots)
-    : name_(source.queue),
-      key_(queue_key(kDefaultTenant, name_)), scope_{{key_, kDefaultTenant, name_},
-                                                     kQueueModeGroup},
+    : target_(source),
+      key_(queue_key(kDefaultTenant, target_.queue)), scope_{{key_, kDefaultTenant, target_.queue},
+                                                             kQueueModeGroup},
       queue_(clock_, rules, unordered),
-      audit_at_(guarded ? now() + kAuditInterval : SteadyTime::max()),
-      host_(load_plugin(
-          source, {.clock = &clock_,
-                   .reseed = [this](auto, const auto&, plugin::Ticket ticket,
-                                    Nanoseconds window) { reseeds_.emplace_back(ticket, window); },
-                   .tick_at = [this](SteadyTime when) { tick_at_ = std::min(tick_at_, when); }})),
+      audit_at_(guarded ? now() + kAuditInterval : SteadyTime::max()), host_(load_source()),
       source_(host_->sources().at(0).source), withholds_(source_->withholds_partitions()),
       wants_backlog_(source_->wants_backlog()),
       slots_(rules.limit.running > 0 ? std::min(slots, rules.limit.running) : slots) {}
+
+Host SimulatedBroker::load_source() {
+    return load_plugin(
+        target_, {.clock = &clock_,
+                  .reseed = [this](auto, const auto&, plugin::Ticket ticket,
+                                   Nanoseconds window) { reseeds_.emplace_back(ticket, window); },
+                  .tick_at = [this](SteadyTime when) { tick_at_ = std::min(tick_at_, when); }});
+}
+
+void SimulatedBroker::reload() {
+    require(violations().empty(), "contract violations: " + violations());
+    source_.reset();
+    host_ = load_source();
+    source_ = host_->sources().at(0).source;
+    reseeds_.clear();
+    tick_at_ = now();
+}
 
 bool SimulatedBroker::chose_workers() const {
     struct Finder final : plugin::Stats {
@@ -169,17 +182,20 @@ std::vector<SimulatedBroker::Job> SimulatedBroker::pop_overdue(bool source_idle,
                                                                std::int64_t partitions) {
     const bool one_in_eight = !source_idle && (queue_.rules().keyed || queue_.rules().limited());
     const std::int64_t most = std::min({batch, partitions, queue_.limiter().room(now())});
+    const bool may_release = now() >= next_release_;
     Offers offers;
     for (;
          !overdue_.empty() && (source_idle || owed_starts_ == 0) && std::ssize(offers.list) < most;
          overdue_.pop_back()) {
         const std::string_view name = queue_.mark_of(overdue_.back()).partition;
         const SteadyTime served = queue_.served_at(overdue_.back());
-        const bool excused = withholds_ &&
-                             now() - std::max(served, delivered_at_) < kWithholdLimit &&
-                             source_->withheld_until(scope_, name) > now() - kAuditInterval;
-        if (served < audited_at_ && !excused) {
+        const SteadyTime until =
+            withholds_ ? source_->withheld_until(scope_, name) : SteadyTime::min();
+        const bool excused = until > now() - kAuditInterval &&
+                             now() - std::max(served, delivered_at_) < kWithholdLimit;
+        if (served < audited_at_ && !excused && (until <= now() || may_release)) {
             offers.add_counted(name, 0, 1);
+            next_release_ = until > now() ? now() + kWithholdLimit : next_release_;
         }
     }
     if (offers.list.empty()) {

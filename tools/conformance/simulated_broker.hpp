@@ -25,6 +25,8 @@ public:
     /// When advance() has work to do, or pops that found nothing should try again.
     SteadyTime next_event() const;
     void advance(SteadyTime to);
+    /// Replaces the source by a new instance, which knows nothing of the queue.
+    void reload();
 
     void push(std::uint32_t key, std::uint8_t priority);
     std::vector<Job> pop(std::string_view consumer, std::int64_t batch, std::int64_t partitions);
@@ -37,6 +39,7 @@ public:
     bool chose_workers() const;
     /// Describes the source's contract violations; empty for none.
     std::string violations() const { return violations_of(host_); }
+    std::string warnings() const { return host_->warnings(); }
 
 private:
     using Timed = std::pair<SteadyTime, std::uint32_t>;
@@ -47,6 +50,7 @@ private:
     /// Every ack reaches this broker, so the source's counts are already exact.
     void recount(const Uuid& /*partition_id*/) override {}
 
+    Host load_source();
     void run_reseeds();
     void offer(std::uint32_t key);
     void report_priority(std::uint32_t key);
@@ -55,7 +59,8 @@ private:
                                  std::int64_t partitions);
     void announce(const SimulatedQueue::Claim& claim);
 
-    const std::string name_, key_;
+    const Target target_;
+    const std::string key_;
     const plugin::Scope scope_;
     plugin::ManualClock clock_;
     SimulatedQueue queue_;
@@ -66,11 +71,12 @@ private:
     Offers offers_; ///< kept for its memory
 
     SteadyTime audit_at_, audited_at_{}, delivered_at_{};
+    SteadyTime next_release_{}; ///< of withheld keys
     std::vector<std::uint32_t> overdue_;
     std::int64_t owed_starts_ = 0; ///< to the source, before the next overdue key
 
-    const Host host_;
-    const std::shared_ptr<plugin::CandidateSource> source_;
+    Host host_;
+    std::shared_ptr<plugin::CandidateSource> source_;
     const bool withholds_, wants_backlog_;
     const std::int64_t slots_;
 };

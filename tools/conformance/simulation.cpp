@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <list>
+#include <sstream>
 
 namespace queen::conformance {
 namespace {
@@ -19,6 +20,12 @@ constexpr auto kLongestPrefetch = 1s;
 
 template <class T>
 using MinHeap = std::priority_queue<T, std::vector<T>, std::greater<>>;
+
+/// What the child process leaves in shared memory, before the times of the jobs.
+struct alignas(JobTimes) Findings {
+    bool chose_workers = false;
+    std::array<char, 2'048> warnings{}; ///< ends with a zero
+};
 
 /// One process. A sequence is the jobs that one slot runs in a row.
 struct SimulatedWorker {
@@ -41,7 +48,7 @@ struct SimulatedWorker {
 class Simulation {
 public:
     Simulation(const Scenario& scenario, const JobTraffic& traffic, std::span<JobTimes> times)
-        : pool_(scenario.workers), traffic_(traffic), times_(times),
+        : pool_(scenario.workers), reloads_(scenario.reloads), traffic_(traffic), times_(times),
           broker_(scenario.source, scenario.rules, scenario.unordered, scenario.guarded,
                   pool_.batch > 0 ? 0 : pool_.slots),
           retries_(times.size()) {
@@ -65,10 +72,16 @@ public:
             return arrival == traffic_.jobs.end() ? SteadyTime::max() : origin_ + arrival->stored;
         };
         const auto next_ack = [&] { return acks_.empty() ? SteadyTime::max() : acks_.top().at; };
+        const auto next_reload = [&] {
+            return reloads_.empty() ? SteadyTime::max() : origin_ + reloads_.front();
+        };
         for (SteadyTime now = origin_; now <= origin_ + traffic_.horizon;
-             now =
-                 std::min({next_push(), next_ack(), now < opens ? opens : broker_.next_event()})) {
+             now = std::min({next_push(), next_ack(), next_reload(),
+                             now < opens ? opens : broker_.next_event()})) {
             broker_.advance(now);
+            for (; next_reload() <= now; reloads_ = reloads_.subspan(1)) {
+                broker_.reload();
+            }
             for (; next_push() <= now; ++arrival) {
                 broker_.push(arrival->key, arrival->priority);
             }
@@ -82,7 +95,11 @@ public:
         require(broker_.violations().empty(), "contract violations: " + broker_.violations());
     }
 
-    bool chose_workers() const { return broker_.chose_workers(); }
+    Findings findings() const {
+        Findings found{broker_.chose_workers()};
+        broker_.warnings().copy(found.warnings.data(), found.warnings.size() - 1);
+        return found;
+    }
 
 private:
     using Job = SimulatedQueue::Job;
@@ -206,6 +223,7 @@ private:
     }
 
     const WorkerPool pool_;
+    std::span<const Nanoseconds> reloads_; ///< those still to come
     const JobTraffic& traffic_;
     const std::span<JobTimes> times_;
     SimulatedBroker broker_;
@@ -220,20 +238,21 @@ private:
 } // namespace
 
 Result<SimulationResult> simulate(const Scenario& scenario, const JobTraffic& traffic) {
-    const std::size_t bytes = traffic.jobs.size() * sizeof(JobTimes) + sizeof(bool);
+    const std::size_t bytes = sizeof(Findings) + traffic.jobs.size() * sizeof(JobTimes);
     void* shared =
         ::mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (shared == MAP_FAILED) {
         return fail(Errc::internal, "there is not enough memory for the simulation");
     }
     const OnExit unmap([&]() noexcept { ::munmap(shared, bytes); });
-    const std::span times(static_cast<JobTimes*>(shared), traffic.jobs.size());
+    Findings* const findings = new (shared) Findings();
+    void* const rest = findings + 1;
+    const std::span times(static_cast<JobTimes*>(rest), traffic.jobs.size());
     std::uninitialized_fill(times.begin(), times.end(), JobTimes());
-    bool& chose_workers = static_cast<bool*>(shared)[bytes - 1];
     const auto run = [&] {
         Simulation simulation(scenario, traffic, times);
         simulation.run();
-        chose_workers = simulation.chose_workers();
+        *findings = simulation.findings();
     };
     const auto failures = run_isolated({"", run});
     if (!failures) {
@@ -243,7 +262,12 @@ Result<SimulationResult> simulate(const Scenario& scenario, const JobTraffic& tr
         return fail(Errc::invalid_argument,
                     scenario.source.library.path + ": " + failures->front());
     }
-    return SimulationResult{{times.begin(), times.end()}, chose_workers};
+    SimulationResult result{{times.begin(), times.end()}, findings->chose_workers};
+    std::istringstream warnings(findings->warnings.data());
+    for (std::string line; std::getline(warnings, line);) {
+        result.warnings.push_back(line);
+    }
+    return result;
 }
 
 } // namespace queen::conformance

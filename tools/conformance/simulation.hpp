@@ -42,7 +42,8 @@ struct Scenario {
     QueueRules rules{};
     bool unordered = true;
     WorkerPool workers{};
-    bool guarded = true; ///< the starvation guard runs
+    bool guarded = true;                ///< the starvation guard runs
+    std::vector<Nanoseconds> reloads{}; ///< when a new instance replaces the source, in order
 };
 
 struct JobTimes {
@@ -54,8 +55,9 @@ struct JobTimes {
 };
 
 struct SimulationResult {
-    std::vector<JobTimes> times; ///< of each job
-    bool chose_workers = false;  ///< the source has named a worker for some key
+    std::vector<JobTimes> times;         ///< of each job
+    bool chose_workers = false;          ///< the source has named a worker for some key
+    std::vector<std::string> warnings{}; ///< that the source has logged
 };
 
 /// Runs in a child process.

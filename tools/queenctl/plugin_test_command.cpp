@@ -105,10 +105,13 @@ void print_key_shares(Session& session, const conformance::Target& target) {
                              << printable(shares.error().message) << "\n";
         return;
     }
+    for (const std::string& warning : shares->warnings) {
+        session.terminal.err << "warning: " << printable(warning) << "\n";
+    }
     const auto percent = [](double share) { return format_number(std::round(100 * share)) + "%"; };
     TextTable table(
         {{"KEY"}, {"WEIGHT", true}, {"A JOB TAKES", true}, {"STARTS", true}, {"TIME", true}});
-    for (const conformance::KeyShare& share : *shares) {
+    for (const conformance::KeyShare& share : shares->keys) {
         table.add({share.key, std::to_string(share.weight),
                    settings::format_duration(share.duration), percent(share.starts),
                    percent(share.time)});

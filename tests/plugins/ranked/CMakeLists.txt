@@ -13,7 +13,7 @@ add_dependencies(ranked_test queend ranked limits sticky)
 queen_test(fairshare_test
   WHOLE
   LABELS plugin
-  SOURCES fairshare_test.cpp
+  SOURCES fairshare_test.cpp policies_test.cpp
   DEPENDS queen_conformance)
 target_include_directories(fairshare_test PRIVATE "${PROJECT_SOURCE_DIR}/tools")
-add_dependencies(fairshare_test fairshare)
+add_dependencies(fairshare_test fairshare script)
