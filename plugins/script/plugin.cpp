@@ -29,8 +29,11 @@ std::unique_ptr<Policy> load_policy(const plugin::Host& host) {
         throw plugin::ConfigError("", "needs exactly one of the options script and file");
     }
     const std::string name = path.empty() ? "script" : path.substr(path.rfind('/') + 1);
+    const auto warn = [&host](const std::string& text) {
+        host.log(plugin::LogLevel::warning, text);
+    };
     try {
-        return std::make_unique<Policy>(name, path.empty() ? script : content, host.clock());
+        return std::make_unique<Policy>(name, path.empty() ? script : content, host.clock(), warn);
     } catch (const std::invalid_argument& error) {
         throw plugin::ConfigError(path.empty() ? "script" : "file", error.what());
     }

@@ -1,5 +1,6 @@
 #include "policy.hpp"
 
+#include "source_text.hpp"
 #include "system_clocks.hpp"
 
 #include <queen/plugin/withholding.hpp>
@@ -19,21 +20,15 @@ constexpr Sandbox::Budget kCallBudget{10'000, std::chrono::milliseconds(50)};
 constexpr std::size_t kMaxNameBytes = 255;
 constexpr int kMaxWeight = 1'000'000;
 
-/// How often a name occurs outside line comments, up to 2.
-int count_uses(std::string_view text, std::string_view name) {
-    const auto continues = [&](std::size_t at) {
-        return at < text.size() &&
-               (std::isalnum(static_cast<unsigned char>(text[at])) != 0 || text[at] == '_');
-    };
-    int uses = 0;
-    for (auto at = text.find(name); at != std::string_view::npos && uses < 2;
-         at = text.find(name, at + 1)) {
-        const auto line = text.rfind('\n', at) + 1;
-        const bool is_word = !continues(at - 1) && !continues(at + name.size());
-        uses +=
-            is_word && text.substr(line, at - line).find("--") == std::string_view::npos ? 1 : 0;
-    }
-    return uses;
+/// The first line that is not valid UTF-8, or 0.
+std::ptrdiff_t first_line_outside_utf8(lua_State* lua, std::string_view text) {
+    lua_getglobal(lua, LUA_UTF8LIBNAME);
+    lua_getfield(lua, -1, "len");
+    lua_pushlstring(lua, text.data(), text.size());
+    lua_call(lua, 1, 2);
+    const auto position = static_cast<std::size_t>(lua_tointeger(lua, -1)); // nil gives 0
+    lua_pop(lua, 3);
+    return position == 0 ? 0 : 1 + std::ranges::count(text.substr(0, position), '\n');
 }
 
 /// Pops a function, and describes where it is defined.
@@ -44,10 +39,10 @@ lua_Debug pop_definition(lua_State* lua) {
 }
 
 /// A function that nothing calls is probably one of the four, misspelt or declared as local.
-void reject_unused_functions(lua_State* lua, std::string_view text) {
+void reject_unused_functions(lua_State* lua, const SourceText& text) {
     for (const char* name : kFunctionNames) {
-        if (lua_getglobal(lua, name) == LUA_TNIL && count_uses(text, name) == 1 &&
-            count_uses(text, std::string("local function ") + name) == 1) {
+        if (lua_getglobal(lua, name) == LUA_TNIL && text.names_once(name) &&
+            text.declares_local_function(name)) {
             luaL_error(lua, "the broker cannot call the local function %s; remove `local`", name);
         }
     }
@@ -58,7 +53,7 @@ void reject_unused_functions(lua_State* lua, std::string_view text) {
             continue;
         }
         const std::string_view name = lua_tostring(lua, -2);
-        if (std::ranges::count(kFunctionNames, name) == 0 && count_uses(text, name) == 1) {
+        if (std::ranges::count(kFunctionNames, name) == 0 && text.names_once(name)) {
             const lua_Debug at = pop_definition(lua);
             luaL_error(lua,
                        "%s:%d: nothing calls the function %s; the broker calls only rank, share, "
@@ -142,19 +137,22 @@ std::optional<std::string> read_worker(lua_State* lua) {
 
 } // namespace
 
-Policy::Policy(const std::string& name, std::string_view text, const Clock& clock)
-    : name_(name.substr(0, LUA_IDSIZE - 1)), clock_(clock), loaded_at_(clock.now()),
-      unix_time_at_load_(unix_time().count()),
+Policy::Policy(const std::string& name, std::string_view text, const Clock& clock, Warn warn)
+    : name_(name.substr(0, LUA_IDSIZE - 1)), clock_(clock), warn_(std::move(warn)),
+      loaded_at_(clock.now()), unix_time_at_load_(unix_time().count()),
       may_read_running_(text.find("running") != std::string_view::npos) {
     if (text.starts_with("#!")) {
         text.remove_prefix(std::min(text.find('\n'), text.size()));
     }
+    const SourceText source(text);
+    std::ptrdiff_t foreign_line = 0;
     const auto failure = sandbox_.run(kLoadBudget, [&](lua_State* lua) {
+        foreign_line = first_line_outside_utf8(lua, text);
         if (luaL_loadbufferx(lua, text.data(), text.size(), ("=" + name_).c_str(), "t") != LUA_OK) {
             lua_error(lua);
         }
         lua_call(lua, 0, 0);
-        reject_unused_functions(lua, text);
+        reject_unused_functions(lua, source);
         find_functions(lua);
         luaL_newmetatable(lua, kKeyMetatable);
         lua_pushcfunction(lua, reject_field);
@@ -166,6 +164,11 @@ Policy::Policy(const std::string& name, std::string_view text, const Clock& cloc
     if (std::ranges::count(functions_, LUA_NOREF, &Function::reference) == std::ssize(functions_)) {
         throw std::invalid_argument(
             "defines none of the functions rank, share, not_before and worker");
+    }
+    if (foreign_line > 0) {
+        warn_(name_ + ":" + std::to_string(foreign_line) +
+              ": this line is not UTF-8, so a name with such letters matches no key; save the "
+              "file as UTF-8");
     }
 }
 
@@ -231,13 +234,20 @@ Outcome<Value> Policy::call(Decision decision, const plugin::PendingPartition& k
                                                            "exceeded its budget for other queues"};
     }
     std::optional<Value> value;
+    bool has_string_weight = false;
     auto failure = sandbox_.run(kCallBudget, [&](lua_State* lua) {
         lua_rawgeti(lua, LUA_REGISTRYINDEX, function.reference);
         push_key(lua, key, decision == Decision::rank || decision == Decision::not_before);
         lua_call(lua, 1, 2);
+        has_string_weight = decision == Decision::share && lua_type(lua, 2) == LUA_TSTRING;
         value = read(lua);
     });
     if (!failure) {
+        if (has_string_weight && value && !std::exchange(has_warned_of_weight_, true)) {
+            warn_(definition() +
+                  "has returned a string as its second result, which counts as the weight; if it "
+                  "is a second capture of match, put the call in parentheses");
+        }
         return {.value = std::move(value)};
     }
     std::string& error = failure->message;

@@ -5,6 +5,7 @@
 #include <queen/plugin/ranking.hpp>
 
 #include <array>
+#include <functional>
 #include <mutex>
 
 namespace queen::script {
@@ -19,14 +20,17 @@ struct Outcome {
 };
 
 /// A loaded script.
-/// Locks: `mutex_` is a leaf.
+/// Locks: only `warn` is called with `mutex_` held.
 /// @thread any
 class Policy {
 public:
+    using Warn = std::function<void(const std::string&)>;
+
     /// @param name of the script in error messages
     /// @param clock the host's, whose times scripts see as Unix time
+    /// @param warn receives each probable mistake once
     /// @throws std::invalid_argument if the script is not valid
-    Policy(const std::string& name, std::string_view text, const Clock& clock);
+    Policy(const std::string& name, std::string_view text, const Clock& clock, Warn warn);
 
     bool defines(Decision decision) const noexcept;
     /// Whether its text names the field `running`.
@@ -53,12 +57,14 @@ private:
 
     const std::string name_;
     const Clock& clock_;
+    const Warn warn_;
     const SteadyTime loaded_at_;
     const double unix_time_at_load_;
     const bool may_read_running_;
     std::mutex mutex_;
     Sandbox sandbox_;
     std::array<Function, 4> functions_; ///< by Decision
+    bool has_warned_of_weight_ = false;
 };
 
 } // namespace queen::script

@@ -10,7 +10,6 @@
 namespace queen::script {
 namespace {
 
-/// Most calls end before their first check, and so never read the clock.
 constexpr int kInstructionsPerCheck = 100;
 constexpr std::size_t kMaxMessageBytes = 200;
 
@@ -50,6 +49,17 @@ void open_libraries(lua_State* lua) {
     lua_setfield(lua, -2, "rep");
 }
 
+/// Describes the innermost function of the script that is running. @return false if none is
+bool find_script_line(lua_State* lua, lua_Debug& where) {
+    for (int level = 0; lua_getstack(lua, level, &where) != 0; ++level) {
+        lua_getinfo(lua, "Sl", &where);
+        if (where.currentline > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 } // namespace
 
 Sandbox::Sandbox() : lua_(lua_newstate(allocate, this), lua_close) {
@@ -77,23 +87,30 @@ void* Sandbox::allocate(void* self, void* block, std::size_t old_size, std::size
     return moved;
 }
 
-void Sandbox::count_instructions(lua_State* lua, lua_Debug* where) {
+/// The cheaper clock comes first: a thread cannot use more CPU time than has passed.
+bool Sandbox::is_out_of_time() const {
+    return steady_time() - started_at_ > budget_.cpu_time &&
+           thread_cpu_time() - cpu_at_start_ > budget_.cpu_time;
+}
+
+/// Runs after a number of instructions, and after every function, because one call of the library
+/// can take long.
+void Sandbox::check_budget(lua_State* lua, lua_Debug* event) {
     Sandbox& self = of(lua);
     if (self.overrun_.empty()) {
-        const auto cpu = thread_cpu_time();
-        self.cpu_at_start_ = self.instructions_ == 0 ? cpu : self.cpu_at_start_;
-        self.instructions_ += kInstructionsPerCheck;
-        const bool is_slow = cpu - self.cpu_at_start_ > self.budget_.cpu_time;
-        if (!is_slow && self.instructions_ <= self.budget_.instructions) {
+        self.instructions_ += event->event == LUA_HOOKCOUNT ? kInstructionsPerCheck : 0;
+        const bool is_slow = self.is_out_of_time();
+        lua_Debug where{};
+        if ((!is_slow && self.instructions_ <= self.budget_.instructions) ||
+            !find_script_line(lua, where)) {
             return;
         }
-        lua_getinfo(lua, "Sl", where);
-        self.overrun_ = std::string(where->short_src) + ":" + std::to_string(where->currentline) +
+        self.overrun_ = std::string(where.short_src) + ":" + std::to_string(where.currentline) +
                         ": exceeded the budget of " +
                         (is_slow ? std::to_string(self.budget_.cpu_time.count()) + " ms"
                                  : std::to_string(self.budget_.instructions) + " instructions");
         // A pcall may catch the error, so every further instruction raises it again.
-        lua_sethook(lua, count_instructions, LUA_MASKCOUNT, 1);
+        lua_sethook(lua, check_budget, LUA_MASKCOUNT, 1);
     }
     lua_pushnil(lua);
     lua_error(lua);
@@ -103,12 +120,8 @@ void Sandbox::count_instructions(lua_State* lua, lua_Debug* where) {
 int Sandbox::describe_error(lua_State* lua) {
     const char* message = lua_isstring(lua, 1) != 0 ? lua_tostring(lua, 1) : "an error was raised";
     lua_Debug where{};
-    for (int level = 1; lua_getstack(lua, level, &where) != 0; ++level) {
-        lua_getinfo(lua, "Sl", &where);
-        if (where.currentline > 0 && !std::string_view(message).starts_with(where.short_src)) {
-            lua_pushfstring(lua, "%s:%d: %s", where.short_src, where.currentline, message);
-            break;
-        }
+    if (find_script_line(lua, where) && !std::string_view(message).starts_with(where.short_src)) {
+        lua_pushfstring(lua, "%s:%d: %s", where.short_src, where.currentline, message);
     }
     return 1;
 }
@@ -118,7 +131,9 @@ std::optional<Sandbox::Failure> Sandbox::run(Budget budget, lua_CFunction functi
     lua_State* lua = lua_.get();
     budget_ = budget;
     instructions_ = 0;
-    lua_sethook(lua, count_instructions, LUA_MASKCOUNT, kInstructionsPerCheck);
+    started_at_ = steady_time();
+    cpu_at_start_ = thread_cpu_time();
+    lua_sethook(lua, check_budget, LUA_MASKCOUNT | LUA_MASKRET, kInstructionsPerCheck);
     lua_settop(lua, 0);
     lua_pushcfunction(lua, describe_error);
     lua_pushcfunction(lua, function);

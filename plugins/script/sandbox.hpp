@@ -46,14 +46,15 @@ public:
 private:
     std::optional<Failure> run(Budget budget, lua_CFunction function, void* argument);
     static void* allocate(void* self, void* block, std::size_t old_size, std::size_t size) noexcept;
-    static void count_instructions(lua_State* lua, lua_Debug* where);
+    static void check_budget(lua_State* lua, lua_Debug* event);
+    bool is_out_of_time() const;
     static int describe_error(lua_State* lua);
     static Sandbox& of(lua_State* lua);
 
     std::size_t bytes_ = 0;
     Budget budget_{};
     int instructions_ = 0;
-    std::chrono::nanoseconds cpu_at_start_{};
+    std::chrono::nanoseconds started_at_{}, cpu_at_start_{};
     std::string overrun_; ///< once the current call has exhausted its budget
     const std::unique_ptr<lua_State, decltype(&lua_close)> lua_;
 };

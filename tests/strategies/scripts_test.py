@@ -127,6 +127,11 @@ class Decisions(ScriptCase):
         self.broker.enqueue(self.queue, steps([1]), "few")
         self.assertEqual(self.pop_keys(1), ["few"])
 
+    def test_why_names_the_source_that_withholds_jobs(self):
+        self.serve("function not_before(key) return key.oldest + 3600 end", {"a": 3})
+        self.worker(language="python")
+        eventually(lambda: "The source is policy." in self.why())
+
     def test_a_key_has_its_fields(self):
         self.serve(f"""function rank(k)
             local is_unix_time = math.abs(k.oldest - {time.time()}) < 3600
@@ -197,6 +202,33 @@ class Mistakes(ScriptCase):
                    dict.fromkeys("abcdefghijkl", 1))
         self.assertCountEqual(self.pop_keys(12), "abcdefghijkl")
         self.assertIn("32 MiB", self.why())
+
+    def test_the_time_of_a_few_slow_library_calls_counts(self):
+        self.serve("local text = ('a'):rep(4000)\n"
+                   "function rank(key) if key.name == 'slow' then text:find('a*b') text:find('a*b') end return 0 end",
+                   {"slow": 1, "good": 1})
+        self.assertEqual(self.pop_keys(2), ["good", "slow"])
+        self.assertIn("policy.lua:2: exceeded the budget of 50 ms", self.why())
+
+    def test_probable_mistakes_work_as_written_and_get_a_warning(self):
+        for script, warning in {
+                b"function share(key) return key.name:match('^(%a+)/(%d+)') end": "policy.lua:1: share has returned a",
+                b"\nfunction rank(key) return key.name == 'm\xfcller' and 0 or 1 end": "policy.lua:2: this line is not"
+                }.items():
+            with self.subTest(warning):
+                self.serve(script, {"acme/3": 1})
+                self.assertEqual(self.pop_keys(1), ["acme/3"])
+                self.assertEqual(self.broker.log().count(warning), 1)
+                result = self.broker.ctl("plugin", "test", str(self.broker.folder / "policy.lua"),
+                                         "--partitions", "acme/3")
+                self.assertEqual((result.returncode, result.stderr.count("warning: " + warning)), (0, 1), result)
+
+    def test_only_a_comment_hides_the_call_of_a_function(self):
+        for call in ('return #"--" + one()', "return #'\\'--' + one()", "return #[=[]]--]=] + one()",
+                     "--[[ a ]] return one()", "return 0 --[[\n+ one() ]]"):
+            with self.subTest(call):
+                self.serve(f"function one() return 1 end\nfunction rank() {call} end")
+        self.assertIn("nothing calls", self.reload("function one() end function rank() end -- 'a' one()").stderr)
 
     def test_a_script_has_no_access_to_the_system(self):
         names = "os or io or require or package or debug or load or loadfile or dofile or coroutine or setmetatable"
