@@ -18,7 +18,7 @@ void write_verdict(json::Writer& writer, const broker::ExperimentVerdict& verdic
 void write_metric(json::Writer& writer, const Experiment::Metric& metric,
                   const PairedSamples& samples, const Difference& difference) {
     writer.key(metric.key).begin_object();
-    writer.key("name").string(metric.name).key("unit").string(metric.unit);
+    writer.key("name").string(difference.metric).key("unit").string(metric.unit);
     for (const std::size_t arm : {0U, 1U}) {
         writer.key(kArms[arm]);
         samples.size() > 0 ? writer.number(samples.mean(arm)) : writer.null();

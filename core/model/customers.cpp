@@ -29,6 +29,11 @@ std::string_view CustomerNames::of(std::string_view partition) const {
     return whole_names_ || (several_prefixes_ && prefix.empty()) ? partition : prefix;
 }
 
+bool matches_key(std::string_view pattern, std::string_view key) {
+    return pattern.ends_with('*') ? key.starts_with(pattern.substr(0, pattern.size() - 1))
+                                  : key == pattern;
+}
+
 std::string with_priority(std::string_view customer, int priority) {
     return std::string(customer) +
            (priority > 0 ? " (priority " + std::to_string(priority) + ")" : "");

@@ -28,6 +28,9 @@ private:
     bool whole_names_ = false;
 };
 
+/// Whether a pattern is the key itself, or a prefix of it that is followed by `*`.
+bool matches_key(std::string_view pattern, std::string_view key);
+
 /// A customer's jobs of each priority count apart: "acme (priority 5)".
 std::string with_priority(std::string_view customer, int priority);
 

@@ -35,6 +35,17 @@ void read_split(const Fields& split, RouteSettings& route) {
                                    "claimTime, calls or finish");
         }
     }
+    if (const Node* node = split.find("keys")) {
+        route.keys = node->text;
+        if (route.keys.empty() || route.keys.find('*') < route.keys.size() - 1) {
+            split.reject("keys", "keys must be a key, or a prefix that ends with *, such as "
+                                 "\"gold/*\"");
+        } else if (split.find("period") == nullptr ||
+                   (!route.decide.empty() && route.decide != "wait")) {
+            split.reject("keys", "keys needs a period, and lets the wait of those keys decide, so "
+                                 "decide can name no other metric");
+        }
+    }
     if (const Node* node = split.find("period")) {
         const auto period = parse_duration(node->text);
         if (split.find("percent") != nullptr) {
@@ -58,8 +69,9 @@ RouteSettings read_route(Layers& layers, const Node& entry) {
     if ((split == nullptr) == (fields.find("source") == nullptr)) {
         fields.reject("split", "a route needs exactly one of source and split");
     } else if (split != nullptr) {
-        read_split(Fields(layers, kOption, *split, {"a", "b", "percent", "period", "decide"}),
-                   route);
+        read_split(
+            Fields(layers, kOption, *split, {"a", "b", "percent", "period", "decide", "keys"}),
+            route);
     } else {
         route.sources = {fields.name("source")};
     }
@@ -84,6 +96,7 @@ constinit const std::string_view kRouteSchema =
     R"("a":{"type":"string"},"b":{"type":"string"},)"
     R"("period":{"type":"string","pattern":"^[0-9]+(ns|us|ms|s|m|h|d)$"},)"
     R"("decide":{"enum":["throughput","wait","lag","claimTime","calls","finish"]},)"
+    R"("keys":{"type":"string"},)"
     R"("percent":{"type":"integer","minimum":0,"maximum":100,"default":50}}}}})";
 
 std::vector<RouteSettings> read_routes(Layers& layers, const Node& list) {
@@ -118,7 +131,8 @@ std::string format_route(const RouteSettings& route) {
     return text + ", split: {a: " + route.sources[0] + ", b: " + route.sources[1] +
            (route.period.count() > 0 ? ", period: " + format_duration(route.period)
                                      : ", percent: " + std::to_string(route.percent)) +
-           (route.decide.empty() ? "" : ", decide: " + route.decide) + "}}";
+           (route.decide.empty() ? "" : ", decide: " + route.decide) +
+           (route.keys.empty() ? "" : ", keys: " + json::quoted(route.keys)) + "}}";
 }
 
 bool matches_pattern(std::string_view pattern, std::string_view name) noexcept {

@@ -172,6 +172,7 @@ struct RouteSettings {
     std::chrono::nanoseconds period{0}; ///< if set, the arms take turns of this length
     Place place{};
     std::string decide{};         ///< the metric that alone decides an experiment; may be empty
+    std::string keys{};           ///< a key or a prefix with `*`, whose wait decides; may be empty
     std::string crashed_source{}; ///< the arm b that the broker has left out; see app::Canaries
 };
 

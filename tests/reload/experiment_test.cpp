@@ -24,8 +24,8 @@ Work work(double messages, double lag_seconds = 0.01, double calls_per_message =
 
 class Simulation {
 public:
-    explicit Simulation(const std::string& route = "/orders")
-        : experiment(route, kPeriod, kStart) {}
+    explicit Simulation(const std::string& route = "/orders", const Criterion& criterion = {})
+        : experiment(route, kPeriod, kStart, criterion) {}
 
     /// Calls `serve(arm)` in the measured part of each period.
     template <class Serve>
@@ -162,7 +162,7 @@ TEST(ExperimentVerdicts, TheTimeToFinishDecidesOnlyIfTheUserChoseIt) {
     });
     EXPECT_EQ(simulation.analysis().verdict.outcome, Outcome::no_difference);
     Experiment::Results results = simulation.experiment.results(simulation.now);
-    results.deciding = "finish";
+    results.criterion.metric = "finish";
     EXPECT_EQ(analyze(results, {"cold", "warm"}).verdict.text,
               "warm is better: 3× lower mean time to finish");
 }
@@ -176,7 +176,7 @@ TEST(ExperimentVerdicts, FewerClaimsDoNotWinWhileLagIsUndecidedUnlessTheUserChos
     });
     EXPECT_THAT(simulation.analysis().verdict.text, HasSubstr("mean delivery lag is undecided"));
     Experiment::Results results = simulation.experiment.results(simulation.now);
-    results.deciding = "calls";
+    results.criterion.metric = "calls";
     EXPECT_EQ(analyze(results, {"old", "new"}).verdict.outcome, Outcome::a);
 }
 
@@ -223,6 +223,23 @@ TEST(ExperimentVerdicts, ThroughputAgainstWaitsIsATradeOff) {
         simulation.analysis().verdict.text,
         MatchesRegex(
             "a trade-off: new has 16.* lower p95 wait.*, and old has 3× higher throughput"));
+}
+
+TEST(ExperimentVerdicts, TheWaitOfOnePrefixCanDecide) {
+    const auto verdict_by = [](const Criterion& criterion) {
+        Simulation simulation("/orders", criterion);
+        simulation.run(20, [&](std::size_t arm) {
+            simulation.deliver(work(100), {{"gold/a", 1, simulation.now - (arm == 0 ? 2s : 1s)},
+                                           {"free/a", 1, simulation.now - 3s},
+                                           {"free/b", 1, simulation.now - 3s}});
+        });
+        return simulation.analysis().verdict.text;
+    };
+    EXPECT_THAT(verdict_by({}), HasSubstr("no difference"));
+    EXPECT_THAT(verdict_by({"wait", "gold/*"}),
+                MatchesRegex("new is better: .* p95 wait of the median customer in gold/\\*"));
+    EXPECT_THAT(verdict_by({"wait", "free/b"}), HasSubstr("no difference"));
+    EXPECT_THAT(verdict_by({"wait", "gold"}), HasSubstr("most pairs have no wait of gold"));
 }
 
 TEST(ExperimentVerdicts, EqualArmsUnderABacklogHaveNoDifference) {

@@ -63,6 +63,10 @@ TEST(RouteSyntax, EachMistakeGivesOneError) {
         {"{queue: a, split: {a: hotlist, b: sqlscan, percent: 101}}", "from 0 to 100"},
         {"{queue: a, split: {a: hotlist, b: sqlscan, period: 30}}", "from 100ms to 1d"},
         {"{queue: a, split: {a: hotlist, b: sqlscan, period: 0s}}", "from 100ms to 1d"},
+        {"{queue: a, split: {a: hotlist, b: sqlscan, keys: gold/*}}", "keys needs a period"},
+        {"{queue: a, split: {a: hotlist, b: sqlscan, period: 1s, keys: a*b}}", "ends with *"},
+        {"{queue: a, split: {a: hotlist, b: sqlscan, period: 1s, keys: a, decide: lag}}",
+         "no other metric"},
         {"{queue: a, split: {a: hotlist, b: sqlscan, period: 1s, percent: 5}}", "not both"}};
     for (const auto& [entry, message] : cases) {
         const auto loaded = load(routes(entry));

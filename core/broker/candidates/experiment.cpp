@@ -25,8 +25,8 @@ typename Map::mapped_type& entry_of_customer(Map& customers, const std::string& 
 } // namespace
 
 Experiment::Experiment(std::string_view route, Nanoseconds period, WallTime start,
-                       std::string deciding)
-    : seed_(seed_of(route)), period_(period), start_(start), deciding_(std::move(deciding)),
+                       Criterion criterion)
+    : seed_(seed_of(route)), period_(period), start_(start), criterion_(std::move(criterion)),
       pair_(pair_at(start)) {}
 
 std::int64_t Experiment::pair_at(WallTime time) const noexcept {
@@ -98,7 +98,9 @@ void Experiment::add_wait(Group& group, const std::string& customer, const Deliv
     const Nanoseconds wait = std::min<Nanoseconds>(
         now - part.stored_at, period_ - part.stored_at.time_since_epoch() % period_);
     entry_of_customer(group.customers, customer)[arm].waits.add(wait, part.messages);
-    if (const std::int64_t pair = pair_at(part.stored_at); pair == pair_ || pair == pair_ - 1) {
+    const std::int64_t pair = pair_at(part.stored_at);
+    if ((pair == pair_ || pair == pair_ - 1) &&
+        (criterion_.keys.empty() || matches_key(criterion_.keys, part.partition))) {
         entry_of_customer(group.waits[pair][arm], customer).add(wait, part.messages);
     }
 }
@@ -106,7 +108,7 @@ void Experiment::add_wait(Group& group, const std::string& customer, const Deliv
 void Experiment::add_wait_samples(Group& group) const {
     while (!group.waits.empty() && group.waits.begin()->first < pair_ - 1) {
         const auto& [a, b] = group.waits.begin()->second;
-        if (!a.empty() && !b.empty() && group.customers.size() > 1) {
+        if (!a.empty() && !b.empty() && (group.customers.size() > 1 || !criterion_.keys.empty())) {
             group.samples[kWait].add(typical_wait(a), typical_wait(b));
         }
         group.waits.erase(group.waits.begin());
@@ -159,7 +161,7 @@ void Experiment::add_samples(Group& group) const {
 Experiment::Results Experiment::results(WallTime now) {
     const std::lock_guard lock(mutex_);
     advance(pair_at(now));
-    Results results{.groups = {}, .truncated = truncated_, .deciding = deciding_};
+    Results results{.groups = {}, .truncated = truncated_, .criterion = criterion_};
     for (const auto& [key, group] : groups_) {
         const auto& [tenant, queue, name] = key;
         results.groups.push_back(

@@ -14,6 +14,14 @@
 
 namespace queen::broker {
 
+/// What decides an experiment.
+struct Criterion {
+    std::string metric{}; ///< the key of the only metric that decides; empty for all
+    std::string keys{};   ///< the wait counts only for these; see matches_key(). Empty for all.
+
+    friend bool operator==(const Criterion&, const Criterion&) = default;
+};
+
 /// A split in which two sources take turns to serve all pops, and its measurements.
 ///
 /// Time is divided into pairs of periods, and each arm gets one period of a pair. The order depends
@@ -87,15 +95,14 @@ public:
     struct Results {
         std::vector<GroupSamples> groups; ///< sorted by name
         bool truncated = false;           ///< a group was left out because of kMaxGroups
-        std::string deciding{}; ///< the key of the only metric that decides; empty for all
+        Criterion criterion{};
     };
 
     /// @param route seeds the order of the arms
-    /// @param deciding see Results
     Experiment(std::string_view route, Nanoseconds period, WallTime start,
-               std::string deciding = {});
+               Criterion criterion = {});
 
-    const std::string& deciding() const noexcept { return deciding_; }
+    const Criterion& criterion() const noexcept { return criterion_; }
     Nanoseconds period() const noexcept { return period_; }
     /// The time at the start of each period that is not measured.
     Nanoseconds discarded() const noexcept { return period_ / 3; }
@@ -139,7 +146,7 @@ private:
     const std::uint64_t seed_;
     const Nanoseconds period_;
     const WallTime start_;
-    const std::string deciding_;
+    const Criterion criterion_;
 
     std::mutex mutex_;
     std::int64_t pair_;

@@ -128,6 +128,7 @@ ExperimentAnalysis analyze(const Experiment::Results& results, Labels sources) {
         sources[0] += " (A)";
         sources[1] += " (B)";
     }
+    const auto& [only_metric, keys] = results.criterion;
     ExperimentAnalysis analysis;
     std::size_t intervals = 0;
     for (const Experiment::GroupSamples& group : results.groups) {
@@ -146,9 +147,10 @@ ExperimentAnalysis analyze(const Experiment::Results& results, Labels sources) {
                 i == Experiment::kLag || i == Experiment::kFinish
                     ? !backlogged
                     : i != Experiment::kWait || 2 * samples.size() >= group.samples.front().size();
-            deciding.at(i) = results.deciding.empty() ? comparable && i != Experiment::kFinish
-                                                      : results.deciding == metric.key;
-            differences.push_back({std::string(metric.name), metric.higher_is_better,
+            deciding.at(i) = only_metric.empty() ? comparable && i != Experiment::kFinish
+                                                 : only_metric == metric.key;
+            const std::string scope = i == Experiment::kWait && !keys.empty() ? " in " + keys : "";
+            differences.push_back({std::string(metric.name) + scope, metric.higher_is_better,
                                    samples.size() >= kMinExperimentPairs && comparable
                                        ? samples.sequential_ratio(risk)
                                        : std::nullopt});
@@ -161,6 +163,10 @@ ExperimentAnalysis analyze(const Experiment::Results& results, Labels sources) {
         if (deciding[Experiment::kFinish] && group.samples.front().size() > 0 &&
             group.samples[Experiment::kFinish].size() == 0) {
             verdict.text += "; finish needs acks with waitMs and durationMs";
+        }
+        if (!keys.empty() && group.samples.front().size() >= kMinExperimentPairs &&
+            2 * group.samples[Experiment::kWait].size() < group.samples.front().size()) {
+            verdict.text += "; most pairs have no wait of " + keys + " in one of their arms";
         }
         analysis.groups.push_back({std::move(differences), std::move(verdict)});
     }

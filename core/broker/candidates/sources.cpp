@@ -55,10 +55,11 @@ Sources::Route make_route(const settings::RouteSettings& route, const Sources::T
         return {route.queue, route.tenant, a, nullptr, 0};
     }
     const auto& b = named(table, route.sources.back());
+    const Criterion criterion{route.keys.empty() ? route.decide : "wait", route.keys};
     for (const auto& split : old.routes) {
         if (split.b && split.queue == route.queue && split.tenant == route.tenant &&
             split.percent == route.percent && period_of(split) == route.period &&
-            (!split.a->experiment || split.a->experiment->deciding() == route.decide) &&
+            (!split.a->experiment || split.a->experiment->criterion() == criterion) &&
             split.a->source == a->source && split.b->source == b->source) {
             return split;
         }
@@ -66,7 +67,7 @@ Sources::Route make_route(const settings::RouteSettings& route, const Sources::T
     const auto experiment =
         route.period > Nanoseconds{0}
             ? std::make_shared<Experiment>(route.tenant + "/" + route.queue, route.period,
-                                           SystemClock::wall(), route.decide)
+                                           SystemClock::wall(), criterion)
             : nullptr;
     return {route.queue, route.tenant, make_arm(*a, experiment, 0), make_arm(*b, experiment, 1),
             route.percent};
