@@ -103,6 +103,7 @@ add_executable(queen-bench
   vacuumed.cpp
   what_if/charts.cpp
   what_if/command.cpp
+  what_if/fewest_slots.cpp
   what_if/prediction.cpp
   what_if/report.cpp
   what_if/self_check.cpp

@@ -4,8 +4,16 @@
 #include <Poco/HMACEngine.h>
 #include <Poco/SHA1Engine.h>
 
+#include <algorithm>
+
 namespace queen::bench::replay {
 namespace {
+
+constexpr std::size_t kHashDigits = 16;
+
+bool starts_with_hash(const std::string& name) {
+    return std::min(name.find_first_not_of("0123456789abcdef"), name.size()) == kHashDigits;
+}
 
 /// A prefix may end anywhere, so it cannot be hashed. Each key that it matches gets its own entry.
 template <class Value>
@@ -22,11 +30,15 @@ void rename_keys(conformance::ByKey<Value>& values, const std::vector<std::strin
 
 } // namespace
 
+bool Recording::has_hashed_names() const {
+    return starts_with_hash(queue) && std::ranges::all_of(partitions, starts_with_hash);
+}
+
 void hash_names(Recording& recording, const std::string& key) {
     Poco::HMACEngine<Poco::SHA1Engine> hmac(key);
     const auto hash = [&](const std::string& name) {
         hmac.update(name);
-        return Poco::DigestEngine::digestToHex(hmac.digest()).substr(0, 16);
+        return Poco::DigestEngine::digestToHex(hmac.digest()).substr(0, kHashDigits);
     };
     recording.queue = hash(recording.queue);
     for (std::string& group : recording.groups) {

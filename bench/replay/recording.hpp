@@ -80,6 +80,8 @@ struct Recording {
     /// The same as a report lists them: those beyond the 50 largest count together as `*`.
     std::vector<std::string_view> listed_customers() const;
     bool has_priorities() const;
+    /// Whether its names look like those of hash_names(), which leaves no other mark.
+    bool has_hashed_names() const;
 
     std::span<const Run> runs_of(const Arrival& arrival) const {
         return std::span(runs).subspan(arrival.first_run, arrival.runs);

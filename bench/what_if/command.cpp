@@ -1,6 +1,7 @@
 #include "what_if/command.hpp"
 
 #include "command_line.hpp"
+#include "queenctl/plugin_files.hpp"
 #include "queenctl/text_table.hpp"
 #include "replay/assumptions.hpp"
 #include "replay/fields.hpp"
@@ -16,8 +17,9 @@ constexpr ctl::Flag kWhatIfFlags[] = {
      "more"},
     {"set", "KEY=VALUE,...",
      "correct or complete the present set-up, such as slots=20,work_time=1s"},
-    {"target", "pN=TIME",
-     "find the fewest slots with which every customer meets this wait, such as p95=30s"},
+    {"target", "[KEY:]pN=TIME,...",
+     "find the fewest slots with which every customer meets this wait, such as p95=30s or "
+     "'gold/*:p95=5s'; repeat it for more"},
     {"report", "FILE", "where to write the HTML report (queen-what-if.html)"},
 };
 
@@ -53,6 +55,17 @@ std::string placement_of(const Setup& setup) {
     return text;
 }
 
+bool runs_script(const Setup& setup) {
+    return std::filesystem::path(setup.scenario().source.library.path).filename() ==
+           ctl::kScriptLibrary;
+}
+
+void add_warning(Study& study, const std::string& warning) {
+    if (std::ranges::count(study.warnings, warning) == 0) {
+        study.warnings.push_back(warning);
+    }
+}
+
 Study run_study(const ctl::Arguments& arguments, replay::Recording recording) {
     Setup present(recording);
     for (const std::string& changes : arguments.parts("set")) {
@@ -71,9 +84,7 @@ Study run_study(const ctl::Arguments& arguments, replay::Recording recording) {
     check_usage(setups.size() <= reports::kSideColors.size(),
                 "--try may be given at most " + std::to_string(reports::kSideColors.size() - 1) +
                     " times");
-    const auto target = arguments.has("target")
-                            ? std::optional<WaitTarget>(arguments.text("target"))
-                            : std::nullopt;
+    const auto targets = read_targets(arguments.parts("target"), recording.partitions);
 
     Study study{.queue = recording.queue,
                 .summary = recording.summary(),
@@ -82,21 +93,32 @@ Study run_study(const ctl::Arguments& arguments, replay::Recording recording) {
     std::ranges::copy(model_assumptions(present), std::back_inserter(study.assumptions));
     const Predictor predictor(recording, present.work_time);
     for (const auto& [label, setup] : setups) {
-        const auto [times, chose_workers] = predictor.play(setup);
+        const auto [times, chose_workers, warnings] = predictor.play(setup);
+        for (const std::string& warning : warnings) {
+            add_warning(study, warning);
+        }
+        if (recording.has_hashed_names() && runs_script(setup)) {
+            add_warning(study, "the recording has hashed names, so a script that compares names "
+                               "with its own finds no match; record without --hash-names");
+        }
         if (study.alternatives.empty()) {
             study.self_check = predictor.check(times);
         }
         if (study.self_check.outcome == SelfCheck::Outcome::disagrees && study.no_winner.empty()) {
             study.no_winner = "the model does not match the recording";
         }
-        study.alternatives.push_back(
-            {label, predictor.summarize(setup, times), chose_workers ? placement_of(setup) : ""});
-        if (target) {
-            study.alternatives.back().target =
+        Alternative alternative{label, predictor.summarize(setup, times),
+                                chose_workers ? placement_of(setup) : ""};
+        if (!targets.empty()) {
+            alternative.fewest =
                 study.no_winner.empty()
-                    ? find_slots(predictor, setup, *target)
-                    : TargetResult{.text = "No slots are recommended: " + study.no_winner + "."};
+                    ? find_slots(predictor, setup, targets)
+                    : FewestSlots{.text = "No slots are recommended: " + study.no_winner + "."};
         }
+        if (states_purpose(targets)) {
+            alternative.targets = check_targets(predictor, times, targets);
+        }
+        study.alternatives.push_back(std::move(alternative));
     }
     return study;
 }
@@ -109,6 +131,9 @@ int run_what_if(const ctl::Arguments& arguments) {
         replay::parse_recording(ctl::printable(file), read_file(file, replay::kMaxFileBytes)));
     const Study study = run_study(arguments, std::move(recording));
     report(arguments, study);
+    for (const std::string& warning : study.warnings) {
+        std::cerr << "warning: " << ctl::printable(warning) << "\n";
+    }
     save(page, html_report(study));
     progress(arguments) << "\nReport: " << ctl::printable(std::filesystem::absolute(page).string())
                         << "\n";

@@ -13,10 +13,12 @@ namespace {
 using namespace std::chrono_literals;
 using conformance::JobTimes;
 
-double highest_quantile(const CustomerWaits& customers, double quantile) {
-    double highest = 0;
+WorstWait highest_quantile(const CustomerWaits& customers, double quantile) {
+    WorstWait highest;
     for (const auto& [name, waits] : customers) {
-        highest = std::max(highest, waits.milliseconds(quantile));
+        if (const double wait = waits.milliseconds(quantile); wait > highest.milliseconds) {
+            highest = {name, wait};
+        }
     }
     return highest;
 }
@@ -50,10 +52,13 @@ Nanoseconds Predictor::wait_of(std::size_t job, const Times& times) const {
     return std::min(times[job].started, traffic_.horizon) - traffic_.jobs[job].stored;
 }
 
-CustomerWaits Predictor::waits_of(const Times& times, std::size_t first, std::size_t end) const {
+CustomerWaits Predictor::waits_of(const Times& times, std::size_t first, std::size_t end,
+                                  const std::vector<bool>* keys) const {
     std::vector<Waits> by_number(customers_.size());
     for (std::size_t job = first; job < end; ++job) {
-        by_number[customer_of_[job]].add(wait_of(job, times));
+        if (keys == nullptr || (*keys)[traffic_.jobs[job].key]) {
+            by_number[customer_of_[job]].add(wait_of(job, times));
+        }
     }
     CustomerWaits by_name;
     for (std::size_t i = 0; i < by_number.size(); ++i) {
@@ -64,8 +69,9 @@ CustomerWaits Predictor::waits_of(const Times& times, std::size_t first, std::si
     return by_name;
 }
 
-double Predictor::worst_wait(const Times& times, double quantile) const {
-    return highest_quantile(waits_of(times, 0, times.size()), quantile);
+WorstWait Predictor::worst_wait(const Times& times, double quantile,
+                                const std::vector<bool>& keys) const {
+    return highest_quantile(waits_of(times, 0, times.size(), &keys), quantile);
 }
 
 Prediction Predictor::summarize(const Setup& setup, const Times& times) const {
@@ -131,7 +137,8 @@ void Predictor::add_curves(Prediction& prediction, const Times& times) const {
         if (const CustomerWaits waits = waits_of(times, std::exchange(first, end), end);
             !waits.empty()) {
             prediction.typical_waits.emplace_back(middle, typical_wait(waits));
-            prediction.longest_waits.emplace_back(middle, highest_quantile(waits, 0.95));
+            prediction.longest_waits.emplace_back(middle,
+                                                  highest_quantile(waits, 0.95).milliseconds);
         }
     }
 }

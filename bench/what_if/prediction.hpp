@@ -27,6 +27,11 @@ struct Prediction {
     Curve typical_waits, longest_waits; ///< in ms, by the time of arrival; the p95 of one customer
 };
 
+struct WorstWait {
+    std::optional<std::string> customer{}; ///< missing if there is no job
+    double milliseconds = 0;
+};
+
 class Predictor {
 public:
     using Times = std::vector<conformance::JobTimes>;
@@ -38,15 +43,17 @@ public:
     conformance::SimulationResult play(const Setup& setup) const;
     Prediction summarize(const Setup& setup, const Times& times) const;
     SelfCheck check(const Times& times) const;
-    /// The highest of the customers' quantiles, in milliseconds.
-    double worst_wait(const Times& times, double quantile) const;
+    /// The highest of the customers' quantiles.
+    /// @param keys by the recording's partitions: whether their jobs count
+    WorstWait worst_wait(const Times& times, double quantile, const std::vector<bool>& keys) const;
     /// The slots that the arriving work would keep busy if it continued. 0 if the recording is no
     /// longer than `burst`, because it then shows no rate.
     double offered_load(Nanoseconds burst) const;
 
 private:
     Nanoseconds wait_of(std::size_t job, const Times& times) const;
-    CustomerWaits waits_of(const Times& times, std::size_t first, std::size_t end) const;
+    CustomerWaits waits_of(const Times& times, std::size_t first, std::size_t end,
+                           const std::vector<bool>* keys = nullptr) const;
     void add_curves(Prediction& prediction, const Times& times) const;
 
     const replay::Recording& recording_;

@@ -19,9 +19,11 @@ std::string percent(double share) {
 
 reports::Table summary_table(const Study& study) {
     reports::Table table{{"set-up", std::string(kTypicalWait), "workers busy", "backlog ends"}};
-    for (const auto& [label, prediction, placement, target] : study.alternatives) {
+    for (const Alternative& alternative : study.alternatives) {
+        const Prediction& prediction = alternative.prediction;
         const auto& ends = prediction.backlog_ends;
-        table.push_back({label, format_time(prediction.typical_wait_ms), percent(prediction.busy),
+        table.push_back({alternative.label, format_time(prediction.typical_wait_ms),
+                         percent(prediction.busy),
                          !ends                ? "not within a day"
                          : ends->count() == 0 ? "no backlog"
                                               : "after " + format_time(*ends)});
@@ -45,6 +47,30 @@ reports::Table customer_table(const Study& study) {
     return table;
 }
 
+reports::Table target_table(const Study& study) {
+    reports::Table table{{"target", "set-up", "result", "longest wait", "of customer"}};
+    for (std::size_t i = 0; i < study.present().targets.size(); ++i) {
+        for (const Alternative& alternative : study.alternatives) {
+            const auto& [target, worst, met] = alternative.targets[i];
+            table.push_back({&alternative == &study.present() ? target : "", alternative.label,
+                             met ? "met" : "missed",
+                             worst.customer ? format_time(worst.milliseconds) : "no jobs",
+                             worst.customer ? shown_customer(*worst.customer) : ""});
+        }
+    }
+    return table;
+}
+
+void write_targets(json::Writer& json, std::span<const TargetWait> targets) {
+    json.begin_array();
+    for (const auto& [target, worst, met] : targets) {
+        json.begin_object().key("target").string(target).key("met").boolean(met);
+        json.key("waitMs").number(worst.milliseconds).key("customer");
+        (worst.customer ? json.string(*worst.customer) : json.null()).end_object();
+    }
+    json.end_array();
+}
+
 std::vector<std::string> findings_on(const Study& study, const Alternative& alternative) {
     std::vector<std::string> lines;
     if (&alternative != &study.present()) {
@@ -52,14 +78,14 @@ std::vector<std::string> findings_on(const Study& study, const Alternative& alte
         lines = {comparison.effects, "Verdict: " + comparison.verdict + "."};
         std::erase(lines, "");
     }
-    if (alternative.target) {
-        lines.push_back(alternative.target->text);
+    if (alternative.fewest) {
+        lines.push_back(alternative.fewest->text);
     }
     return lines;
 }
 
 void write_alternative(json::Writer& json, const Study& study, const Alternative& alternative) {
-    const auto& [label, prediction, placement, target] = alternative;
+    const auto& [label, prediction, placement, fewest, targets] = alternative;
     json.begin_object().key("label").string(label);
     if (&alternative != &study.present()) {
         const Comparison comparison = compare(study, alternative);
@@ -72,9 +98,12 @@ void write_alternative(json::Writer& json, const Study& study, const Alternative
         .number(prediction.throughput);
     json.key("busy").number(prediction.busy).key("backlogEndsSeconds");
     prediction.backlog_ends ? json.number(to_seconds(*prediction.backlog_ends)) : json.null();
-    if (target) {
-        json.key("target").begin_object().key("text").string(target->text).key("slots");
-        (target->slots ? json.integer(*target->slots) : json.null()).end_object();
+    if (fewest) {
+        json.key("target").begin_object().key("text").string(fewest->text).key("slots");
+        (fewest->slots ? json.integer(*fewest->slots) : json.null()).end_object();
+    }
+    if (!targets.empty()) {
+        write_targets(json.key("targets"), targets);
     }
     json.key("customers").begin_object();
     for (const auto& [name, result] : prediction.listed) {
@@ -93,6 +122,9 @@ void print(std::ostream& out, const Study& study) {
         << ctl::printable(study.queue) << ": " << study.summary << "\n";
     reports::print_table(out << "\n", customer_table(study));
     reports::print_table(out << "\n", summary_table(study));
+    if (!study.present().targets.empty()) {
+        reports::print_table(out << "\n", target_table(study));
+    }
     const auto list = [&](const std::string& title, const std::vector<std::string>& lines) {
         out << (lines.empty() ? "" : "\n" + ctl::printable(title) + "\n");
         for (const std::string& line : lines) {
@@ -127,12 +159,18 @@ std::string html_report(const Study& study) {
     out << reports::page_start("What if: " + study.queue)
         << element("p", study.self_check.text, agrees ? "" : "warning")
         << element("p", study.summary, "note");
+    for (const std::string& warning : study.warnings) {
+        out << element("p", warning, "warning");
+    }
     for (const Alternative& alternative : study.alternatives) {
         const auto lines = findings_on(study, alternative);
         for (std::size_t i = 0; i < lines.size(); ++i) {
             out << (i == 0 ? element("h3", alternative.label) : "")
                 << element("p", lines[i], i == 0 ? "verdict" : "");
         }
+    }
+    if (!study.present().targets.empty()) {
+        reports::write_table(out, target_table(study));
     }
     reports::write_charts(out, charts_of(study));
     reports::write_table(out, summary_table(study));

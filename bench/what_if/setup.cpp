@@ -1,6 +1,7 @@
 #include "what_if/setup.hpp"
 
 #include "command_line.hpp"
+#include "model/customers.hpp"
 #include "queenctl/plugin_files.hpp"
 #include "settings/values.hpp"
 
@@ -126,15 +127,6 @@ std::vector<Change> parse_changes(const std::string& text) {
     return changes;
 }
 
-void check_key_exists(std::span<const std::string> keys, const std::string& pattern) {
-    const conformance::ByKey<bool> only{{pattern, true}};
-    check_usage(std::ranges::any_of(keys,
-                                    [&](const std::string& key) {
-                                        return conformance::best_match(only, key) != nullptr;
-                                    }),
-                "no key of the recording matches " + settings::shown(pattern));
-}
-
 void apply_change(Setup& setup, const Change& change) {
     std::vector<std::string> known;
     for (const Option& option : kSetupOptions) {
@@ -158,6 +150,12 @@ void apply_change(Setup& setup, const Change& change) {
 }
 
 } // namespace
+
+void check_key_exists(std::span<const std::string> keys, const std::string& pattern) {
+    check_usage(
+        std::ranges::any_of(keys, [&](const auto& key) { return matches_key(pattern, key); }),
+        "no key of the recording matches " + settings::shown(pattern));
+}
 
 Setup::Setup(const replay::Recording& recording)
     : queue(recording.queue), keys(recording.partitions), delivery(recording.delivery),

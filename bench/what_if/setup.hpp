@@ -23,4 +23,7 @@ struct Setup {
     std::optional<Nanoseconds> work_time;
 };
 
+/// @param pattern see matches_key() @throws std::invalid_argument
+void check_key_exists(std::span<const std::string> keys, const std::string& pattern);
+
 } // namespace queen::bench::what_if

@@ -1,6 +1,7 @@
 #include "what_if/study.hpp"
 
 #include "replay/assumptions.hpp"
+#include "replay/fields.hpp"
 
 #include <algorithm>
 #include <cmath>
@@ -55,6 +56,76 @@ std::string describe_effect(const Study& study, const Alternative& alternative, 
            replay::format_time(most.before) + " to " + replay::format_time(most.after) + ").";
 }
 
+/// Lists the targets that only `winner` meets.
+std::string met_only_by(const Alternative& winner, const Alternative& other) {
+    std::string list;
+    for (std::size_t i = 0; i < winner.targets.size(); ++i) {
+        if (winner.targets[i].met && !other.targets[i].met) {
+            list += (list.empty() ? "" : " and ") + winner.targets[i].target;
+        }
+    }
+    return list;
+}
+
+/// Says that `winner` meets the targets with clearly fewer slots; empty if it does not.
+std::string saving_of(const Alternative& winner, const Alternative& other) {
+    constexpr double kLeastRatio = 1.05;
+    const auto slots_of = [](const Alternative& each) { // 0 if no number is enough
+        return each.fewest ? each.fewest->slots.value_or(0) : 0;
+    };
+    const std::int64_t needed = slots_of(winner), more = slots_of(other);
+    if (needed == 0 ||
+        (more > 0 && static_cast<double>(more) < kLeastRatio * static_cast<double>(needed))) {
+        return "";
+    }
+    return "it meets every target with " + replay::counted(needed, "slot") +
+           (more > 0 ? ", not " + std::to_string(more) : ", and the other with no number");
+}
+
+/// The targets that are met decide first, and then the slots that it takes to meet them all.
+Comparison compare_by_targets(const Alternative& present, const Alternative& alternative) {
+    const std::string better = alternative.label + " is better: ";
+    const std::string worse = "the present set-up is better: ";
+    const std::string gained = met_only_by(alternative, present);
+    const std::string lost = met_only_by(present, alternative);
+    if (!gained.empty() && !lost.empty()) {
+        return {"trade_off", "a trade-off: only " + alternative.label + " meets " + gained +
+                                 ", and only the present set-up meets " + lost};
+    }
+    if (!gained.empty()) {
+        return {"better", better + "only it meets " + gained};
+    }
+    if (!lost.empty()) {
+        return {"worse", worse + "only it meets " + lost};
+    }
+    if (const std::string saving = saving_of(alternative, present); !saving.empty()) {
+        return {"better", better + saving};
+    }
+    if (const std::string saving = saving_of(present, alternative); !saving.empty()) {
+        return {"worse", worse + saving};
+    }
+    return {"no_difference",
+            "no difference in the targets that are met, or in the slots that they need"};
+}
+
+Comparison compare_by_median(const Alternative& present, const Alternative& alternative) {
+    const Prediction& a = present.prediction;
+    const Prediction& b = alternative.prediction;
+    const std::array<std::string, 2> sides{"the present set-up", alternative.label};
+    const Difference wait = wait_difference(a.typical_wait_ms, b.typical_wait_ms);
+    const Difference throughput =
+        predicted_difference("throughput", true, a.throughput, b.throughput, 0);
+    if (const auto trade_off = describe_trade_off(throughput, wait, sides)) {
+        return {"trade_off", *trade_off};
+    }
+    const Difference& deciding = wait.better() ? wait : throughput;
+    if (const auto winner = deciding.better()) {
+        return {*winner == 1 ? "better" : "worse",
+                sides.at(*winner) + " is better: " + describe_win(deciding, {})};
+    }
+    return {"no_difference", "no difference in throughput or in the " + wait.metric};
+}
+
 } // namespace
 
 std::vector<std::string> Study::customers() const {
@@ -83,23 +154,12 @@ Comparison compare(const Study& study, const Alternative& alternative) {
                 "workers. Try it in an experiment with decide: finish",
                 ""};
     }
-    const Prediction& a = study.present().prediction;
-    const Prediction& b = alternative.prediction;
-    const std::array<std::string, 2> sides{"the present set-up", alternative.label};
-    const Difference wait = wait_difference(a.typical_wait_ms, b.typical_wait_ms);
-    const Difference throughput =
-        predicted_difference("throughput", true, a.throughput, b.throughput, 0);
-    const std::string effects = describe_effect(study, alternative, true) + " " +
-                                describe_effect(study, alternative, false);
-    if (const auto trade_off = describe_trade_off(throughput, wait, sides)) {
-        return {"trade_off", *trade_off, effects};
-    }
-    const Difference& deciding = wait.better() ? wait : throughput;
-    if (const auto winner = deciding.better()) {
-        return {*winner == 1 ? "better" : "worse",
-                sides.at(*winner) + " is better: " + describe_win(deciding, {}), effects};
-    }
-    return {"no_difference", "no difference in throughput or in the " + wait.metric, effects};
+    Comparison comparison = alternative.targets.empty()
+                                ? compare_by_median(study.present(), alternative)
+                                : compare_by_targets(study.present(), alternative);
+    comparison.effects = describe_effect(study, alternative, true) + " " +
+                         describe_effect(study, alternative, false);
+    return comparison;
 }
 
 } // namespace queen::bench::what_if

@@ -104,6 +104,39 @@ class WhatIf(unittest.TestCase):
         self.assertIsNone(limited["target"]["slots"])
         self.assertTrue(limited["target"]["text"].endswith("because of limit_per_key.running=5."))
 
+    def test_targets_for_some_keys_decide_the_verdict(self):
+        (self.folder / "tiers.lua").write_text(
+            "function rank(key) return key.oldest + (key.name:find('^gold') and 0 or 1000) end")
+        (self.folder / "starve.lua").write_text("function not_before(key) return key.name == 'free/c' and math.huge end")
+        self.write(jobs("gold/a", 20) + [job for name in "abc" for job in jobs(f"free/{name}", 60)])
+        tried = ("--try", "source=tiers.lua", "--try", "source=starve.lua,source.max_wait=1h", "--try", "slots=11")
+        targets = ("--target", "gold/*:p95=3500ms", "--target", "p95=1m")
+        now, tiers, starve, larger = self.setups(*tried, *targets)
+        self.assertEqual([[each["met"] for each in setup["targets"]] for setup in (now, tiers, starve)],
+                         [[False, True], [True, True], [False, False]])
+        self.assertEqual(starve["targets"][1]["customer"], "free/c")
+        self.assertEqual([each["outcome"] for each in (tiers, starve, larger)], ["better", "worse", "no_difference"])
+        self.assertEqual([each["target"]["slots"] for each in (tiers, starve)], [5, None])
+        self.assertGreater(now["target"]["slots"], 20)
+        self.assertRegex(self.bench(*tried, *targets), r"gold/\*:p95=3500ms +now +missed +\d.* s +gold/a")
+
+    def test_the_most_exact_target_of_a_percentile_applies(self):
+        self.write(jobs("a:1", 10) + jobs("b", 100))
+        setup, = self.setups("--target", "p95=500ms,b:p95=1m", "--target", "a:*:p95=2s", "--target", "p50=1s")
+        self.assertEqual([(each["customer"], each["met"]) for each in setup["targets"]],
+                         [(None, True), ("b", True), ("a:1", True), ("b", False)])
+        self.assertNotIn("targets", self.setups("--target", "p95=1m")[0])
+        self.assertIn("no key of the recording matches", self.bench("--target", "c*:p95=1s", status=2))
+
+    def test_a_script_warns_of_hashed_names_and_of_its_own_mistakes(self):
+        (self.folder / "policy.lua").write_bytes("function rank(key)\nreturn #'müller' end".encode("cp1252"))
+        for name, is_hashed in {"0123456789abcdef": True, "acme": False}.items():
+            self.write(jobs(name, 3), queue=name)
+            errors = subprocess.run([BENCH, "what-if", self.file, "--try", "source=policy.lua"], cwd=self.folder,
+                                    capture_output=True, text=True, check=True).stderr
+            self.assertEqual("warning: the recording has hashed names" in errors, is_hashed)
+            self.assertIn("warning: policy.lua:2: this line is not UTF-8", errors)
+
     def test_a_model_that_contradicts_the_recording_names_no_winner(self):
         for seconds, start, outcome in [(1, "The model agrees", "better"), (2, "The model does not", "undecided")]:
             self.write([job for n in range(30) for job in jobs("a", 10, seconds, wait=n * SECOND)],
