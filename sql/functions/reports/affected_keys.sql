@@ -3,7 +3,8 @@
 -- Names the key that has nine in ten of the failed messages of a task or a group, among a bounded number of retrying
 -- messages and recent dead letters. Null if there is none, or if the queue has no other key.
 CREATE OR REPLACE FUNCTION queen._failing_key(p_qid uuid, p_group text, p_task text, p_now timestamptz) RETURNS text
-LANGUAGE plpgsql STABLE SET enable_bitmapscan = off SET enable_sort = off SET enable_incremental_sort = off AS $$
+LANGUAGE plpgsql STABLE SET enable_bitmapscan = off SET enable_sort = off SET enable_incremental_sort = off
+SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     c_budget CONSTANT integer := 2000;
     v_all    queen.selection_v2;
@@ -21,7 +22,7 @@ BEGIN
                   SELECT (SELECT k.name FROM queen.log_partition_keys k WHERE k.id = l.partition_id), l.consumer_group,
                          l.task, 1
                   FROM queen._letters_since(p_qid, queen._recent_from(p_now)) l) f
-            WHERE coalesce(f.task = p_task, f.consumer_group = p_group, true) GROUP BY f.key)
+            WHERE coalesce(f.task = p_task, f.consumer_group = p_group) GROUP BY f.key)
         SELECT format(' The key %s has %s of the %s failed jobs that were examined.', k.key, k.messages, k.total)
         FROM keys k WHERE k.key <> 'Default' AND 10 * k.messages >= 9 * k.total);
 END $$;

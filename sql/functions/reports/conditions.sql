@@ -217,7 +217,7 @@ LANGUAGE sql STABLE AS $$
            concat(coalesce(' The task ' || f.task, ' The group ' || nullif(f.consumer_group, queen._queue_mode()))
                   || ' fails most' || coalesce(', usually with ' || f.error_type, '') || '.',
                   format(' In 15 minutes, %s attempts have failed and %s jobs have completed.', f.failed, f.completed),
-                  queen._failing_key(q.id, f.consumer_group, f.task, p_now), queen._failing_worker(q.id, p_now)),
+                  queen._failing_worker(q.id, p_now)),
            f.task, f.error_type
     FROM with_failures q, queen._most_failing(q.id, p_now) f
     UNION ALL
