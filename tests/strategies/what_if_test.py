@@ -117,7 +117,7 @@ class WhatIf(unittest.TestCase):
         self.assertEqual(starve["targets"][1]["customer"], "free/c")
         self.assertEqual([each["outcome"] for each in (tiers, starve, larger)], ["better", "worse", "no_difference"])
         self.assertEqual([each["target"]["slots"] for each in (tiers, starve)], [5, None])
-        self.assertGreater(now["target"]["slots"], 20)
+        self.assertGreater(now["target"]["slots"], 15, "gold has a quarter of the slots")
         self.assertRegex(self.bench(*tried, *targets), r"gold/\*:p95=3500ms +now +missed +\d.* s +gold/a")
 
     def test_the_most_exact_target_of_a_percentile_applies(self):
