@@ -1,4 +1,5 @@
--- Sentences that name the keys behind a condition. Only reports for people ask, so checks and metrics pay nothing.
+-- Sentences that name the keys or the source behind a condition. Only reports for people ask, so checks and metrics
+-- pay nothing.
 
 -- Names the key that has nine in ten of the failed messages of a task or a group, among a bounded number of retrying
 -- messages and recent dead letters. Null if there is none, or if the queue has no other key.
@@ -45,4 +46,13 @@ BEGIN
          WHERE c.throttled_until > p_now)) || '.'
         || CASE WHEN q.rate <> '' OR q.partition_rate <> '' OR q.max_running > 0 OR q.has_overrides OR q.has_holds
                 THEN ' Others may be waiting for a limit.' ELSE '' END;
+END $$;
+
+-- Names the candidate source that withholds a group's messages. A broker of 0.5.0 does not report it.
+CREATE OR REPLACE FUNCTION queen._throttling_source(p_qid uuid, p_group text) RETURNS text
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT ' The source is ' || nullif(e.error, '') || '.' FROM queen.queue_events e
+            WHERE e.queue_id = p_qid AND e.kind = 'throttled'
+              AND e.consumer_group = coalesce(p_group, queen._queue_mode()));
 END $$;

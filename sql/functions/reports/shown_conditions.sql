@@ -59,8 +59,10 @@ LANGUAGE sql STABLE AS $$
                'messages', c.messages, 'at', queen._iso_ms(c.at),
                'message', concat(
                    coalesce(CASE WHEN c.reason = 'limited' THEN queen._hold_message(c.queue_id, p_now) END, k.message),
-                   c.detail, CASE WHEN c.reason = 'failing' THEN queen._failing_key(
-                       c.queue_id, coalesce(c.consumer_group, queen._queue_mode()), c.task, p_now) END,
+                   c.detail, CASE c.reason
+                       WHEN 'failing' THEN queen._failing_key(
+                           c.queue_id, coalesce(c.consumer_group, queen._queue_mode()), c.task, p_now)
+                       WHEN 'throttled' THEN queen._throttling_source(c.queue_id, c.consumer_group) END,
                    queen._option_hint(c.queue, c.reason, c.outcome)),
                'nextStep', coalesce(queen._advice(c.queue_id, c.reason, c.consumer_group, c.messages, c.error_type),
                                     k.next_step))
