@@ -40,7 +40,10 @@ class Conditions(unittest.TestCase):
             with self.subTest(reason):
                 eventually(lambda queue=queue, reason=reason: reason in self.reasons(queue, at))
                 self.assertRegex((at or broker).ctl("why", queue).stdout, f"(?m)^{reason} .*{words}")
-        series = [f'queen_queue_condition{{queue="{queue}",reason="{reason}"{labels}}} 1' for queue, reason, _ in cases]
+        # These are not yet critical, because their work has only just become due.
+        levels = dict.fromkeys(["no_consumer", "jobs_unread"], ',level="warning"')
+        series = [f'queen_queue_condition{{queue="{queue}",reason="{reason}"{labels}{levels.get(reason, "")}}} 1'
+                  for queue, reason, _ in cases]
         eventually(lambda: all(line in broker.http("GET", "/metrics/prometheus")[1] for line in series))
 
     def filled(self, count=1, **options):

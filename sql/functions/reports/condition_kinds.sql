@@ -60,7 +60,7 @@ LANGUAGE sql IMMUTABLE AS $$
     ('declaration_differs', false, NULL, 'The queue has other values than a worker''s code.', NULL),
     ('leased', false, NULL, 'Consumers are working on messages. With ordering, the rest of their partitions '
                             'waits for them.', NULL),
-    ('backing_off', false, NULL, 'Postponed or failed messages are waiting for their next delivery.', NULL),
+    ('backing_off', false, NULL, 'Messages were postponed, or are waiting for a retry.', NULL),
     ('in_flight_limit', false, NULL, 'Partitions have reached maxInFlight.', NULL),
     ('limited', false, NULL, 'Messages are waiting for a limit of the queue or of their keys.', NULL),
     ('throttled', false, '1 minute', 'The candidate source is holding messages back, for example to keep a '
