@@ -61,7 +61,9 @@ public:
         for (std::size_t i = offers_.list.size(); i-- > 0;) {
             Entry& entry = *offers_.list[i].entry;
             state_.attach(entry, now_);
-            if (offers_.counted && !state_.places() && entry.state == Entry::State::detached) {
+            const bool may_have_more = offers_.list[i].unverified || entry.uncounted;
+            if (offers_.counted && !state_.places() && entry.state == Entry::State::detached &&
+                may_have_more) {
                 state_.keys.add_joinable(entry);
             }
         }
@@ -164,7 +166,7 @@ private:
             }
             add_offer(*entry);
         }
-        // A backlog is an estimate, so a pop that has nothing else joins the claims in progress.
+        // A pop that has nothing else joins the claims whose backlog is only a guess.
         if (offers_.list.empty() && offers_.counted && take_.round == 0) {
             for (Entry* entry : state_.keys.joinable()) {
                 if (has_room() && !entry->account->throttle.limited()) {

@@ -85,6 +85,7 @@ struct RankedEntry {
     bool leased = false;                  ///< as far as this source knows
     bool released = false;                ///< a lease ended during the claim
     bool strayed = false;                 ///< its lease is with a worker that it does not prefer
+    bool uncounted = false;  ///< since its last claim, a mark or a scan has stated no number
     bool unverified = false; ///< only another claim can show that the partition is empty
     bool in_flight = false;  ///< counted by its account
 

@@ -112,6 +112,7 @@ public:
         entry.marked_at = now;
         const auto frames = std::max<std::uint64_t>(mark.frames, 1);
         entry.marked += frames;
+        entry.uncounted |= origin == Origin::peer || mark.frames == 0;
         if (origin == Origin::peer && entry.leased) { // that broker may have ended the wait
             state_.detach(entry);
             entry.misses = 0;
@@ -167,6 +168,7 @@ public:
     void reseed(const ReseedRow& row, SteadyTime started, SteadyTime now) {
         Entry& entry = state_.find_or_add(row.partition, row.partition_id, now);
         Backlog backlog = row.backlog.value_or(Backlog{1, now});
+        entry.uncounted |= !row.backlog;
         if (entry.claims > 0 || entry.batch.messages > 0 || entry.settled_at >= started) {
             entry.unverified = true;
             if (entry.state == State::resting) {
@@ -290,6 +292,7 @@ private:
     static void update_state(const Offer& offer, const Verdict& verdict, SteadyTime now) {
         Entry& entry = *offer.entry;
         const Backlog left = verdict.backlog.value_or(Backlog{0, now});
+        entry.uncounted &= !verdict.backlog || entry.marked != offer.marked;
         const int backoff = 1 << std::min(entry.misses++, 3);
         if (verdict.kind == VerdictKind::leased) {
             entry.leased = !entry.released;

@@ -117,7 +117,8 @@ public:
         return resting_.size() > kMaxResting ? *resting_.begin() : nullptr;
     }
 
-    /// The shareable entries of which pops have reserved everything.
+    /// The shareable entries of which pops have reserved all that is known, but which may have
+    /// more.
     const std::set<Entry*>& joinable() const { return joinable_; }
     void add_joinable(Entry& entry) { joinable_.insert(&entry); }
     void remove_joinable(Entry& entry) { joinable_.erase(&entry); }
