@@ -35,6 +35,9 @@ def main() -> None:
         print(f"{title}: {jobs} jobs in {time.monotonic() - start:.1f} s; peak {before} to {peak_mib()} MiB")
     queue, start = fill(100_000, 1000, 1), time.monotonic()
     print(f"Removed every other job, {remove(queue, taskName='a')[0]}, in {time.monotonic() - start:.1f} s")
+    queue, start = fill(10_000, 1000, 10_000), time.monotonic()
+    removed = sum(remove(queue, taskName=task)[0] for task in "ab")
+    print(f"Removed {removed} keys of one job each in {time.monotonic() - start:.1f} s")
 
 
 if __name__ == "__main__":

@@ -101,6 +101,21 @@ class Search(Case):
             for jobs in delivered, find(queue, state="running", limit=170):
                 self.assertCountEqual([job["data"]["args"]["n"] for job in jobs], kept)
 
+    def test_a_removal_takes_whole_keys_and_parts_of_others(self) -> None:
+        for unfinished in False, True:
+            queue = Queue(broker, keyed=True)
+            broker.post("/push", items=[call(queue, {}, "a", partition="running")])
+            queue.take()
+            mixed = {"first": "ab", "last": "ba", "running": "a"}
+            broker.post("/push", items=[
+                *(call(queue, {}, "a", f"j{n}", partition=f"whole{n % 150}") for n in range(300)),
+                *(call(queue, {}, task, partition=key) for key, tasks in mixed.items() for task in tasks)])
+            for dry_run, removed in (True, 303), (False, 303), (False, 0):
+                self.assertEqual(remove(queue, taskName="a", unfinished=unfinished, dryRun=dry_run), [removed, 1, 0])
+            self.assertEqual((queue.state("j0"), queue.state("j299")), ("removed", "removed"))
+            self.assertEqual(len(find(queue, state="removed")), 303)
+            self.assertEqual([len(queue.pop(key, batch=9)) for key in ("whole0", "whole149", *mixed)], [0, 0, 1, 1, 0])
+
     def test_a_removal_counts_first_and_reports_what_it_leaves(self) -> None:
         queue = in_every_state()
         for dry_run, removed in (True, 2), (False, 2), (False, 0):

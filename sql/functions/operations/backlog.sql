@@ -70,21 +70,35 @@ BEGIN
     PERFORM queen._note_lost_messages(q.id, p_pid, p_first, v_last) WHERE v_part.jobs_to >= p_first;
 END $$;
 
+-- Groups some messages by their partitions, in the order in which those are locked.
+CREATE OR REPLACE FUNCTION queen._by_partition(
+    p_pids text[], p_offsets bigint[], OUT pids uuid[], OUT offsets int8multirange[])
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT coalesce(array_agg(g.pid ORDER BY g.pid), '{}'), coalesce(array_agg(g.offsets ORDER BY g.pid), '{}')
+    FROM (SELECT u.pid::uuid AS pid, range_agg(int8range(u.pos, u.pos + 1)) AS offsets
+          FROM unnest(p_pids, p_offsets) AS u (pid, pos) GROUP BY 1) g
+$$;
+
 -- Removes the waiting ones among some messages of a queue with individual acks. `started` counts the others that are
 -- unfinished.
 CREATE OR REPLACE FUNCTION queen.remove_waiting_among_v1(
     p_qid uuid, p_pids text[], p_offsets bigint[], p_dry boolean, OUT removed bigint, OUT started bigint)
-LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan SET lock_timeout = '5s' AS $$
+LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan SET enable_hashjoin = off
+SET enable_mergejoin = off SET lock_timeout = '5s' AS $$
 DECLARE
     v_queue queen.queues := (SELECT q FROM queen.queues q WHERE q.id = p_qid);
+    v_only  record := queen._by_partition(p_pids, p_offsets);
+    v_whole record;
     v_at    record;
     v_done  record;
 BEGIN
     removed := 0;
     started := 0;
-    PERFORM queen._lock_for_removal(p_qid, p_pids::uuid[]);
-    FOR v_at IN SELECT u.pid::uuid AS pid, queen._set_of(array_agg(u.pos)) AS offsets
-                FROM unnest(p_pids, p_offsets) AS u (pid, pos) GROUP BY 1 ORDER BY 1
+    PERFORM queen._lock_for_removal(p_qid, v_only.pids);
+    v_whole := queen._remove_whole_backlogs(v_queue, v_only.pids, 'infinity', cardinality(p_offsets), v_only.offsets,
+                                            p_dry);
+    FOR v_at IN SELECT * FROM unnest(v_only.pids, v_only.offsets) AS u (pid, offsets)
+                WHERE u.pid <> ALL (v_whole.o_pids)
     LOOP
         v_done := queen._remove_waiting(v_queue, v_at.pid, 'infinity', lower(v_at.offsets),
                                         (upper(v_at.offsets) - lower(v_at.offsets))::integer, v_at.offsets, p_dry,
@@ -96,13 +110,18 @@ BEGIN
         LEFT JOIN queen._cursor(p.id, queen._queue_mode()) c ON true;
     END LOOP;
     started := started - CASE WHEN p_dry THEN removed ELSE 0 END;
+    removed := removed + v_whole.o_count;
 END $$;
 
 -- _remove_waiting for many partitions at once, up to p_most messages. It takes those in which every unfinished job is
--- due and has never started, and returns them in o_pids. It locks the cursors of all.
+-- due and has never started, and returns them in o_pids. It locks the cursors of all. p_only has the offsets that may
+-- be removed from each, or is null.
+--
+-- Without its settings and fresh statistics, the planner would read all partitions of the queue to find each one.
 CREATE OR REPLACE FUNCTION queen._remove_whole_backlogs(
-    q queen.queues, p_pids uuid[], p_until timestamptz, p_most integer, OUT o_count bigint, OUT o_pids uuid[])
-LANGUAGE plpgsql AS $$
+    q queen.queues, p_pids uuid[], p_until timestamptz, p_most integer, p_only int8multirange[], p_dry boolean,
+    OUT o_count bigint, OUT o_pids uuid[])
+LANGUAGE plpgsql SET enable_bitmapscan = off SET enable_sort = off AS $$
 DECLARE
     v_pop    queen.pop;
     v_now    timestamptz;
@@ -112,24 +131,29 @@ DECLARE
     v_lasts  bigint[];
 BEGIN
     v_pop.consumer_group := queen._queue_mode();
-    PERFORM queen._create_cursors(q.id, ARRAY(SELECT k.name FROM queen.log_partition_keys k WHERE k.id = ANY (p_pids)),
-                                  v_pop);
+    -- With the collation of these names, the lookup could not use the index either.
+    PERFORM queen._create_cursors(
+        q.id, ARRAY(SELECT k.name COLLATE "default" FROM queen.log_partition_keys k WHERE k.id = ANY (p_pids)), v_pop);
     v_locked := ARRAY(SELECT c.partition_id FROM unnest(p_pids) pid, queen._locked_cursor(pid, queen._queue_mode()) c);
     v_now := queen._clock();
-    SELECT coalesce(sum(b.messages), 0), array_agg(b.id), array_agg(b.id) FILTER (WHERE b.messages > 0),
+    SELECT coalesce(sum(b.messages), 0), coalesce(array_agg(b.id), '{}'), array_agg(b.id) FILTER (WHERE b.messages > 0),
            array_agg(b.first) FILTER (WHERE b.messages > 0), array_agg(b.last_offset) FILTER (WHERE b.messages > 0)
     INTO o_count, o_pids, v_moved, v_firsts, v_lasts
     FROM (SELECT p.id, p.last_offset, f.first, n.messages, sum(n.messages) OVER (ORDER BY n.messages, p.id) AS total
-          FROM unnest(v_locked) pid, queen._cursor(pid, queen._queue_mode()) c,
-               LATERAL (SELECT * FROM queen.log_partitions p WHERE p.id = pid LIMIT 1) p,
+          FROM unnest(p_pids, p_only) AS u (pid, offsets), queen._cursor(u.pid, queen._queue_mode()) c,
+               LATERAL (SELECT * FROM queen.log_partitions p WHERE p.id = u.pid LIMIT 1) p,
                LATERAL (SELECT greatest(c.committed + 1, p.log_start) AS first) f,
                LATERAL (SELECT greatest(p.last_offset - f.first + 1, 0) AS messages) n
-          WHERE queen._is_idle(c.whole, v_now) AND n.messages <= p_most
+          WHERE u.pid = ANY (v_locked) AND queen._is_idle(c.whole, v_now) AND n.messages <= p_most
+            AND (p_only IS NULL OR u.offsets @> queen._span(f.first, p.last_offset))
             AND p.newest_at <= least(p_until, queen._older(v_now, q.delayed_processing))
             AND NOT EXISTS (SELECT FROM queen.jobs j
                             WHERE j.partition_id = p.id AND j."offset" BETWEEN f.first AND f.first + p_most
                               AND j.started_at IS NOT NULL OFFSET 0)) b
     WHERE b.total <= p_most;
+    IF p_dry OR v_moved IS NULL THEN
+        RETURN;
+    END IF;
     PERFORM queen._reposition(v_moved, queen._queue_mode(), v_lasts);
     INSERT INTO queen.log_withdrawn
     SELECT b.id, generate_series(b.first, b.last), false FROM unnest(v_moved, v_firsts, v_lasts) AS b (id, first, last)
@@ -167,7 +191,7 @@ BEGIN
                       AND p.queue_id <= v_queue.id AND p.segment_count > 0
                     ORDER BY p.queue_id, p.id LIMIT c_partitions + 1);
     PERFORM queen._lock_for_removal(v_queue.id, v_page[:c_partitions]);
-    v_whole := queen._remove_whole_backlogs(v_queue, v_page[:c_partitions], until, c_messages);
+    v_whole := queen._remove_whole_backlogs(v_queue, v_page[:c_partitions], until, c_messages, NULL, p_dry => false);
     removed := removed + v_whole.o_count;
     FOR i IN 1..least(cardinality(v_page), c_partitions) LOOP
         next := v_page[i + 1];

@@ -116,22 +116,33 @@ END $$;
 CREATE OR REPLACE FUNCTION queen.remove_unfinished_v1(
     p_qid uuid, p_source integer, p_keys text[], p_positions bigint[], p_dry boolean)
 RETURNS queen.removal
-LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan SET lock_timeout = '5s' AS $$
+LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan SET enable_hashjoin = off
+SET enable_mergejoin = off SET lock_timeout = '5s' AS $$
 DECLARE
-    q    queen.queues := (SELECT n FROM queen.queues n WHERE n.id = p_qid);
-    r    queen.removal := ROW(0, 0, 0, 0, 0, 0, 0, '{}');
-    v_at record;
+    q       queen.queues := (SELECT n FROM queen.queues n WHERE n.id = p_qid);
+    r       queen.removal := ROW(0, 0, 0, 0, 0, 0, 0, '{}');
+    v_only  record;
+    v_whole record;
+    v_at    record;
 BEGIN
     IF p_source = 3 AND p_dry THEN  -- it would count the same timers again
         RETURN r;
     ELSIF p_source IN (0, 3) THEN
         RETURN queen._remove_timers(q, p_keys, p_positions, p_dry, r);
     END IF;
-    PERFORM queen._lock_for_removal(p_qid, p_keys::uuid[]);
-    PERFORM FROM (SELECT DISTINCT unnest(p_keys::uuid[]) AS pid ORDER BY 1) u,
-                 queen._locked_cursor(u.pid, queen._queue_mode());
-    FOR v_at IN SELECT u.pid::uuid AS pid, queen._set_of(array_agg(u.pos)) AS offsets
-                FROM unnest(p_keys, p_positions) AS u (pid, pos) GROUP BY 1 ORDER BY 1
+    v_only := queen._by_partition(p_keys, p_positions);
+    PERFORM queen._lock_for_removal(p_qid, v_only.pids);
+    PERFORM FROM unnest(v_only.pids) pid, queen._locked_cursor(pid, queen._queue_mode());
+    SELECT w.* INTO v_whole
+    FROM (SELECT array_agg(u.pid) AS pids, array_agg(u.offsets) AS offsets
+          FROM unnest(v_only.pids, v_only.offsets) AS u (pid, offsets)
+          WHERE NOT EXISTS (SELECT FROM queen.jobs j
+                            WHERE j.partition_id = u.pid AND j."offset" BETWEEN lower(u.offsets) AND upper(u.offsets)
+                              AND queen._has_begun(j) OFFSET 0)) plain,
+         queen._remove_whole_backlogs(q, plain.pids, 'infinity', cardinality(p_positions), plain.offsets, p_dry) w;
+    r.waiting := v_whole.o_count;
+    FOR v_at IN SELECT * FROM unnest(v_only.pids, v_only.offsets) AS u (pid, offsets)
+                WHERE u.pid <> ALL (v_whole.o_pids)
     LOOP
         r := queen._remove_messages(q, v_at.pid, v_at.offsets, p_dry, r);
     END LOOP;
