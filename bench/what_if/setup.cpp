@@ -154,7 +154,8 @@ void apply_change(Setup& setup, const Change& change) {
 void check_key_exists(std::span<const std::string> keys, const std::string& pattern) {
     check_usage(
         std::ranges::any_of(keys, [&](const auto& key) { return matches_key(pattern, key); }),
-        "no key of the recording matches " + settings::shown(pattern));
+        "no key of the recording matches " + settings::shown(pattern) +
+            (pattern.ends_with('*') ? "" : "; a prefix must end with *"));
 }
 
 Setup::Setup(const replay::Recording& recording)

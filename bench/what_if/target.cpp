@@ -24,8 +24,9 @@ bool applies(const WaitTarget& target, const std::string& key, std::span<const W
 } // namespace
 
 WaitTarget::WaitTarget(const std::string& given) : text(given) {
-    const char* const usage = "--target must be a percentile and a time, such as p95=30s, or for "
-                              "some keys 'gold/*:p95=5s'";
+    const char* const usage =
+        "--target must be a percentile and a time, such as p95=30s or p50=1500ms, or for "
+        "some keys 'gold/*:p95=5s'";
     std::string wait = given;
     if (const std::size_t colon = given.rfind(':'); colon != std::string::npos) {
         pattern = given.substr(0, colon);

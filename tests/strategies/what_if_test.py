@@ -127,6 +127,7 @@ class WhatIf(unittest.TestCase):
                          [(None, True), ("b", True), ("a:1", True), ("b", False)])
         self.assertNotIn("targets", self.setups("--target", "p95=1m")[0])
         self.assertIn("no key of the recording matches", self.bench("--target", "c*:p95=1s", status=2))
+        self.assertIn("a prefix must end with *", self.bench("--target", "a::p95=1s", status=2))
 
     def test_a_script_warns_of_hashed_names_and_of_its_own_mistakes(self):
         (self.folder / "policy.lua").write_bytes("function rank(key)\nreturn #'müller' end".encode("cp1252"))

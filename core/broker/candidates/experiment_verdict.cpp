@@ -166,7 +166,8 @@ ExperimentAnalysis analyze(const Experiment::Results& results, Labels sources) {
         }
         if (!keys.empty() && group.samples.front().size() >= kMinExperimentPairs &&
             2 * group.samples[Experiment::kWait].size() < group.samples.front().size()) {
-            verdict.text += "; most pairs have no wait of " + keys + " in one of their arms";
+            verdict.text += "; most pairs have no wait of " + keys + " in one of their arms" +
+                            (keys.ends_with('*') ? "" : "; a prefix must end with *");
         }
         analysis.groups.push_back({std::move(differences), std::move(verdict)});
     }
