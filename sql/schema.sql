@@ -1023,6 +1023,7 @@ CREATE TABLE group_stats (
     backlog bigint NOT NULL,
     waits_oldest timestamp with time zone,
     oldest_at timestamp with time zone,
+    finished bigint,
     FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
     PRIMARY KEY (queue_id, consumer_group)
 ) WITH (autovacuum_vacuum_scale_factor=0,

@@ -14,6 +14,10 @@ CREATE TABLE queen.group_minutes (
 CREATE INDEX group_minutes_minute ON queen.group_minutes (minute);
 CREATE INDEX group_minutes_group ON queen.group_minutes (queue_id, consumer_group, minute) WHERE error_type = '';
 
+-- The messages that a group with a backlog has finished. It comes from the same snapshot as that backlog, which
+-- queue_stats.pushed does not.
+ALTER TABLE queen.group_stats ADD COLUMN finished bigint;
+
 -- @
 -- Finds the last death of a scheduled task.
 CREATE INDEX CONCURRENTLY IF NOT EXISTS task_minutes_dead ON queen.task_minutes (queue_id, task, minute)

@@ -47,8 +47,9 @@ BEGIN
     END IF;
     g.queue_id := q.id;
     g.consumer_group := b.consumer_group;
-    g.progress_at := queen._progress_time(q, g, s, s.pushed - b.backlog, p_now);
-    g.finished := s.pushed - b.backlog;
+    b.finished := coalesce(b.finished, s.pushed - b.backlog);
+    g.progress_at := queen._progress_time(q, g, s, b.finished, p_now);
+    g.finished := b.finished;
     g.consumed := s.consumed;
     g.checked_at := p_now;
     g.failing_since := NULL;

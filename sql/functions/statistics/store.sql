@@ -153,7 +153,7 @@ BEGIN
     WITH seen AS MATERIALIZED (
         SELECT p.queue_id, c.consumer_group, count(*) AS partitions,
                sum(d.backlog)::bigint AS backlog, min(queen._since_limit(c.whole, d.due, p_now)) AS waits_oldest,
-               min(d.due) AS oldest_at
+               min(d.due) AS oldest_at, sum(p.last_offset + 1)::bigint AS pushed
         FROM unnest(p_qids) AS u (qid)
         CROSS JOIN LATERAL (SELECT * FROM queen._partitions_of(u.qid, p_active) OFFSET 0) p
         CROSS JOIN LATERAL (
@@ -166,7 +166,7 @@ BEGIN
                        THEN queen._runnable_since(p.id, c.whole, c.done, p_now, true) END AS due OFFSET 0) d
         GROUP BY p.queue_id, c.consumer_group),
     whole AS (
-        SELECT w.queue_id, w.consumer_group, w.backlog, w.waits_oldest, w.oldest_at
+        SELECT w.queue_id, w.consumer_group, w.backlog, w.waits_oldest, w.oldest_at, w.pushed
         FROM seen w, LATERAL (SELECT coalesce(cardinality(p_active), q.partitions) AS partitions
                               FROM queen.queue_stats q WHERE q.queue_id = w.queue_id OFFSET 0) q
         WHERE w.partitions = q.partitions),
@@ -184,7 +184,7 @@ BEGIN
         SELECT * FROM whole
         UNION ALL
         SELECT g.queue_id, g.consumer_group, coalesce(sum(f.backlog), 0)::bigint,
-               min(queen._since_limit(f.cursor, d.due, p_now)), min(d.due)
+               min(queen._since_limit(f.cursor, d.due, p_now)), min(d.due), sum(f.last_offset + 1)::bigint
         FROM rest g
         LEFT JOIN LATERAL queen._group_figures(g.queue_id, g.consumer_group, p_now, p_active) f ON true
         LEFT JOIN LATERAL (SELECT queen._runnable_since(f.pid, f.cursor, f.done, p_now, true) AS due
@@ -202,16 +202,21 @@ BEGIN
         FROM (SELECT n.queue_id, n.consumer_group, n.backlog, CASE WHEN n.waits_oldest IS NOT NULL THEN (
                          SELECT greatest(n.waits_oldest, l.at)
                          FROM queen._last_limited(n.queue_id, n.consumer_group, p_now) AS l (at)
-                         WHERE l.at IS DISTINCT FROM p_now) END AS waits_oldest, n.oldest_at
-              FROM now_is n OFFSET 0) n
+                         WHERE l.at IS DISTINCT FROM p_now) END AS waits_oldest, n.oldest_at,
+                     CASE WHEN n.backlog > 0 THEN n.pushed + coalesce(idle.pushed, 0) - n.backlog END AS finished
+              FROM now_is n
+              LEFT JOIN queen.large_queue_stats idle ON idle.queue_id = p_qids[1] AND p_active IS NOT NULL
+              OFFSET 0) n
         LEFT JOIN LATERAL (
             SELECT * FROM queen.group_stats o
             WHERE o.queue_id = n.queue_id AND o.consumer_group = n.consumer_group OFFSET 0) o ON true
         WHERE o.queue_id IS NULL
-           OR (o.backlog, o.waits_oldest, o.oldest_at) IS DISTINCT FROM (n.backlog, n.waits_oldest, n.oldest_at)
+           OR (o.backlog, o.waits_oldest, o.oldest_at, o.finished)
+              IS DISTINCT FROM (n.backlog, n.waits_oldest, n.oldest_at, n.finished)
         ORDER BY n.queue_id, n.consumer_group
         ON CONFLICT (queue_id, consumer_group) DO UPDATE SET
-            backlog = excluded.backlog, waits_oldest = excluded.waits_oldest, oldest_at = excluded.oldest_at
+            backlog = excluded.backlog, waits_oldest = excluded.waits_oldest, oldest_at = excluded.oldest_at,
+            finished = excluded.finished
         RETURNING 1)
     SELECT (SELECT count(*) FROM gone) + (SELECT count(*) FROM stored) INTO o_written;
     PERFORM queen._record_group_backlogs(p_qids, p_now);
