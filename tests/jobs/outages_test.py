@@ -44,6 +44,44 @@ class Groups(Progress):
         self.assertEqual(broker.get("/tasks", queue=queue.name)["tasks"], [])
         self.assertNotIn('task="fast"', broker.http("GET", "/metrics/prometheus")[1])
 
+    def test_a_push_during_a_refresh_is_not_progress(self) -> None:
+        queue = self.queue(ordering="partition")
+        queue.add(10, None)
+        ack(take(queue, 3, "g"), "g", durationMs=50)
+        take(queue, 1, "g")
+        wait(8, 2)
+        since = self.assert_found(queue, "stalled", None)["since"]
+        queue.add(1, None)  # the totals of the queue are from before it, and those of the group from after it
+        broker.sql(f"select queen._store_group_stats(array[{queue.id}], null, null, queen._clock()); "
+                   "select queen.check_progress_v2()")
+        wait(1)
+        self.assert_has(self.assert_found(queue, "stalled", None), level="critical", since=since)
+
+    def test_hung_jobs_count_although_a_full_report_leaves_them_out(self) -> None:
+        queue = self.queue()
+        queue.work(3)
+        queue.add(8)
+        first = {name: job[name] for job in queue.run(8)[:1] for name in ("taskName", "partitionId", "offset")}
+        broker.post("/workers", id=queue.name, queues=[{"name": queue.name}],
+                    jobs=[{"queue": queue.name, **first}, *[{"queue": "other", "taskName": "o"}] * 9])
+        eventually(lambda: broker.get("/workers", queue=queue.name)["workers"])
+        wait(8, 2)
+        self.assertEqual(self.assert_found(queue, "stalled", "t", cause="hanging")["level"], "critical")
+
+    def test_a_group_that_keeps_postponing_is_stalled(self) -> None:
+        for mode in "individual", "cumulative":
+            queue, scheduled = (self.queue(ordering="partition", ackMode=mode) for _ in range(2))
+            for each in queue, scheduled:
+                each.add(5, None)
+                ack(take(each, 3, "g"), "g", durationMs=50)
+            ack(take(scheduled, 1, "g"), "g", "postponed", delayMs=HOUR)
+            for _ in minutes(12):
+                ack(take(queue, 1, "g"), "g", "postponed", delayMs=30_000)
+                for each in queue, scheduled:
+                    broker.sql(f"select queen._note_event({each.id}, 'polled', 'g')")
+            self.assertEqual(self.assert_found(queue, "stalled", None, cause="postponed")["group"], "g", mode)
+            self.assert_quiet(scheduled)
+
     def test_a_hung_hook_is_critical(self) -> None:
         queue = self.queue()
         notices = Tasks(broker, broker.post(queue.path + "/notices")["queue"])

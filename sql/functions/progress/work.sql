@@ -1,5 +1,13 @@
 -- Reads what a consumer group has waiting and running. Apart from one pass over the partitions, each read is bounded.
 
+-- Whether the next message of a cumulative cursor was postponed, and still waits or has just been delivered again.
+CREATE OR REPLACE FUNCTION queen._was_postponed(c queen.log_consumers) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT c.unfinished IS NULL AND c.attempt_offset = c.committed + 1 AND c.lease_expires_at IS NOT NULL
+           AND CASE WHEN c.batch_end IS NULL THEN c.attempt_count = 0
+                    ELSE c.attempt_count = 1 AND c.prior_attempt_offset = c.attempt_offset END
+$$;
+
 -- The jobs that would run if there were room for them.
 --
 -- A key's rate and an operator's hold excuse its waiting. So do its running limit and a worker's hold, as long as they
@@ -16,7 +24,7 @@ BEGIN
     WITH keys AS MATERIALIZED (
         SELECT f.pid, f.backlog - f.processing - f.delayed AS jobs, f.processing > 0 AS busy, k.held, k.is_full,
                f.shared, (f.cursor).unfinished > 0 OR (f.cursor).expiries > 0 AS open, (f.cursor).expiries,
-               (f.cursor).throttled_until,
+               (f.cursor).throttled_until, queen._was_postponed(f.cursor) AS was_postponed,
                coalesce((f.cursor).unfinished > f.processing,
                         (f.cursor).retry_offset = f.done + 1 OR (f.cursor).attempt_offset = f.done + 1
                         AND (f.cursor).attempt_count > (f.processing > 0)::integer) AS returned,
@@ -50,9 +58,9 @@ BEGIN
            (array_agg(CASE WHEN k.is_full OR NOT k.shared THEN k.since END ORDER BY k.since, k.pid)
             FILTER (WHERE k.busy))[:c_listed],
            (array_agg(k.pid ORDER BY k.expiries DESC NULLS LAST, k.since)
-            FILTER (WHERE k.counts AND k.open))[:c_listed],
+            FILTER (WHERE k.counts AND (k.open OR k.was_postponed)))[:c_listed],
            array_agg(k.pid) FILTER (WHERE (k.has_runs OR k.returned) AND (k.counts OR NOT k.held)),
-           bool_or(k.returned) IS TRUE
+           bool_or(k.returned OR k.was_postponed) IS TRUE
     INTO v_work
     FROM (SELECT k.*, r.is_general OR NOT k.restrained AS counts FROM keys k, restraint r) k;
     IF queen._is_live(q.throttled_until, v_recent) THEN
@@ -77,7 +85,7 @@ CREATE OR REPLACE FUNCTION queen._default_timeout() RETURNS interval
 LANGUAGE sql IMMUTABLE AS $$ SELECT interval '1 hour' $$;
 
 -- Some of the longest leases' jobs. SQL cannot read a message, so the task of an untracked job comes from its worker's
--- report, or else from the queue's history.
+-- report, or else from the queue's history. A report lists only ten jobs, so it may leave out others of the same task.
 CREATE OR REPLACE FUNCTION queen._running_jobs(q queen.queues, p_group text, d queen.due_jobs, p_now timestamptz)
 RETURNS queen.running_job[]
 LANGUAGE plpgsql STABLE AS $$
@@ -85,6 +93,7 @@ BEGIN
     RETURN ARRAY(
         WITH reported AS MATERIALIZED (
             SELECT j."partitionId" AS pid, j."offset", j."taskName" AS task,
+                   jsonb_array_length(w.report -> 'jobs') >= 10 AS is_cut,
                    CASE WHEN j."timeoutMs" > 0 THEN least(j."timeoutMs", 1e12) * interval '1 ms' END AS timeout
             FROM queen.workers w, jsonb_to_recordset(w.report -> 'jobs')
                  AS j (queue text, "partitionId" text, "offset" bigint, "taskName" text, "timeoutMs" bigint)
@@ -101,8 +110,9 @@ BEGIN
             FROM unnest(d.busy) AS u (pid), queen._cursor(u.pid, p_group) c WHERE queen._is_leased(c.whole, p_now)
             ORDER BY 5, 1, 2 LIMIT 10)
         SELECT ROW(coalesce(r.task, j.task, l.task,
-                            (SELECT queen._only_task(q.id) WHERE NOT EXISTS (
-                                 SELECT FROM reported o WHERE o.pid IS NOT NULL))),
+                            (SELECT t.task FROM queen._only_task(q.id) AS t (task)
+                             WHERE (SELECT bool_or(o.is_cut) AND bool_and(o.task IS NOT DISTINCT FROM t.task)
+                                    FROM reported o WHERE o.pid IS NOT NULL) IS NOT FALSE)),
                    l.at, coalesce(r.timeout, (SELECT max(o.timeout) FROM reported o), queen._default_timeout()),
                    d.blocked_since[array_position(d.busy, l.partition_id)], l.partition_id, l.pos, j.job_id,
                    l.lease)::queen.running_job
@@ -119,16 +129,25 @@ CREATE OR REPLACE FUNCTION queen._postponed_tasks(p_pids uuid[], p_group text, p
 RETURNS jsonb
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
-    v_recent timestamptz := p_now - interval '1 minute';
+    v_recent    timestamptz := p_now - interval '1 minute';
+    v_scheduled timestamptz := p_now + interval '10 minutes';
 BEGIN
     RETURN (SELECT jsonb_object_agg(t.task, coalesce(p_before -> t.task, to_jsonb(t.due_at)))
-            FROM (SELECT coalesce(r.task, '') AS task, min(coalesce(r.charged_at, r.visible_at)) AS due_at
-                  FROM (SELECT * FROM queen._first_runs(p_pids, p_group, 'released', v_recent) r
-                        WHERE r.attempts = 0 AND r.visible_at <= p_now + interval '10 minutes'
+            FROM (SELECT coalesce(r.task, '') AS task, min(r.due_at) AS due_at
+                  FROM (SELECT r.task, r.error_type, coalesce(r.charged_at, r.visible_at) AS due_at
+                        FROM queen._first_runs(p_pids, p_group, 'released', v_recent) r
+                        WHERE r.attempts = 0 AND r.visible_at <= v_scheduled
                         UNION ALL
-                        SELECT * FROM queen._first_runs(p_pids, p_group, 'leased', p_now) r
+                        SELECT r.task, r.error_type, r.charged_at
+                        FROM queen._first_runs(p_pids, p_group, 'leased', p_now) r
                         WHERE p_before IS NOT NULL AND r.attempts = 1
-                          AND r.charged_at > greatest(r.first_at, v_recent)) r
+                          AND r.charged_at > greatest(r.first_at, v_recent)
+                        UNION ALL
+                        SELECT NULL, NULL, d.at
+                        FROM unnest(p_pids) AS u (pid), queen._cursor(u.pid, p_group) c,
+                             coalesce((c.whole).lease_acquired_at, (c.whole).lease_expires_at) AS d (at)
+                        WHERE queen._was_postponed(c.whole) AND d.at BETWEEN v_recent AND v_scheduled
+                          AND ((c.whole).batch_end IS NULL OR p_before IS NOT NULL)) r
                   WHERE r.error_type IS DISTINCT FROM 'UnknownTask' GROUP BY 1 ORDER BY 1 LIMIT 20) t);
 END $$;
 
