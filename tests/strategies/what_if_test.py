@@ -107,7 +107,8 @@ class WhatIf(unittest.TestCase):
     def test_targets_for_some_keys_decide_the_verdict(self):
         (self.folder / "tiers.lua").write_text(
             "function rank(key) return key.oldest + (key.name:find('^gold') and 0 or 1000) end")
-        (self.folder / "starve.lua").write_text("function not_before(key) return key.name == 'free/c' and math.huge end")
+        (self.folder / "starve.lua").write_text(
+            "function not_before(key) return key.name == 'free/c' and math.huge end")
         self.write(jobs("gold/a", 20) + [job for name in "abc" for job in jobs(f"free/{name}", 60)])
         tried = ("--try", "source=tiers.lua", "--try", "source=starve.lua,source.max_wait=1h", "--try", "slots=11")
         targets = ("--target", "gold/*:p95=3500ms", "--target", "p95=1m")

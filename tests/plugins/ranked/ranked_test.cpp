@@ -118,6 +118,21 @@ TEST_F(RankedTest, APriorityGoesBeforeOtherSharesAndCostsItsShareNoTurn) {
     }
 }
 
+TEST_F(RankedTest, APopJoinsAClaimOnlyIfThePartitionMayHaveMore) {
+    start({.order = "running"});
+    unordered_ = true;
+    push("counted");
+    const Taken first = take();
+    EXPECT_EQ(first.names, Strings{"counted"});
+    EXPECT_EQ(source_->peek(kScope).state, ReadyState::nothing);
+
+    const Mark hint{"hinted", id_of("hinted")};
+    source_->mark(kQueue, {}, Origin::peer, {&hint, 1});
+    const Taken second = take();
+    EXPECT_EQ(second.names, Strings{"hinted"});
+    EXPECT_EQ(take().names, Strings{"hinted"}) << "a peer's hint states no number";
+}
+
 TEST_F(RankedTest, OverlappingPopsShareThePartitionWithTheFewestRunningJobs) {
     start({.order = "running"});
     push("slow", 10);
