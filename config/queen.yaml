@@ -143,7 +143,7 @@ maintenance:
   # partition for longer. [1 to 10000 rows]
   # Environment: RETENTION_BATCH_SIZE
   retention_batch: 1000
-  # Number of concurrent retention steps, each on a different partition. [1 to 16 steps]
+  # Number of concurrent retention steps, each on different partitions. [1 to 16 steps]
   # Environment: RETENTION_PARALLELISM
   retention_parallelism: 1
   # Maximum number of partitions that one retention run checks. With 0, it is 5 * retention_batch *

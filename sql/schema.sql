@@ -317,6 +317,24 @@ CREATE TYPE locked_completion AS (
     credited uuid
 );
 
+CREATE TYPE log_front AS (
+    partition_id uuid,
+    queue_id uuid,
+    segment_rows tid[],
+    log_start bigint,
+    new_start bigint,
+    oldest timestamp with time zone,
+    segments bigint,
+    frames bigint,
+    size bigint,
+    consumed bigint,
+    consumed_frames bigint,
+    consumed_size bigint,
+    more boolean,
+    has_jobs boolean,
+    hashes_expired boolean
+);
+
 CREATE TYPE moved_cursor AS (
     queue text,
     consumer_group text,

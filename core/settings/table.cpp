@@ -453,7 +453,7 @@ constexpr std::array kOptions{
            1,
            16,
            "",
-           "Number of concurrent retention steps, each on a different partition.",
+           "Number of concurrent retention steps, each on different partitions.",
            {"RETENTION_PARALLELISM"},
            [](Settings& s, Value v) { s.maintenance.retention_parallelism = v.number; }},
     Option{"maintenance.retention_due_cap",

@@ -60,6 +60,7 @@ queen_test_program(sql_test
     retention_lease_test.cpp
     retention_plan_test.cpp
     retention_race_test.cpp
+    retention_shared_test.cpp
     retention_test.cpp
     shared_locks_test.cpp
     starvation_test.cpp
@@ -140,7 +141,8 @@ broken_sql(ack RC_PARAMS "seed=1 max_success=2000 max_size=40" FILTER AckSql.ARu
 queen_suite(sql_retention_property_test PROGRAM sql_property_test LABELS sql SOURCES retention_property_test.cpp
   ENVIRONMENT "RC_PARAMS=seed=1 max_success=150 max_size=120")
 broken_sql(retention RC_PARAMS "seed=1 max_success=2000 max_size=150"
-  BREAKS registered slowest whole younger completed_younger bound more oldest hashes first_push first_short_push books)
+  BREAKS registered slowest whole younger completed_younger bound more oldest hashes first_push first_short_push books
+    shared_slowest shared_more)
 
 # Transactions against a model, as they are and with something wrong.
 queen_suite(sql_transaction_property_test PROGRAM sql_property_test LABELS sql SOURCES transaction_property_test.cpp

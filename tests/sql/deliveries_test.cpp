@@ -274,7 +274,12 @@ TEST_F(Unordered, CompletedRetentionFreesFinishedMessagesBehindAnUnfinishedOne) 
                        {pid()});
     };
     const auto has_work = [&] {
-        return sql.yes("select queen.log_has_finished_v1($1, 'infinity')", {pid()});
+        return sql.yes("select has from queen._has_finished($1, 'infinity')", {pid()});
+    };
+    const auto needs_its_own_step = [&] {
+        return sql.yes("select finished = '{}' from "
+                       "queen.log_shared_retention_step_v1(array[$1::uuid], 'infinity', 9)",
+                       {pid()});
     };
     const auto fetched = [&](int offset) {
         return sql.one("select bases from queen.log_fetch_v1($1, '{q}', '{p}', array[$2::bigint], "
@@ -288,8 +293,12 @@ TEST_F(Unordered, CompletedRetentionFreesFinishedMessagesBehindAnUnfinishedOne) 
     EXPECT_FALSE(has_work());
     settle_together({{.offset = 0}, {.offset = 2}, {.offset = 4}});
     EXPECT_TRUE(has_work());
+    sql.script("begin");
+    EXPECT_TRUE(needs_its_own_step());
+    sql.script("rollback");
     EXPECT_EQ(step(), "1/6");
     EXPECT_FALSE(has_work());
+    EXPECT_FALSE(needs_its_own_step());
     EXPECT_EQ(step(), "0/0");
     EXPECT_EQ(sql.integer("select stored_bytes from queen.log_partitions"), 4);
     EXPECT_EQ(fetched(1), "{1,3,5}");

@@ -36,12 +36,7 @@ protected:
     }
     /// Plans of the statements inside of one call.
     std::vector<std::string> plans(const std::string& call) {
-        auto out = nested_plans(worker, [&] { worker.query(call); });
-        std::erase_if(out, [](const std::string& plan) {
-            return plan.find("queen.log_") == std::string::npos ||
-                   plan.find("\"Node Type\": \"Function Scan\"") != std::string::npos;
-        });
-        return out;
+        return nested_plans(worker, [&] { worker.query(call); });
     }
     std::int64_t visited(const std::vector<std::string>& told, const std::string& table) {
         return sql.integer(

@@ -19,16 +19,18 @@ namespace {
 const Breaks kBreaks{
     {"registered", {"WHERE p.id = p_pid AND m.partition_name = ''", "WHERE false"}},
     {"slowest", {"min(coalesce(CASE WHEN p_but_runs", "max(coalesce(CASE WHEN p_but_runs"}},
-    {"whole", {"g.end_offset <= v_upto", "g.base_offset <= v_upto"}},
+    {"whole", {"g.end_offset <= p_upto", "g.base_offset <= p_upto"}},
     {"younger", {"g.created_at < p_all_cutoff", "g.created_at <= p_all_cutoff"}},
     {"completed_younger", {"g.created_at < p_completed_cutoff", "true"}},
     {"bound", {"u.may AND u.n <= greatest(p_max_rows, 1)\n", "u.may\n"}},
-    {"more", {"NOT v_walk.more AND v_freed = 0,", "true,"}},
-    {"oldest", {"oldest_live_at = v_walk.oldest,", "oldest_live_at = p.oldest_live_at,"}},
-    {"hashes", {"AND s.end_offset < v_part.log_start", ""}},
+    {"more", {"NOT v_front.more AND v_freed = 0,", "true,"}},
+    {"oldest", {"oldest_live_at = f.oldest,", "oldest_live_at = p.oldest_live_at,"}},
+    {"hashes", {"AND s.end_offset < p.log_start", ""}},
     {"first_push", {"CASE WHEN p.segment_count = 0 THEN w.at", "CASE WHEN false THEN w.at"}},
     {"first_short_push", {"CASE WHEN l.segment_count = 0 THEN v_at", "CASE WHEN false THEN v_at"}},
-    {"books", {"segment_count = p.segment_count - v_walk.segments", "segment_count = 0"}},
+    {"books", {"segment_count = p.segment_count - f.segments", "segment_count = 0"}},
+    {"shared_slowest", {"min(g.committed) AS upto", "max(g.committed) AS upto"}},
+    {"shared_more", {"WHEN f.more THEN false", "WHEN f.more THEN true"}},
 };
 
 SqlSession& session() {
@@ -98,7 +100,7 @@ public:
             enabled_ = step.a % 4 != 0;
             break;
         case Step::retain:
-            retain(1 + step.a % 3);
+            retain(1 + step.a % 3, step.b % 2 == 0);
             break;
         case Step::evict:
             remove(1 + step.a % 3, now_ - 2 - step.b % 6, kNever,
@@ -106,7 +108,7 @@ public:
                        ", null, $2, 'max_wait_time_eviction')");
             break;
         default:
-            purge(1 + step.a % 3, now_ - 1 - step.b % 6);
+            purge(1 + step.a % 3, now_ - 1 - step.b % 6, step.a >= 6);
         }
         check();
     }
@@ -169,7 +171,7 @@ private:
         return least;
     }
 
-    void retain(int rows) {
+    void retain(int rows, bool shared) {
         const std::int64_t cutoff = enabled_ && age_ > 0 ? now_ - age_ : kNever;
         const std::int64_t completed =
             enabled_ && completed_age_ > 0 ? now_ - completed_age_ : kNever;
@@ -177,6 +179,14 @@ private:
         const bool due = oldest < std::max(cutoff, completed);
         RC_ASSERT(session().one("select count(*) from queen.log_due_v1('retention', null, null, "
                                 "null, 10)") == (due ? "1" : "0"));
+        if (shared && completed != kNever && oldest >= cutoff) {
+            remove(rows, cutoff, completed,
+                   "(select deleted, messages, $1::uuid = any (finished) as done, (select "
+                   "log_start from queen.log_partitions) + messages as new_log_start from "
+                   "queen.log_shared_retention_step_v1(array[$1::uuid], " +
+                       time(completed) + ", $2)) s");
+            return;
+        }
         remove(rows, cutoff, completed,
                "queen.log_retention_step_v1($1, " + time(cutoff) + ", " + time(completed) +
                    ", $2)");
@@ -208,16 +218,18 @@ private:
         RC_ASSERT(got.integer(0, 3) == (segments_.empty() ? next() : segments_.front().base));
     }
 
-    void purge(int rows, std::int64_t cutoff) {
+    void purge(int rows, std::int64_t cutoff, bool shared) {
         const std::int64_t start = segments_.empty() ? next() : segments_.front().base;
         std::size_t may = 0;
         while (may < hashes_.size() && hashes_[may].at < cutoff && hashes_[may].end < start) {
             ++may;
         }
         const std::size_t goes = std::min<std::size_t>(may, static_cast<std::size_t>(rows));
-        const SqlRows got = session().query(
-            "select deleted, done from queen.log_txns_purge_step_v1($1, " + time(cutoff) + ", $2)",
-            {pid_, rows});
+        const std::string call = shared ? "$1::uuid = any (finished) from "
+                                          "queen.log_shared_txns_purge_step_v1(array[$1::uuid], "
+                                        : "done from queen.log_txns_purge_step_v1($1, ";
+        const SqlRows got =
+            session().query("select deleted, " + call + time(cutoff) + ", $2)", {pid_, rows});
         hashes_.erase(hashes_.begin(), hashes_.begin() + static_cast<std::ptrdiff_t>(goes));
         RC_ASSERT(got.integer(0, 0) == static_cast<std::int64_t>(goes));
         RC_ASSERT(got.get(0, 1) == (goes == may ? "t" : "f"));

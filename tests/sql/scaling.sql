@@ -161,10 +161,13 @@ CREATE VIEW operations (linear, call) AS VALUES
     (false, $$log_priorities_v1(id('deep/p1'), 0, 1)$$),
 
     (true,  $$log_due_v1('retention', null, null, null, 1000)$$),
+    (true,  $$log_due_work_v1('retention', null, null, null, 1000)$$),
     (false, $$log_due_v1('txns', null, null, null, 1000)$$),
     (false, $$log_retention_step_v1(id('deep/p1'), 'infinity', 'infinity', 10)$$),
     (true,  $$log_retention_step_v1(id('shared/p1'), 'infinity', 'infinity', 10)$$),
+    (false, $$log_shared_retention_step_v1(ARRAY[id('deep/p1'), id('wide/p1')], 'infinity', 10)$$),
     (false, $$log_txns_purge_step_v1(id('deep/p1'), 'infinity', 10)$$),
+    (false, $$log_shared_txns_purge_step_v1(ARRAY[id('deep/p1'), id('wide/p1')], 'infinity', 10)$$),
     (false, $$log_watermark_walk_step_v1(null, 10)$$),
     (false, $$log_partition_cleanup_step_v1('2000-01-01', 10)$$),
     (true,  $$log_partition_cleanup_step_v1('2000-01-01', 100000)$$),

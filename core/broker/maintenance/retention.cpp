@@ -19,14 +19,26 @@ struct Retention::Due {
 /// The state that the concurrent steps of a page share. It requires `mutex_`.
 struct Retention::Page {
     WorkList list;
-    std::deque<Due> waiting{};
+    std::deque<std::vector<Due>> waiting{}; ///< the partitions of each step
     bool deleted = false;
     Result<void> status{};
 };
 
 struct Retention::Progress {
     bool deleted;
-    bool done; ///< the partition has nothing more to delete
+    std::vector<Due> unfinished; ///< the partitions that need another step
+
+    /// After a step of one partition. It is repeated only while it deletes something.
+    static Progress of(const Due& due, bool deleted, bool done) {
+        return {deleted, deleted && !done ? std::vector{due} : std::vector<Due>{}};
+    }
+    static Progress of_shared(std::vector<Due> partitions, bool deleted,
+                              const std::vector<Uuid>& finished) {
+        std::erase_if(partitions, [&finished](const Due& due) {
+            return std::ranges::find(finished, due.partition) != finished.end();
+        });
+        return {deleted, std::move(partitions)};
+    }
 };
 
 namespace {
@@ -37,6 +49,8 @@ using Cutoff = std::optional<WallTime>;
 using Limit = std::int32_t;
 
 constexpr std::size_t kPageSize = 1000;
+/// The partitions of a shared step. With 32, it holds their locks for a few milliseconds.
+constexpr std::size_t kMaxSharing = 32;
 constexpr WallTime kEndOfTime{std::chrono::sys_days(std::chrono::year(2200) / 1 / 1)};
 constexpr std::size_t kMaxDueCap = 1'000'000;
 constexpr std::chrono::minutes kCleanupInterval{1};
@@ -47,6 +61,10 @@ struct MessagesStep {
     bool done;
     Removed consumed; ///< the part of `all` that was deleted because it was consumed
 };
+struct SharedMessagesStep {
+    Removed consumed;
+    std::vector<Uuid> finished;
+};
 struct EvictionStep {
     Removed all;
     bool done;
@@ -54,6 +72,10 @@ struct EvictionStep {
 struct RowsStep {
     std::int64_t deleted;
     bool done;
+};
+struct SharedRowsStep {
+    std::int64_t deleted;
+    std::vector<Uuid> finished;
 };
 struct CleanupPosition {
     std::optional<WallTime> written_at;
@@ -76,11 +98,10 @@ struct WatermarkStep {
 };
 
 const Query<std::vector<Retention::Due>(Text list, Retention::Position after, Limit)> kRetentionDue{
-    "retention_due",
-    "select *, case when oldest_at < cutoff or completed_cutoff is null then true "
-    "else queen.log_has_finished_v1(partition_id, completed_cutoff) end "
-    "from queen.log_due_v1($1, $2, $3, $4, $5)",
-    kRead};
+    "retention_due", "select * from queen.log_due_work_v1($1, $2, $3, $4, $5)", kRead};
+const Query<SharedMessagesStep(std::vector<Uuid> partitions, Cutoff completed, Limit)>
+    kDeleteConsumed{"retention_shared_step",
+                    "select * from queen.log_shared_retention_step_v1($1, $2, $3)"};
 const Query<MessagesStep(Uuid partition, Cutoff, Cutoff completed, Limit)> kDeleteMessages{
     "retention_step", "select deleted, messages, bytes, done, consumed_deleted, consumed_messages, "
                       "consumed_bytes from queen.log_retention_step_v1($1, $2, $3, $4)"};
@@ -89,6 +110,8 @@ const Query<EvictionStep(Uuid partition, Cutoff, Limit)> kEvict{
     "select deleted, messages, bytes, done from queen.log_evict_max_wait_step_v1($1, $2, $3)"};
 const Query<RowsStep(Uuid partition, Cutoff, Limit)> kDeleteHashes{
     "retention_purge_step", "select deleted, done from queen.log_txns_purge_step_v1($1, $2, $3)"};
+const Query<SharedRowsStep(std::vector<Uuid> partitions, Cutoff, Limit)> kDeleteSharedHashes{
+    "retention_shared_purge_step", "select * from queen.log_shared_txns_purge_step_v1($1, $2, $3)"};
 const Query<CleanupStep(std::int64_t idle_seconds, Limit, CleanupPosition after)> kDeletePartitions{
     "retention_cleanup_step", "select * from queen.log_partition_cleanup_step_v1("
                               "queen._clock() - $1 * interval '1 s', $2, $3, $4)"};
@@ -116,6 +139,32 @@ std::size_t due_cap(const Retention::Options& options) {
     const std::size_t automatic = 5 * static_cast<std::size_t>(options.batch) * options.parallel;
     return std::clamp<std::size_t>(options.due_cap > 0 ? options.due_cap : automatic, 1,
                                    kMaxDueCap);
+}
+
+/// The cutoff with which a partition can share a step, if it can. The rules of age may wait for
+/// cursors, which a step must not do while it holds other partitions.
+Cutoff shared_cutoff(Retention::WorkList list, const Retention::Due& due) {
+    if (list == Retention::WorkList::hashes) {
+        return due.cutoff;
+    }
+    return due.cutoff && due.oldest_at < *due.cutoff ? Cutoff{} : due.completed_cutoff;
+}
+
+/// Divides the entries that have work into steps of at most `limit` partitions.
+std::deque<std::vector<Retention::Due>> plan_steps(Retention::WorkList list,
+                                                   const std::vector<Retention::Due>& entries,
+                                                   std::size_t limit) {
+    std::deque<std::vector<Retention::Due>> steps;
+    for (const Retention::Due& due : entries) {
+        if (!due.has_work) {
+            continue;
+        }
+        const Cutoff cutoff = shared_cutoff(list, due);
+        const bool joins = cutoff && !steps.empty() && steps.back().size() < limit &&
+                           cutoff == shared_cutoff(list, steps.back().front());
+        (joins ? steps.back() : steps.emplace_back()).push_back(due);
+    }
+    return steps;
 }
 
 } // namespace
@@ -180,11 +229,13 @@ Task<Result<bool>> Retention::work_through(WorkList list, const TaskLease& lease
 /// @return whether it deleted something
 Task<Result<bool>> Retention::process_page(WorkList list, const std::vector<Due>& entries,
                                            const TaskLease& lease) {
-    Page page{list};
-    std::ranges::copy_if(entries, std::back_inserter(page.waiting), &Due::has_work);
+    // Each partition of a step may lose a segment, so there are no more of them than the batch.
+    const auto sharing = std::min(kMaxSharing, static_cast<std::size_t>(options_.batch));
+    Page page{list, plan_steps(list, entries, sharing)};
     {
         const std::lock_guard lock(mutex_);
-        stats_.backed_off += entries.size() - page.waiting.size();
+        stats_.backed_off +=
+            static_cast<std::size_t>(std::ranges::count(entries, false, &Due::has_work));
     }
     std::vector<Task<>> loops;
     while (loops.size() < std::min(options_.parallel, page.waiting.size())) {
@@ -200,17 +251,19 @@ Task<Result<bool>> Retention::process_page(WorkList list, const std::vector<Due>
 
 Task<> Retention::process_entries(Page& page, const TaskLease& lease) {
     for (;;) {
-        Due item;
+        std::vector<Due> partitions;
         {
             const std::lock_guard lock(mutex_);
             if (page.waiting.empty() || !page.status || !lease.check()) {
                 co_return;
             }
-            item = page.waiting.front();
+            partitions = std::move(page.waiting.front());
             page.waiting.pop_front();
         }
         const SteadyTime started = clock_.now();
-        QUEEN_AWAIT(const auto progress, step(page.list, item));
+        auto next = partitions.size() > 1 ? shared_step(page.list, partitions)
+                                          : step(page.list, partitions[0]);
+        QUEEN_AWAIT(const auto progress, std::move(next));
         step_duration_.observe(clock_.now() - started);
 
         const std::lock_guard lock(mutex_);
@@ -223,10 +276,28 @@ Task<> Retention::process_entries(Page& page, const TaskLease& lease) {
             continue;
         }
         page.deleted = page.deleted || progress->deleted;
-        if (progress->deleted && !progress->done) {
-            page.waiting.push_back(item);
+        for (const Due& due : progress->unfinished) {
+            page.waiting.push_back({due});
         }
     }
+}
+
+Task<Result<Retention::Progress>> Retention::shared_step(WorkList list,
+                                                         const std::vector<Due>& partitions) {
+    const Limit rows = options_.batch;
+    const Cutoff cutoff = shared_cutoff(list, partitions.front());
+    std::vector<Uuid> ids;
+    std::ranges::transform(partitions, std::back_inserter(ids), &Due::partition);
+    if (list == WorkList::hashes) {
+        QUEEN_TRY(const auto row, database_.run(kDeleteSharedHashes(ids, cutoff, rows)));
+        const std::lock_guard lock(mutex_);
+        stats_.hash_rows += row.deleted;
+        co_return Progress::of_shared(partitions, row.deleted > 0, row.finished);
+    }
+    QUEEN_TRY(const auto row, database_.run(kDeleteConsumed(ids, cutoff, rows)));
+    const std::lock_guard lock(mutex_);
+    add(stats_.removed[index_of(Reason::completed)], row.consumed);
+    co_return Progress::of_shared(partitions, row.consumed.segments > 0, row.finished);
 }
 
 Task<Result<Retention::Progress>> Retention::step(WorkList list, const Due& due) {
@@ -235,20 +306,20 @@ Task<Result<Retention::Progress>> Retention::step(WorkList list, const Due& due)
         QUEEN_TRY(const auto row, database_.run(kDeleteHashes(due.partition, due.cutoff, rows)));
         const std::lock_guard lock(mutex_);
         stats_.hash_rows += row.deleted;
-        co_return Progress{row.deleted > 0, row.done};
+        co_return Progress::of(due, row.deleted > 0, row.done);
     }
     if (list == WorkList::max_wait) {
         QUEEN_TRY(const auto row, database_.run(kEvict(due.partition, due.cutoff, rows)));
         const std::lock_guard lock(mutex_);
         add(stats_.removed[index_of(Reason::max_wait)], row.all);
-        co_return Progress{row.all.segments > 0, row.done};
+        co_return Progress::of(due, row.all.segments > 0, row.done);
     }
     QUEEN_TRY(const auto row, database_.run(kDeleteMessages(due.partition, due.cutoff,
                                                             due.completed_cutoff, rows)));
     const std::lock_guard lock(mutex_);
     add(stats_.removed[index_of(Reason::retention)], row.all, row.consumed);
     add(stats_.removed[index_of(Reason::completed)], row.consumed);
-    co_return Progress{row.all.segments > 0 || row.all.bytes > 0, row.done};
+    co_return Progress::of(due, row.all.segments > 0 || row.all.bytes > 0, row.done);
 }
 
 /// Counts a step, and adds the rows that it deleted to `total`.

@@ -4,8 +4,9 @@
 //     -> unused partitions -> old history records (the last two at most once a minute)
 //
 // The first three read a work list of due partitions, page by page. Each step is one short
-// transaction on one partition. A partition with more to delete goes to the end of the page, so a
-// large backlog does not hold up the others.
+// transaction. Partitions share a step if they have only consumed messages or hashes to delete. A
+// partition that was locked then, or that has more to delete, gets its own step at the end of the
+// page, so a large backlog does not hold up the others.
 //
 // A run reads at most `due_cap` entries of a list, and the next run continues after them. Entries
 // that stay due therefore cannot starve those behind them.
@@ -77,6 +78,7 @@ private:
                                     const TaskLease& lease);
     Task<> process_entries(Page& page, const TaskLease& lease);
     Task<Result<Progress>> step(WorkList list, const Due& due);
+    Task<Result<Progress>> shared_step(WorkList list, const std::vector<Due>& partitions);
     Task<Result<void>> delete_unused_partitions(const TaskLease& lease);
     Task<Result<void>> delete_history(const TaskLease& lease);
     template <class Row>

@@ -70,18 +70,17 @@ BEGIN
 END $$;
 
 -- Whether completedRetentionSeconds has work in a partition. It takes no lock. Most partitions that have none
--- wait for a consumer, which one lookup shows.
-CREATE OR REPLACE FUNCTION queen.log_has_finished_v1(p_pid uuid, p_cutoff timestamptz) RETURNS boolean
-LANGUAGE plpgsql STABLE STRICT SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
-BEGIN
-    IF EXISTS (SELECT FROM queen.log_consumers c WHERE c.partition_id = p_pid
-                 AND coalesce(c.delivered_to, c.committed)
-                     < (SELECT p.log_start FROM queen.log_partitions p WHERE p.id = p_pid)) THEN
-        RETURN false;
-    END IF;
-    RETURN coalesce((SELECT g.created_at < p_cutoff AND g.end_offset <= queen._consumed_by_all(p_pid) IS TRUE
-                     FROM queen.log_partitions p, queen.log_segments g
-                     WHERE p.id = p_pid AND g.partition_id = p_pid AND g.base_offset >= p.log_start
-                     ORDER BY g.base_offset LIMIT 1), true)
-           OR EXISTS (SELECT FROM queen._freeable(p_pid, p_cutoff, 1));
-END $$;
+-- wait for a consumer, which one lookup shows. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._has_finished(p_pid uuid, p_cutoff timestamptz) RETURNS TABLE (has boolean)
+LANGUAGE sql STABLE AS $$
+    SELECT CASE WHEN EXISTS (SELECT FROM queen.log_consumers c WHERE c.partition_id = p_pid
+                               AND coalesce(c.delivered_to, c.committed) < p.log_start OFFSET 0)
+                THEN false
+                ELSE coalesce((SELECT g.created_at < p_cutoff AND g.end_offset <= (
+                                          SELECT min(k.committed) FROM queen._group_positions(p_pid) k) IS TRUE
+                               FROM queen.log_segments g
+                               WHERE g.partition_id = p_pid AND g.base_offset >= p.log_start
+                               ORDER BY g.base_offset LIMIT 1), true)
+                     OR EXISTS (SELECT FROM queen._freeable(p_pid, p_cutoff, 1)) END
+    FROM (SELECT l.log_start FROM queen.log_partitions l WHERE l.id = p_pid LIMIT 1) p
+$$;

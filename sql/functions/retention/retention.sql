@@ -14,9 +14,9 @@
 -- Leased messages stay (functions/retention/expiry.sql). A cursor
 -- below log_start continues with the next segment that exists.
 --
--- Each step is one short transaction that is bounded in rows and bytes and locks one partition. The
--- cleanup needs many partitions, so it locks them in id order and skips those in use. The lock order
--- is timers, creation key, queue, partitions by id, cursors, leaf tables.
+-- Each step is one short transaction that is bounded in rows and bytes. A step for one partition waits
+-- for its lock, and a step for several skips those in use. The lock order is timers, creation key,
+-- queue, partitions by id, cursors, leaf tables.
 --
 -- The functions assume READ COMMITTED: they lock in one statement and read what they decide on in a
 -- later one. They raise 22004 for a missing cutoff, and 55P03 if a row stays locked.
@@ -169,69 +169,40 @@ BEGIN
     END LOOP;
 END $$;
 
--- Bytes of stored segments after which a step stops: large segments are many rows outside of the
--- table, and the lock of the partition is held while they go. A guess.
-CREATE OR REPLACE FUNCTION queen._step_bytes() RETURNS bigint
-LANGUAGE sql IMMUTABLE AS $$ SELECT 67108864::bigint $$;
+-- log_due_v1, and whether a step would find work in each partition.
+CREATE OR REPLACE FUNCTION queen.log_due_work_v1(
+    p_work text, p_after_queue uuid, p_after_at timestamptz, p_after_id uuid, p_limit integer)
+RETURNS TABLE (queue_id uuid, oldest_at timestamptz, partition_id uuid, cutoff timestamptz,
+               completed_cutoff timestamptz, has_work boolean)
+LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    RETURN QUERY
+    SELECT d.*, CASE WHEN d.oldest_at < d.cutoff OR d.completed_cutoff IS NULL THEN true
+                     ELSE EXISTS (SELECT FROM queen._has_finished(d.partition_id, d.completed_cutoff) f
+                                  WHERE f.has OFFSET 0) END
+    FROM queen.log_due_v1(p_work, p_after_queue, p_after_at, p_after_id, p_limit) d;
+END $$;
 
 -- How long a step waits for a row: what is not had is due again in the next turn.
 CREATE OR REPLACE FUNCTION queen._step_lock_timeout() RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT '2s' $$;
 
--- Where each known group stands in a partition. Read under a lock that keeps cursors from being created. The planner
--- inlines this.
-CREATE OR REPLACE FUNCTION queen._group_positions(p_pid uuid)
-RETURNS TABLE (consumer_group text, committed bigint, delivered_to bigint, expired_to bigint)
-LANGUAGE sql STABLE AS $$
-    SELECT g.*
-    FROM (SELECT c.consumer_group, c.committed, c.delivered_to, c.expired_to
-          FROM queen.log_consumers c WHERE c.partition_id = p_pid
-          UNION ALL
-          SELECT m.consumer_group,
-                 queen._offset_before(p.id, m.subscription_timestamp, p.log_start, p.last_offset, p.newest_at),
-                 NULL, NULL
-          FROM queen.log_partitions p
-          CROSS JOIN LATERAL (SELECT * FROM queen.queues q WHERE q.id = p.queue_id OFFSET 0) q
-          CROSS JOIN LATERAL (
-              SELECT m.consumer_group, m.subscription_timestamp, m.partition_name
-              FROM queen.consumer_groups_metadata m WHERE m.queue_id = q.id
-              UNION ALL
-              SELECT s.consumer_group, s.at, '' FROM queen.group_seeks s WHERE s.queue_id = q.id
-              UNION ALL  -- subscriptions to labels that have not reached the queue yet
-              SELECT m.consumer_group, m.subscription_timestamp, m.partition_name
-              FROM (SELECT * FROM queen.consumer_groups_metadata d WHERE d.queue_id IS NULL OFFSET 0) m
-              WHERE m.tenant_id = q.tenant_id
-                AND m.namespace IN ('', q.namespace) AND m.task IN ('', q.task)
-                AND NOT EXISTS (SELECT 1 FROM queen.consumer_groups_metadata r
-                                WHERE r.queue_id = q.id
-                                  AND r.consumer_group = m.consumer_group OFFSET 0)
-              OFFSET 0) m
-          WHERE p.id = p_pid AND m.partition_name = ''
-            AND NOT EXISTS (SELECT 1 FROM queen.log_consumers c
-                            WHERE c.partition_id = p_pid
-                              AND c.consumer_group = m.consumer_group OFFSET 0)) g
-$$;
-
--- The last offset that every known group has consumed, null when none is known. With p_but_runs, the messages of runs
--- count as consumed.
-CREATE OR REPLACE FUNCTION queen._consumed_by_all(p_pid uuid, p_but_runs boolean DEFAULT false) RETURNS bigint
-LANGUAGE plpgsql STABLE AS $$
+-- Begins a step of several partitions, and returns those that it could lock at once.
+CREATE OR REPLACE FUNCTION queen._try_lock_partitions(p_pids uuid[]) RETURNS uuid[]
+LANGUAGE plpgsql AS $$
 BEGIN
-    RETURN (SELECT min(coalesce(CASE WHEN p_but_runs THEN g.delivered_to END, g.committed))
-            FROM queen._group_positions(p_pid) g);
+    PERFORM set_config('lock_timeout', queen._step_lock_timeout(), true);
+    RETURN ARRAY(SELECT p.id FROM unnest(p_pids) w (id),
+                      LATERAL (SELECT l.id FROM queen.log_partitions l WHERE l.id = w.id
+                               LIMIT 1 FOR UPDATE SKIP LOCKED) p);
 END $$;
 
 -- Removes whole segments from the front of a partition: those older than p_all_cutoff, and those
 -- older than p_completed_cutoff that every known group has consumed. A null cutoff disables its rule.
 -- A step stops at p_max_rows segments or _step_bytes(), but removes at least one segment that is due.
--- The scan starts at log_start and reads one segment more than it may remove, so it reads neither
--- the dead rows of earlier steps nor all of a long expired backlog.
 --
 -- done means that these cutoffs have nothing left to remove. The consumed_ columns count the part
 -- that was removed because it was consumed. p_history_type replaces 'retention' in the history.
---
--- The partition lock also keeps cursors from being created or moved back. A group is therefore
--- either known to this step, or starts after the removed segments.
 CREATE OR REPLACE FUNCTION queen.log_retention_step_v1(
     p_pid uuid, p_all_cutoff timestamptz, p_completed_cutoff timestamptz, p_max_rows integer,
     p_history_type text DEFAULT NULL)
@@ -240,12 +211,13 @@ RETURNS TABLE (deleted bigint, new_log_start bigint, done boolean, messages bigi
 LANGUAGE plpgsql
 SET enable_seqscan = off SET enable_bitmapscan = off AS $$
 DECLARE
+    v_now  timestamptz := queen._clock();
     v_part record;
     v_upto bigint;
+    v_last bigint;  -- the last offset that is gone after the step
     v_read bigint;  -- the last offset whose removal is no loss
     v_keep bigint;  -- the first offset that a lease protects
-    v_walk record;
-    v_hashes_expired boolean;
+    v_front queen.log_front;
     v_freed bigint := 0;
     v_notified queen.queues;
     v_is_loss boolean := p_history_type IS DISTINCT FROM 'purge';
@@ -255,7 +227,7 @@ BEGIN
     IF p_completed_cutoff IS NOT NULL THEN
         v_upto := queen._consumed_by_all(p_pid);
     END IF;
-    SELECT p.queue_id, p.log_start, p.txns_start, p.last_offset, p.oldest_live_at, p.jobs_to INTO v_part
+    SELECT p.queue_id, p.log_start, p.last_offset INTO v_part
     FROM queen.log_partitions p WHERE p.id = p_pid;
     IF NOT FOUND THEN
         RETURN QUERY SELECT 0::bigint, 0::bigint, true, 0::bigint, 0::bigint, 0::bigint, 0::bigint,
@@ -274,106 +246,77 @@ BEGIN
                                              p_all_cutoff);
     END IF;
 
-    SELECT count(*) FILTER (WHERE w.goes) AS segments,
-           coalesce(sum(w.frames) FILTER (WHERE w.goes), 0)::bigint AS frames,
-           coalesce(sum(w.size) FILTER (WHERE w.goes), 0)::bigint AS size,
-           count(*) FILTER (WHERE w.goes AND NOT w.aged) AS consumed,
-           coalesce(sum(w.frames) FILTER (WHERE w.goes AND NOT w.aged), 0)::bigint
-               AS consumed_frames,
-           coalesce(sum(w.size) FILTER (WHERE w.goes AND NOT w.aged), 0)::bigint AS consumed_size,
-           max(w.end_offset) FILTER (WHERE w.goes) + 1 AS start,
-           max(w.created_at) FILTER (WHERE w.goes) AS newest_removed,
-           min(w.created_at) FILTER (WHERE NOT w.goes) AS oldest,
-           coalesce(bool_or(w.may AND NOT w.goes), false) AS more
-    INTO v_walk
-    FROM (SELECT u.*, u.may AND u.n <= greatest(p_max_rows, 1)
-                      AND (u.n = 1 OR u.before < queen._step_bytes()) AS goes
-          FROM (SELECT s.end_offset, s.created_at, s.size, s.aged,
-                       s.end_offset - s.base_offset + 1 AS frames,
-                       row_number() OVER f AS n,
-                       coalesce(sum(s.size) OVER (f ROWS BETWEEN UNBOUNDED PRECEDING
-                                                          AND 1 PRECEDING), 0) AS before,
-                       bool_and(s.aged OR s.completed) OVER f AS may
-                FROM (SELECT g.base_offset, g.end_offset, g.created_at,
-                             octet_length(g.blob) AS size,
-                             coalesce(g.created_at < p_all_cutoff, false)
-                                 AND coalesce(g.end_offset < v_keep, true) AS aged,
-                             coalesce(g.created_at < p_completed_cutoff
-                                      AND g.end_offset <= v_upto, false) AS completed
-                      FROM queen.log_segments g
-                      WHERE g.partition_id = p_pid AND g.base_offset >= v_part.log_start
-                      ORDER BY g.base_offset
-                      LIMIT greatest(p_max_rows, 1)::bigint + 1) s
-                WINDOW f AS (ORDER BY s.base_offset)) u) w;
-
-    IF v_walk.segments > 0 THEN
-        IF v_read < v_walk.start - 1 THEN
-            PERFORM queen._note_loss(p_pid, g.consumer_group, v_walk.start - 1 - min(
+    SELECT * INTO v_front FROM queen._front(p_pid, p_all_cutoff, v_keep, p_completed_cutoff, v_upto, p_max_rows,
+                                            queen._step_bytes(), v_now);
+    v_last := v_front.new_start - 1;
+    IF v_front.segments > 0 THEN
+        IF v_read < v_last THEN
+            PERFORM queen._note_loss(p_pid, g.consumer_group, v_last - min(
                         greatest(g.committed, g.delivered_to, g.expired_to, v_part.log_start - 1)))
             FROM queen._group_positions(p_pid) g GROUP BY g.consumer_group;
         END IF;
         IF queen._has_notices(v_notified, queen._clock()) THEN
-            PERFORM queen._notify_messages(v_notified, p_pid, queen._from(queen._span(0, v_walk.start - 1), coalesce(
+            PERFORM queen._notify_messages(v_notified, p_pid, queen._from(queen._span(0, v_last), coalesce(
                 (SELECT coalesce(c.delivered_to, c.committed) + 1
                  FROM queen._cursor(p_pid, queen._queue_mode()) c), 0)),
                 'expired', NULL, NULL, NULL, NULL);
         END IF;
-        -- Hashes move to log_txns, unless they have expired too and no older ones are left there.
-        SELECT v_part.txns_start = v_part.log_start
-               AND v_walk.newest_removed < queen._clock() - make_interval(
-                   secs => queen._hash_lifetime(q.dedup_window_seconds, q.completed_retention_seconds))
-        INTO v_hashes_expired FROM queen.queues q WHERE q.id = v_part.queue_id;
-        WITH removed AS (
-            DELETE FROM queen.log_segments s
-            WHERE s.partition_id = p_pid AND s.base_offset >= v_part.log_start
-              AND s.base_offset < v_walk.start
-            RETURNING s.partition_id, s.base_offset, s.end_offset, s.created_at, s.hashes)
-        INSERT INTO queen.log_txns
-        SELECT * FROM removed r WHERE r.hashes IS NOT NULL AND NOT v_hashes_expired;
-        DELETE FROM queen.log_txns t
-        WHERE v_hashes_expired AND t.partition_id = p_pid AND t.base_offset >= v_part.txns_start
-          AND t.base_offset < v_walk.start;
-        DELETE FROM queen.log_dropped d
-        WHERE d.queue_id = v_part.queue_id AND d.partition_id = p_pid AND d."offset" < v_walk.start;
-        IF v_part.jobs_to >= v_part.log_start THEN
-            DELETE FROM queen.log_withdrawn w WHERE w.partition_id = p_pid AND w."offset" < v_walk.start;
-            PERFORM queen._note_lost_messages(v_part.queue_id, p_pid, v_part.log_start, v_walk.start - 1)
-            WHERE v_walk.frames > v_walk.consumed_frames;
-        END IF;
-        DELETE FROM queen.log_priorities r
-        WHERE v_part.jobs_to >= v_part.log_start AND r.partition_id = p_pid AND r.priority = ANY ('{1,2,3,4,5}')
-          AND r.end_offset >= v_part.log_start AND r.end_offset < v_walk.start;
-        UPDATE queen.log_partitions p SET
-            log_start = v_walk.start,
-            segment_count = p.segment_count - v_walk.segments,
-            stored_bytes = p.stored_bytes - v_walk.size,
-            oldest_live_at = v_walk.oldest,
-            txns_start = CASE WHEN v_hashes_expired THEN v_walk.start ELSE p.txns_start END,
-            oldest_txn_at = CASE WHEN v_hashes_expired THEN v_walk.oldest ELSE p.oldest_txn_at END
-        WHERE p.id = p_pid;
+    END IF;
+    PERFORM queen._remove_fronts(ARRAY[v_front]);
+    IF v_front.frames > v_front.consumed_frames THEN
+        PERFORM queen._note_lost_messages(v_part.queue_id, p_pid, v_part.log_start, v_last) WHERE v_front.has_jobs;
         PERFORM queen._record_removal(v_part.queue_id, coalesce(p_history_type, 'retention'),
-                                      v_walk.frames - v_walk.consumed_frames);
-        PERFORM queen._record_removal(v_part.queue_id, 'completed_retention', v_walk.consumed_frames);
+                                      v_front.frames - v_front.consumed_frames);
         -- Without a group, the messages may have been read by fetches.
-        IF v_walk.frames > v_walk.consumed_frames AND coalesce(v_read < v_walk.start - 1, NOT EXISTS (
+        IF coalesce(v_read < v_last, NOT EXISTS (
                SELECT FROM queen.queue_events e WHERE e.queue_id = v_part.queue_id AND e.kind = 'polled')) THEN
             PERFORM queen._note_event(v_part.queue_id, 'expired');
         END IF;
-    ELSIF v_walk.oldest IS DISTINCT FROM v_part.oldest_live_at THEN
-        -- Else a watermark that is wrong would bring the partition here for ever.
-        UPDATE queen.log_partitions p SET oldest_live_at = v_walk.oldest WHERE p.id = p_pid;
     END IF;
-    IF v_keep IS NOT NULL AND NOT v_walk.more THEN
+    PERFORM queen._record_removal(v_part.queue_id, 'completed_retention', v_front.consumed_frames);
+    IF v_keep IS NOT NULL AND NOT v_front.more THEN
         PERFORM queen._expire_behind_leases(p_pid, queen._offset_until(
-            p_pid, p_all_cutoff - interval '1 microsecond',
-            coalesce(v_walk.start, v_part.log_start) - 1, v_part.last_offset), v_is_loss);
+            p_pid, p_all_cutoff - interval '1 microsecond', v_last, v_part.last_offset), v_is_loss);
     END IF;
-    IF v_upto IS NOT NULL AND NOT v_walk.more THEN
+    IF v_upto IS NOT NULL AND NOT v_front.more THEN
         v_freed := queen._free_finished(p_pid, p_completed_cutoff, p_max_rows);
     END IF;
-    RETURN QUERY SELECT v_walk.segments, coalesce(v_walk.start, v_part.log_start), NOT v_walk.more AND v_freed = 0,
-                        v_walk.frames, v_walk.size + v_freed, v_walk.consumed, v_walk.consumed_frames,
-                        v_walk.consumed_size + v_freed;
+    RETURN QUERY SELECT v_front.segments, v_front.new_start, NOT v_front.more AND v_freed = 0,
+                        v_front.frames, v_front.size + v_freed, v_front.consumed, v_front.consumed_frames,
+                        v_front.consumed_size + v_freed;
+END $$;
+
+-- One step of completed_retention for several partitions, which share p_max_rows and _step_bytes() equally. Most of a
+-- step's cost is fixed, and a partition seldom has more than a few segments due.
+--
+-- It waits for no partition. `finished` lists those that need no step of their own: it could lock them, and has left
+-- nothing to remove or to free.
+CREATE OR REPLACE FUNCTION queen.log_shared_retention_step_v1(
+    p_pids uuid[], p_completed_cutoff timestamptz, p_max_rows integer)
+RETURNS TABLE (deleted bigint, messages bigint, bytes bigint, finished uuid[])
+LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
+SET enable_memoize = off AS $$
+DECLARE
+    v_now    timestamptz := queen._clock();
+    v_rows   integer := p_max_rows / greatest(cardinality(p_pids), 1);
+    v_bytes  bigint := queen._step_bytes() / greatest(cardinality(p_pids), 1);
+    v_locked uuid[] := queen._try_lock_partitions(p_pids);
+    v_fronts queen.log_front[];
+BEGIN
+    v_fronts := ARRAY(SELECT f FROM unnest(v_locked) w (id),
+                           LATERAL (SELECT min(g.committed) AS upto FROM queen._group_positions(w.id) g) c,
+                           queen._front(w.id, NULL, NULL, p_completed_cutoff, c.upto, v_rows, v_bytes, v_now) f);
+    PERFORM queen._remove_fronts(v_fronts);
+    PERFORM queen._record_removal(f.queue_id, 'completed_retention', sum(f.frames)::bigint)
+    FROM unnest(v_fronts) f GROUP BY f.queue_id;
+    RETURN QUERY
+    SELECT coalesce(sum(f.segments), 0)::bigint, coalesce(sum(f.frames), 0)::bigint, coalesce(sum(f.size), 0)::bigint,
+           coalesce(array_agg(f.partition_id) FILTER (WHERE CASE
+               WHEN f.more THEN false
+               WHEN f.oldest < p_completed_cutoff
+               THEN NOT EXISTS (SELECT FROM queen._freeable(f.partition_id, p_completed_cutoff, 1))
+               ELSE true END), '{}')
+    FROM unnest(v_fronts) f;
 END $$;
 
 -- The step for maxWaitTimeSeconds and ttl: removal by age, recorded under its own name in the history.
@@ -389,57 +332,6 @@ BEGIN
     SELECT s.deleted, s.new_log_start, s.done, s.messages, s.bytes
     FROM queen.log_retention_step_v1(p_pid, p_cutoff, NULL, p_max_rows,
                                      'max_wait_time_eviction') s;
-END $$;
-
--- Removes hashes that are older than p_cutoff and whose messages are gone, at most p_max_rows rows
--- from the front. Below txns_start nothing is left to compare with and nothing to be acked.
-CREATE OR REPLACE FUNCTION queen.log_txns_purge_step_v1(
-    p_pid uuid, p_cutoff timestamptz, p_max_rows integer)
-RETURNS TABLE (deleted bigint, new_txns_start bigint, done boolean)
-LANGUAGE plpgsql
-SET enable_seqscan = off SET enable_bitmapscan = off AS $$
-DECLARE
-    v_part record;
-    v_walk record;
-BEGIN
-    IF p_cutoff IS NULL THEN
-        RAISE EXCEPTION 'a cutoff is required' USING ERRCODE = '22004';
-    END IF;
-    PERFORM set_config('lock_timeout', queen._step_lock_timeout(), true);
-    PERFORM 1 FROM queen.log_partitions p WHERE p.id = p_pid FOR NO KEY UPDATE;
-    SELECT p.txns_start, p.log_start, p.oldest_txn_at INTO v_part
-    FROM queen.log_partitions p WHERE p.id = p_pid;
-    IF NOT FOUND THEN
-        RETURN QUERY SELECT 0::bigint, 0::bigint, true;
-        RETURN;
-    END IF;
-    SELECT count(*) FILTER (WHERE w.goes) AS rows,
-           max(w.end_offset) FILTER (WHERE w.goes) + 1 AS start,
-           least(min(w.created_at) FILTER (WHERE NOT w.goes),
-                 (SELECT s.created_at FROM queen._next_segment(p_pid, v_part.log_start) s)) AS oldest,
-           coalesce(bool_or(w.may AND NOT w.goes), false) AS more
-    INTO v_walk
-    FROM (SELECT u.*, u.may AND u.n <= greatest(p_max_rows, 1) AS goes
-          FROM (SELECT s.end_offset, s.created_at, row_number() OVER f AS n,
-                       bool_and(s.created_at < p_cutoff
-                                AND s.end_offset < v_part.log_start) OVER f AS may
-                FROM (SELECT t.base_offset, t.end_offset, t.created_at
-                      FROM queen.log_txns t
-                      WHERE t.partition_id = p_pid AND t.base_offset >= v_part.txns_start
-                      ORDER BY t.base_offset
-                      LIMIT greatest(p_max_rows, 1)::bigint + 1) s
-                WINDOW f AS (ORDER BY s.base_offset)) u) w;
-    IF v_walk.rows > 0 THEN
-        DELETE FROM queen.log_txns t
-        WHERE t.partition_id = p_pid AND t.base_offset >= v_part.txns_start
-          AND t.base_offset < v_walk.start;
-        UPDATE queen.log_partitions p SET
-            txns_start = v_walk.start, oldest_txn_at = v_walk.oldest
-        WHERE p.id = p_pid;
-    ELSIF v_walk.oldest IS DISTINCT FROM v_part.oldest_txn_at THEN
-        UPDATE queen.log_partitions p SET oldest_txn_at = v_walk.oldest WHERE p.id = p_pid;
-    END IF;
-    RETURN QUERY SELECT v_walk.rows, coalesce(v_walk.start, v_part.txns_start), NOT v_walk.more;
 END $$;
 
 -- When the oldest segment and the oldest hashes of a partition were stored.

@@ -25,6 +25,19 @@ protected:
                                  (has_work ? "true" : "false") + " from generate_series(" +
                                  std::to_string(first) + ", " + std::to_string(last) + ") n");
     }
+    /// The same for partitions that are too young for the rule of age.
+    void list_consumed(int first, int last) {
+        database_.substitute(
+            "retention_due",
+            "select " + id("9") + ", to_timestamp(250), " + id("n") +
+                ", to_timestamp(200), to_timestamp(300), true from generate_series(" +
+                std::to_string(first) + ", " + std::to_string(last) + ") n");
+    }
+    /// An array of the partitions `first` to `last`.
+    static std::string ids(int first, int last) {
+        return "array(select " + id("n") + " from generate_series(" + std::to_string(first) + ", " +
+               std::to_string(last) + ") n)";
+    }
     /// Ends the oldest step. @return its partition
     int deletes(int segments, bool done = true) {
         const int partition = argument("retention_step", 0);
@@ -89,6 +102,23 @@ TEST_F(RetentionTaskTest, StepsAreLimitedAndAnUnfinishedPartitionGoesLast) {
                 ElementsAre(1, 2, 3, 4, 1));
     run();
     EXPECT_TRUE(task.result());
+}
+
+TEST_F(RetentionTaskTest, ConsumedPartitionsShareStepsAndTheUnfinishedGetTheirOwn) {
+    make();
+    const Run task(retention_->run(lease_));
+    list_consumed(1, 9); // a step has no more partitions than the batch of seven
+    database_.substitute("retention_shared_step", "select 6, 60, 600, " + ids(1, 6));
+    database_.substitute("retention_shared_step", "select 1, 10, 100, " + ids(9, 9));
+    EXPECT_THAT((std::vector{deletes(7, false), deletes(1), deletes(1)}), ElementsAre(7, 8, 7));
+    list(1, 3);
+    database_.substitute("retention_shared_purge_step", "select 4, " + ids(1, 2));
+    EXPECT_EQ(argument("retention_purge_step", 0), 3);
+    database_.substitute("retention_purge_step", "select 1, true");
+    run();
+    EXPECT_TRUE(task.result());
+    EXPECT_EQ(retention_->stats().removed[1].messages, 70);
+    EXPECT_EQ(retention_->stats().hash_rows, 5);
 }
 
 TEST_F(RetentionTaskTest, APartitionWithNothingToDeleteGetsAStepAsSoonAsThatChanges) {
