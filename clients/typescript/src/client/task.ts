@@ -47,7 +47,7 @@ export interface TaskOptions<Args = object> extends HandlerOptions {
   formerQueues?: readonly string[];
   /** The queues that an enqueue may choose instead of `queue`. */
   otherQueues?: readonly string[];
-  /** Any other error makes the job a dead letter at once. Timeouts and crashes are always retried. */
+  /** Any other error makes the job a dead letter at once. This does not affect timeouts and crashes. */
   retryOn?: readonly ErrorClass[];
   /** These errors make the job a dead letter at once, even if `retryOn` has their base class. */
   noRetryOn?: readonly ErrorClass[];
