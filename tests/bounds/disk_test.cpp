@@ -10,6 +10,7 @@
 
 #include <gmock/gmock.h>
 
+#include <filesystem>
 #include <fstream>
 
 namespace queen::test {
@@ -202,6 +203,10 @@ TEST_F(SmallVolume, ABrokerRestartsAndServesConsumersAfterAnotherFileFilledTheVo
 TEST_F(SmallVolume, TheServerRecoversWhenItCannotExtendTheWal) {
     start();
     ASSERT_EQ(api_->push_ids("q", "p", {"a"}).status, 201);
+    // A new cluster's ballast holds the space of the second segment, until the broker has seen that
+    // segment. If that space came free later, the server could recover without the broker.
+    ASSERT_TRUE(
+        eventually([&] { return std::filesystem::file_size(data_ + "/ballast") == 32 * kMiB; }));
     // The slot keeps every segment, so the server will have to create one.
     SqlSession sql = connect();
     sql.script("select pg_create_physical_replication_slot('s', true, true)");
@@ -209,6 +214,8 @@ TEST_F(SmallVolume, TheServerRecoversWhenItCannotExtendTheWal) {
     expect_not_ready();
     EXPECT_TRUE(broker_->printed(kFullLine, 60s));
     EXPECT_EQ(push("q").status, 503);
+    // Until the broker shrinks the ballast, a checkpoint can crash the server first.
+    ASSERT_TRUE(eventually([&] { return std::filesystem::space(disk_.path()).free > 0; }));
 
     EXPECT_THROW(sql.script("select pg_logical_emit_message(true, 'p', repeat('x', 1000)) "
                             "from generate_series(1, 50000)"),
