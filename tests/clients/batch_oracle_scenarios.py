@@ -73,6 +73,13 @@ class Oracle(StreamScenario):
         crash[1].update(failsTimes=RETRIES, key=crash[0]["key"])
         return jobs
 
+    def leave_a_delivery_for_the_crash(self, jobs):
+        """A crash beside a cumulative job's last delivery kills it under any handler."""
+        crash = next(job for job in jobs if "crash" in job)
+        for job in jobs:
+            if job["key"] != crash["key"] and job["failsTimes"] == RETRIES:
+                job["failsTimes"] -= 1
+
     def cut_off_the_broker(self, sides, jobs):
         for side in sides:
             side.push(jobs)
@@ -126,6 +133,8 @@ class Oracle(StreamScenario):
     def check_mode(self, mode):
         rng = random.Random(f"{self.seed} {mode}")
         jobs = self.draw(rng, is_ordered := mode != "unordered")
+        if mode == "cumulative":
+            self.leave_a_delivery_for_the_crash(jobs)
         blocked = {job["n"] for job in jobs if is_ordered and job["key"] == "a"}
         limits = {"size": rng.choice([16, 24, 50]), "waitMs": WAIT_TICKS * TICK_MS}
         alone, batch = sides = Side(self, "alone", mode), Side(self, "batch", mode, batch=limits)

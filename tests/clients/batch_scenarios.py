@@ -283,6 +283,27 @@ class Failures(BatchScenario):
                                for mode in ("cumulative", "unordered")])
         self.assertEqual(list(map(len, self.calls(8))), [1] * 8)
 
+    def test_a_delivery_is_kept_for_a_crash_unless_an_attempt_would_repeat(self):
+        workers = {}
+        for mode, options in MODES.items():
+            self.broker.configure(queue := self.queue + mode, retryLimit=2, maxDeliveries=3,
+                                  leaseTime=2, **{"ordering": "none", **options})
+            self.broker.push(queue, steps([mode], failsTimes=2, crash=True))
+            consumer = {"queue": queue, "batch": {"size": 4}, **AT_ONCE}
+            workers[mode] = self.worker(consumers=[consumer])
+        eventually(lambda: all(each.process.poll() is not None for each in workers.values()))
+
+        def fate(mode):
+            if self.broker.call(f"pop/queue/{self.escaped_queue}{mode}").get("messages"):
+                return "delivered"
+            return "dead" if self.broker.dead_letters(self.queue + mode) else None
+
+        for mode, worker in workers.items():
+            self.assertEqual(eventually(lambda mode=mode: fate(mode), costly=True),
+                             "dead" if mode == "cumulative" else "delivered", mode)
+            calls = self.events.wait("batch", 3, pid=worker.pid)
+            self.assertEqual([each["attempts"] for each in calls], [[1], [2], [3]])
+
     def test_an_outage_does_not_cause_a_call_for_each_job(self):
         self.create_queue()
         self.broker.push(self.queue, steps(range(256), failUntil="up"))

@@ -126,6 +126,7 @@ export class Suspects {
 /**
  * Keeps shared crashes from using a job's retries: a failure with its own limit does not count as a delivery.
  * Where that adds no retry, one delivery is kept for a crash in the job's last batch.
+ * A cumulative queue keeps none, because the job's `attempt` would repeat.
  */
 export function keepingRetries(outcome: Outcome, job: Attempt, { retries }: Policy, settings: QueueSettings): Outcome {
   if (outcome.status !== 'failed' || retries !== undefined || job.lastAttempt) return outcome;

@@ -128,7 +128,10 @@ def with_retry_policy(outcome: Outcome, job: Job, handler: Handler) -> Outcome:
 
 
 def _is_short_of_deliveries(job: Job) -> bool:
-    """Where that adds no retry, one delivery is kept for a crash in the job's last batch."""
+    """Where that adds no retry, one delivery is kept for a crash in the job's last batch.
+
+    A cumulative queue keeps none, because the job's `attempt` would repeat.
+    """
     settings = job._settings
     spare = settings.retry_limit < settings.max_deliveries and not settings.cumulative
     return (0 < settings.max_deliveries <= job.attempt + spare
