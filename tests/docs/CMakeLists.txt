@@ -1,6 +1,7 @@
 queen_test(docs_test LABELS http
   SOURCES examples_test.cpp manual.cpp queue_options_test.cpp reference_test.cpp
-  DEPENDS queen_source_tree queen_test_support queen::http queen::pluginhost queen::settings Poco::Foundation)
+  DEPENDS queen_source_tree queen_test_support queen::http queen::pluginhost queen::settings queen::store
+    Poco::Foundation)
 add_dependencies(docs_test queend queenctl hotlist sqlscan fairshare ranked limits sticky script timers mesh meshpg)
 
 if(NOT QUEEN_SANITIZE)

@@ -5,6 +5,7 @@
 #include "model/queue_options.hpp"
 #include "pluginhost/library.hpp"
 #include "settings/table.hpp"
+#include "store/schema/installer.hpp"
 #include "support/paths.hpp"
 
 #include <gmock/gmock.h>
@@ -94,6 +95,13 @@ TEST(ManualReference, HttpLimitsMatchTheSettings) {
         ASSERT_NE(option, nullptr) << name;
         EXPECT_EQ(value, option->fallback) << name;
     }
+}
+
+TEST(ManualReference, TheUpgradeNamesTheCurrentSchema) {
+    const auto found =
+        matches(pages().at("docs/operations/README.md"), R"(\sto\sversion (\d+), from any)");
+    ASSERT_EQ(found.size(), 1U);
+    EXPECT_EQ(found[0][1], std::to_string(store::kSchemaVersion));
 }
 
 TEST(ManualReference, LinksResolve) {
