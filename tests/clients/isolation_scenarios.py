@@ -79,6 +79,37 @@ class Isolation(ModuleScenario):
             os.kill(child, signal.SIGKILL)
         self.assert_completed_at_once("next")
 
+    @only("typescript")
+    def test_a_cancellation_ends_no_wait_of_the_jobs_that_share_a_limiter(self):
+        self.work(typescript="""
+            const line = [];
+            /** Like p-limit, it starts each function in the context of the one before. */
+            async function runLine() {
+              for (; line.length > 0; line.shift()) await line[0]();
+            }
+            const limit = (run) => new Promise((resolve, reject) => {
+              if (line.push(() => run().then(resolve, reject)) === 1) runLine();
+            });
+            app.task('charge', { queue, track: true }, () => wait('charged'));
+            app.task('order', { queue, track: true }, async ({ n }, { signal }) => {
+              signal.addEventListener('abort', () => emit('interrupted'));
+              const charged = limit(() => app.job(queue, 'payment').result());
+              emit('start');
+              await charged;
+              emit('recorded', { n });
+            });
+        """)
+        self.enqueue("charge", "payment")
+        for n in range(3):
+            self.enqueue("order", f"order{n}", n=n)
+            self.events.wait("start", n + 1)
+        self.broker.call(self.job_path("order0"), method="DELETE")
+        self.events.wait("interrupted")
+        self.open("charged")
+        for job_id in "order1", "order2":
+            self.assert_completed_at_once(job_id)
+        self.assertEqual([each["n"] for each in self.events.wait("recorded", 3)], [0, 1, 2])
+
     def reject_beside_a_job(self, *options, more=""):
         worker = self.work(*options, typescript=CARELESS + more)
         self.enqueue("careless", "cause")

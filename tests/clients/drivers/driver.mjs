@@ -67,7 +67,7 @@ async function finish(step, job) {
     }
     await sleep(20, undefined, { ref: false });
   }
-  if (step.awaits) await app.job(job.queue, step.awaits).result();
+  if (step.awaits) await app.job(job.queue, step.awaits).result(step.explicit ? { signal } : {});
   if (step.takesMs) await sleep(step.takesMs);
   if (step.inStep && !step.throttle) await job.step('call', () => null);
   for (const { queue, payload, ...options } of step.emits ?? []) job.emit(queue, payload, options);

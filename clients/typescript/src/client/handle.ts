@@ -5,7 +5,6 @@ import { checkInteger, checkRange, JobFailedError, JobNotFoundError, WaitTimeout
 import { reject } from '../base/logger.js';
 import { checkOptions, type Table } from '../base/options.js';
 import { MAX_TIMER_MS, now, pause } from '../base/time.js';
-import { Cancellation } from '../jobs/cancellation.js';
 import type { Call } from '../jobs/steps/api.js';
 import { isEnvelope } from '../jobs/task-queue.js';
 import { messagesOf } from '../protocol/compat.js';
@@ -118,14 +117,14 @@ export class JobHandle<Result = unknown> {
   }
 
   /**
-   * Waits for the task's return value.
+   * Waits for the task's return value. In a handler, pass `job.signal` to end the wait when that job is interrupted.
    * @throws JobFailedError, WaitTimeoutError, or the reason of the signal
    */
   async result(options: ResultOptions = {}): Promise<Result> {
     const { timeoutMs = Infinity, signal } = checkOptions('result', options, RESULT, this.#producer.warn);
     const limited = timeoutMs !== Infinity;
     if (limited) checkRange('timeoutMs', timeoutMs, 0, MAX_TIMER_MS - LAST_RESPONSE_MS);
-    return this.#abortable([signal, Cancellation.signal()], (wait) => {
+    return this.#abortable(signal, (wait) => {
       const giveUp = () =>
         wait.abort(new WaitTimeoutError(`no broker reported the state of ${this.toString()} in time`));
       const timer = limited ? setTimeout(giveUp, timeoutMs + LAST_RESPONSE_MS) : undefined;
@@ -139,12 +138,12 @@ export class JobHandle<Result = unknown> {
     checkInteger('after', after, 0, Number.MAX_SAFE_INTEGER);
     const { output } = this.#producer;
     const position = { queue: this.queue, jobId: this.jobId, after };
-    await this.#abortable([signal], async ({ signal }) => {
+    await this.#abortable(signal, async ({ signal }) => {
       await this.#untilQueued(Infinity, { signal });
       if (!(await output.open(position, signal))) this.#notFound();
     });
     for (;;) {
-      const { entries, ended } = await this.#abortable([signal], (wait) => output.next(position, wait.signal));
+      const { entries, ended } = await this.#abortable(signal, (wait) => output.next(position, wait.signal));
       position.after = entries.at(-1)?.offset ?? position.after;
       yield* entries as OutputEntry<Value>[];
       if (ended) return;
@@ -237,11 +236,11 @@ export class JobHandle<Result = unknown> {
 
   /** `wait` is aborted with `signal` and with the App. AbortSignal.any would leave a reference in those for each call. */
   async #abortable<Value>(
-    given: (AbortSignal | undefined)[],
+    signal: AbortSignal | undefined,
     run: (wait: AbortController) => Promise<Value>,
   ): Promise<Value> {
     const wait = new AbortController();
-    const signals = [...given, this.#producer.closed];
+    const signals = [signal, this.#producer.closed];
     const abort = () => wait.abort(signals.find((each) => each?.aborted)?.reason);
     for (const each of signals) each?.throwIfAborted();
     for (const each of signals) each?.addEventListener('abort', abort);

@@ -6,7 +6,6 @@ import { checkOptions, toMs } from '../base/options.js';
 import { StepDialect, type Features } from '../protocol/compat.js';
 import { idempotencyKey, type MessageIds, type Resets } from '../protocol/identity.js';
 import { RENEW, type StepLink, type StepRequest, type StepResponse } from '../protocol/steps.js';
-import { Cancellation } from './cancellation.js';
 import {
   EMIT,
   Interrupted,
@@ -145,7 +144,6 @@ export class Attempt implements WorkflowJob, BatchJob {
   #dialect?: StepDialect;
   /** Created on first use, because it costs more than the rest of an empty job. */
   #controller?: AbortController;
-  #cancellation?: Cancellation;
 
   constructor(data: JobData, link: StepLink) {
     this.id = data.id;
@@ -223,10 +221,6 @@ export class Attempt implements WorkflowJob, BatchJob {
   /** The signal that `signal` returns outside a step with a timeout. */
   get attemptSignal(): AbortSignal {
     return (this.#controller ??= new AbortController()).signal;
-  }
-
-  get cancellation(): Cancellation {
-    return (this.#cancellation ??= new Cancellation());
   }
 
   idempotencyKey(name: string): string {
@@ -377,7 +371,6 @@ export class Attempt implements WorkflowJob, BatchJob {
     for (const job of this.batch ?? []) job.stopping = this.stopping;
     this.interruption ??= interruption;
     (this.#controller ??= new AbortController()).abort(new Interrupted(interruption));
-    if (interruption === 'cancelled') this.cancellation.cancel();
     this.#steps?.interrupt();
   }
 

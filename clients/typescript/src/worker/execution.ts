@@ -4,7 +4,6 @@ import { describe } from '../base/errors.js';
 import { within } from '../base/time.js';
 import type { Internals } from '../client/internals.js';
 import { Attempt, INTERRUPT_MS, type PoppedMessage } from '../jobs/attempt.js';
-import { Cancellation } from '../jobs/cancellation.js';
 import { isGeneratorFunction, isGeneratorObject, neverRan, onIteration } from '../jobs/generators.js';
 import type { Handler, Interruption, Subscription } from '../jobs/job.js';
 import { failedTaskOf, type Notice } from '../jobs/notices.js';
@@ -130,15 +129,7 @@ export function execute(app: Internals, { context }: Started, job: Attempt, hand
 export function callIsolated(app: Internals, job: Attempt, handler: Handler, done: Done): void {
   const storesLog = app.storesLogs && job.jobId !== undefined && !job.batch && job.features.includes('output');
   const call = storesLog ? callLogged : callHandler;
-  const resource = new AsyncResource('queen-broker.job');
-  if (job.jobId === undefined || !Cancellation.isNeeded(handler)) {
-    return resource.runInAsyncScope(call, undefined, app, job, handler, done);
-  }
-  const end: Done = (outcome, error) => {
-    job.cancellation.end();
-    done(outcome, error);
-  };
-  resource.runInAsyncScope(() => job.cancellation.run(() => call(app, job, handler, end)));
+  new AsyncResource('queen-broker.job').runInAsyncScope(call, undefined, app, job, handler, done);
 }
 
 function callLogged(app: Internals, job: Attempt, handler: Handler, done: Done): void {
