@@ -439,7 +439,7 @@ export class Pool {
       if (outcome.status === 'completed' && rest.length > 0) {
         if (this.isolating || this.#paused || state.stopped || held) keeper.release(rest);
         else if (this.batches.handlerOf(rest[0]!)) this.batches.add([rest]);
-        else if (keeper.isStale(rest[0]!, startedAt + durationMs)) keeper.release(rest);
+        else if (keeper.isStale(rest[0]!, startedAt + durationMs, this.settings.maxAgeMs)) keeper.release(rest);
         else this.#continuing.push(rest);
       }
     } else if (!job.interruption) {

@@ -26,6 +26,9 @@ import {
 import { SOURCE } from './source.js';
 import { summarize } from './summary.js';
 
+/** A released message that is this close to its queue's maximum age may expire before its next pop. A guess. */
+const NEAR_REMOVAL_MS = 3_600_000;
+
 /** A message that the keeper holds for this worker. */
 export interface Delivery {
   readonly message: PoppedMessage;
@@ -135,9 +138,13 @@ export class KeeperClient {
     return true;
   }
 
-  /** A seek may have given the job to another pop, and only a new pop would show that. */
-  isStale({ receivedAt, message }: Delivery, time: number): boolean {
-    return time >= receivedAt + MAX_WAIT_MS && !message.lastDelivery && !this.#isCutOff;
+  /**
+   * Whether a job that has waited in the worker must be popped again. A seek may have given it to another pop, and only
+   * a new pop would show that. A job near its queue's maximum age stays, because only its lease keeps it from removal.
+   */
+  isStale({ receivedAt, message }: Delivery, time: number, maxAgeMs = Infinity): boolean {
+    if (time < receivedAt + MAX_WAIT_MS || message.lastDelivery || this.#isCutOff) return false;
+    return Date.now() - Date.parse(message.createdAt) + NEAR_REMOVAL_MS < maxAgeMs;
   }
 
   /** Takes a job for a batch, unless it must not start. The keeper then only renews its lease. */
