@@ -161,17 +161,48 @@ class Isolation(ModuleScenario):
         self.assertNotIn(CRASH, self.log())
 
     @only("typescript")
-    def test_a_child_finishes_its_job_after_an_uncaught_error_and_is_replaced(self):
-        self.reject_beside_a_job("--processes", 1, "--grace", 600)
-        self.wait_for_log(CRASH)
+    def test_an_uncaught_error_in_a_child_fails_its_job_and_no_other(self):
+        self.work("--processes", 2, "--grace", 600, typescript=CARELESS + """
+            app.task('forgetful', { queue }, async () => {
+              [1].forEach(async () => { throw new Error('a row is lost'); });
+              await sleep(1);
+            });
+        """)
+        self.enqueue("healthy", "neighbour")
+        self.events.wait("start")
+        self.enqueue("forgetful", "cause")
+        job = self.finished("cause")
+        self.assertEqual((job["state"], job["lastError"]),
+                         ("dead", "the job's process exited with status 1"))
+        self.assertIn("Error: a row is lost", self.log())
         self.enqueue("healthy", "next")
+        self.events.wait("start", 2)
         self.open("finish")
         self.assert_completed_at_once("neighbour")
         self.assert_completed_at_once("next")
-        self.assertEqual(len({each["pid"] for each in self.events.wait("start", 2)}), 2)
 
     @only("typescript")
-    def test_the_job_of_such_a_child_fails_if_it_outlasts_the_grace_period(self):
-        self.reject_beside_a_job("--processes", 1, "--grace", 0)
+    def test_so_does_an_error_that_an_earlier_job_of_the_child_has_left(self):
+        self.reject_beside_a_job("--processes", 1, "--grace", 600)
         [letter] = eventually(lambda: self.broker.dead_letters(self.queue))
         self.assertEqual(letter["errorMessage"], "the job's process exited with status 1")
+
+    @only("typescript")
+    def test_a_child_without_a_job_runs_its_stop_hooks_and_is_replaced(self):
+        self.work("--processes", 1, typescript=CARELESS + "app.onStop(() => emit('stopped'));")
+        self.enqueue("careless", "cause")
+        self.finished("cause")
+        self.open("reject")
+        self.events.wait("stopped")
+        self.assertIn(CRASH, self.log())
+        self.open("finish")
+        self.enqueue("healthy", "next")
+        self.assert_completed_at_once("next")
+
+    @only("typescript")
+    def test_a_child_with_its_own_listener_goes_on(self):
+        self.reject_beside_a_job(
+            "--processes", 1, more="process.on('uncaughtException', () => emit('handled'));")
+        self.events.wait("handled")
+        self.open("finish")
+        self.assert_completed_at_once("neighbour")

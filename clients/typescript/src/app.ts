@@ -36,7 +36,7 @@ import { Transport } from './protocol/http/transport.js';
 import { PUSH, type PushOptions, type Receipt } from './protocol/message.js';
 import { QUEUE, type QueueOptions } from './protocol/queues.js';
 import { isChild, serveSupervisor } from './worker/child.js';
-import { GRACE_MS, WORK, Worker, type WorkOptions } from './worker/worker.js';
+import { WORK, Worker, type WorkOptions } from './worker/worker.js';
 
 /** Workers renew their leases, so a longer one is probably meant as milliseconds. */
 const LONG_LEASE_SECONDS = 3600;
@@ -303,8 +303,8 @@ export class App<Track extends boolean = false> {
   async work(options: WorkOptions = {}): Promise<void> {
     if (!(options.processes && isChild())) return this.#worker(options).run(options.signal);
     // The supervisor has reported any mistake.
-    const { maxMemoryMb = 0, graceMs = GRACE_MS } = checkOptions('the worker', options, WORK, () => undefined);
-    await serveSupervisor(this.#parts, maxMemoryMb, graceMs);
+    const { maxMemoryMb = 0 } = checkOptions('the worker', options, WORK, () => undefined);
+    await serveSupervisor(this.#parts, maxMemoryMb);
   }
 
   /** Starts a worker in the background. It leaves SIGTERM and SIGINT to the program, which must call `stop`. */

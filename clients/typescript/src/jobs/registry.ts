@@ -46,7 +46,7 @@ export class Registry {
   readonly onStop: Hook[] = [];
   /** The workers that are running. They have read the schedules and the queues' options. */
   readonly workers = new Set<RunningWorker>();
-  /** Each stops a worker or a child process after an uncaught error, and resolves when its jobs have had their time. */
+  /** Each stops a worker or an idle child process after an uncaught error, and resolves when its jobs have had their time. */
   readonly onCrash = new Set<() => Promise<unknown>>();
   /** Whether this process has enqueued a job, or runs handlers for a worker in another. */
   isInUse = false;

@@ -1,7 +1,6 @@
 // The side of a child process that runs one job at a time for its supervisor.
 import { Worker as Thread } from 'node:worker_threads';
 import { QueenError, report } from '../base/errors.js';
-import { within } from '../base/time.js';
 import type { Internals } from '../client/internals.js';
 import { Attempt, type JobData } from '../jobs/attempt.js';
 import type { Interruption } from '../jobs/job.js';
@@ -60,7 +59,7 @@ export function isChild(): boolean {
 }
 
 /** Never returns: the process exits when its supervisor says so. */
-export async function serveSupervisor(app: Internals, maxMemoryMb: number, graceMs: number): Promise<never> {
+export async function serveSupervisor(app: Internals, maxMemoryMb: number): Promise<never> {
   const { registry, producer, log } = app;
   const maxBytes = maxMemoryMb * 2 ** 20;
   const env = { ...process.env, NODE_OPTIONS: '' };
@@ -71,7 +70,6 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
 
   let current: Attempt | undefined;
   let started: Started;
-  let running: Promise<Outcome> | undefined;
   let stopped: Promise<void> | undefined;
   let hasCrashed = false;
   const stop = async () => {
@@ -79,11 +77,10 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
     await producer.close();
     exit(Number(hasCrashed));
   };
-  // The error may come from an earlier job, so the current one gets the grace period.
-  const crash = async () => {
+  // A child delays its crash only between jobs. During a job, Node ends the process at once, so that the job fails.
+  const crash = () => {
     hasCrashed = true;
-    if (!current) void api.stop();
-    else if (!(await within(graceMs, running!))) exit(1);
+    return api.stop();
   };
   const api: ChildApi = {
     async run(data, group) {
@@ -105,11 +102,12 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
       );
       const handler = subscription?.handlerOf(job.task, job.payload, job.hasRetryDelay);
       if (!handler) throw new QueenError('a child process has no handler for the job; its code may have changed');
-      running = new Promise<Outcome>((resolve) => execute(app, started, job, handler, resolve));
-      const outcome = await running;
+      registry.onCrash.delete(crash);
+      const outcome = await new Promise<Outcome>((resolve) => execute(app, started, job, handler, resolve));
+      registry.onCrash.add(crash);
       current = undefined;
       const isFull = maxBytes > 0 && process.memoryUsage.rss() > maxBytes;
-      return { outcome, isSpent: isFull || hasCrashed, traceId: job.traceId };
+      return { outcome, isSpent: isFull, traceId: job.traceId };
     },
     askToStop: (reason) => current?.askToStop(reason),
     interrupt: (interruption) => current?.interrupt(interruption),

@@ -37,7 +37,7 @@ import { Turns } from './turns.js';
 const SCHEDULE_TIMEOUT_MS = 5000;
 /** How often the keeper gets the counts for its reports. Half their interval. */
 const DESCRIBE_MS = 4000;
-export const GRACE_MS = 20_000;
+const GRACE_MS = 20_000;
 export const MAX_GATHER_MS = 1000; // the broker's limit
 
 /** The workers that this process has created. */
