@@ -6,8 +6,9 @@ import { Attempt, type JobData } from '../jobs/attempt.js';
 import type { Interruption } from '../jobs/job.js';
 import { RELEASED, type Outcome } from '../jobs/outcome.js';
 import type { Started } from '../jobs/registry.js';
-import { isOutput, type StepLink, type StepRequest, type StepResponse } from '../protocol/steps.js';
+import { NO_RESPONSE, type StepLink, type StepRequest, type StepResponse } from '../protocol/steps.js';
 import { Channel } from './channel.js';
+import { ChildPipe } from './child-pipe.js';
 import { execute } from './execution.js';
 import { STOP_SIGNALS } from './signals.js';
 
@@ -82,17 +83,23 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number): Prom
     hasCrashed = true;
     return api.stop();
   };
+  const forward: StepLink = (kind, text) => {
+    if (kind === 'line') pipe.addLine(text);
+    else if (kind === 'value') supervisor.notify('step', kind, text);
+    else {
+      // A loop that logs may also report its progress, which must not lift the bound on its lines.
+      if (kind !== 'progress') pipe.flush();
+      return supervisor.call('step', kind, text);
+    }
+    return NO_RESPONSE;
+  };
   const api: ChildApi = {
     async run(data, group) {
       if (hasCrashed) return { outcome: RELEASED, isSpent: true };
       supervisor.notify('received');
       // A handler may outlive its job, and must not write to the next one.
-      const link: StepLink = async (...request) => {
-        if (job !== current) return { status: 'lost' };
-        if (!isOutput(request)) return supervisor.call('step', ...request);
-        supervisor.notify('step', ...request);
-        return {};
-      };
+      const link: StepLink = (...request) =>
+        job === current ? forward(...request) : Promise.resolve({ status: 'lost' });
       const job: Attempt = data.batch
         ? Attempt.ofBatch(data.batch.map((each) => new Attempt(each, link)))
         : new Attempt(data, link);
@@ -106,6 +113,7 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number): Prom
       const outcome = await new Promise<Outcome>((resolve) => execute(app, started, job, handler, resolve));
       registry.onCrash.add(crash);
       current = undefined;
+      pipe.flush();
       const isFull = maxBytes > 0 && process.memoryUsage.rss() > maxBytes;
       return { outcome, isSpent: isFull, traceId: job.traceId };
     },
@@ -113,8 +121,8 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number): Prom
     interrupt: (interruption) => current?.interrupt(interruption),
     stop: () => (stopped ??= stop()),
   };
-  // A message is lost only if the supervisor has died, which the watchdog notices.
-  const supervisor = new Channel<SupervisorApi>((envelope) => process.send!(envelope, () => undefined), api);
+  const pipe: ChildPipe = new ChildPipe((line) => supervisor.notify('step', 'line', line));
+  const supervisor = new Channel<SupervisorApi>((envelope) => pipe.post(envelope), api);
   process.on('message', (message) => supervisor.receive(message));
   try {
     registry.isInUse = true;

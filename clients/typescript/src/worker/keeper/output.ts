@@ -8,14 +8,11 @@ import { isUnknownRoute, tooOldFor } from '../../protocol/compat.js';
 import { objectWith } from '../../protocol/http/shapes.js';
 import { sendHalves, takeBatch } from '../../protocol/request-size.js';
 import type { StepRequest } from '../../protocol/steps.js';
+import { takeItem, UnsentLines } from '../unsent-lines.js';
 import { keyOf, type Context, type Held } from './lease.js';
 
 /** How long output gathers. */
 const PAUSE_MS = 50;
-/** The unsent characters of a job. The broker keeps no more. */
-const MAX_LOG = 2 ** 20;
-/** In characters. The broker deletes old lines by the item. */
-const MAX_ITEM = 2 ** 16;
 // These are guesses.
 const TRIES = { lines: 2, values: 5 };
 const TRY_MS = 2000;
@@ -24,8 +21,7 @@ const BACKOFF_MS = 1000;
 /** The output of one job. */
 interface Unsent extends Held {
   readonly policy?: Policy;
-  readonly lines: string[];
-  length: number;
+  readonly lines: UnsentLines;
   readonly groups: { readonly step: string; readonly restarts: boolean; readonly values: string[] }[];
 }
 
@@ -58,12 +54,9 @@ export class OutputWriter {
   add({ lease, index }: Held, policy: Policy | undefined, [kind, text]: StepRequest): void {
     const key = keyOf({ lease, index });
     let job = this.#unsent.get(key);
-    if (!job) this.#unsent.set(key, (job = { lease, index, policy, lines: [], length: 0, groups: [] }));
+    if (!job) this.#unsent.set(key, (job = { lease, index, policy, lines: new UnsentLines(), groups: [] }));
     if (kind === 'line') {
-      job.lines.push(text);
-      job.length += text.length;
-      // In steps, because removing the start of a long array is slow.
-      if (job.length > MAX_LOG + MAX_ITEM) job.length -= takeItem(job.lines).join('').length;
+      job.lines.add(text);
     } else {
       const [step = '', value] = text.split('\n');
       if (!value || job.groups.at(-1)?.step !== step) job.groups.push({ step, restarts: !value, values: [] });
@@ -96,7 +89,8 @@ export class OutputWriter {
     const items: Item[] = [];
     const add = (members: string, hasValues: boolean) =>
       items.push({ job, hasValues, text: `{${job.lease.fenceOf(job.index)},"seq":${++this.#seq},${members}}` });
-    while (job.lines.length > 0) add(`"lines":[${takeItem(job.lines).join()}]`, false);
+    const lines = job.lines.take();
+    while (lines.length > 0) add(`"lines":[${takeItem(lines).join()}]`, false);
     for (const { step, restarts, values } of job.groups) {
       if (restarts) add(`"step":${step},"restart":true,"values":[]`, true);
       while (values.length > 0) add(`"step":${step},"values":[${takeItem(values).join()}]`, true);
@@ -146,8 +140,4 @@ export class OutputWriter {
     const subject = `the ${hasValues ? 'values' : 'log'} of job ${jobId} of queue ${lease.queue}`;
     this.#context.state.log.warn(`cannot store ${subject}: ${cause}`);
   }
-}
-
-function takeItem(entries: string[]): string[] {
-  return takeBatch(entries, ({ length }) => length, MAX_ITEM);
 }
