@@ -152,6 +152,24 @@ export default function () {
     assert.deepEqual(received, [{ due: new Date(0) }, { due: 'never' }]);
   });
 
+  it('lets a handler add its own properties to its job', async (t) => {
+    const app = createApp(t, { storeLogs: true });
+    const names = ['output', 'warn', 'cancellation', 'withOutput', 'write', 'continueWith'];
+    const task = app.workflow('own', { queue: await broker.queue({ retryLimit: 0 }) }, async (_, job) => {
+      const write = job.write.bind(job);
+      for (const name of names) job[name] = name;
+      await job.step('write', () => write('value'));
+      await job.sleep('replay', 1);
+      return names.map((name) => job[name]);
+    });
+    const handle = await task.enqueue({});
+    app.serve();
+    assert.deepEqual(await handle.result(), names);
+    const values = [];
+    for await (const { value } of handle.output()) values.push(value);
+    assert.deepEqual(values, [null, 'value']);
+  });
+
   it('exits as the first process of a container if a handler blocks for ever', NEEDS_NAMESPACE, async (t) => {
     const queue = await broker.queue({ retryLimit: 0 });
     await broker.enqueue(queue, 'block', [{ gate: 'never' }]);

@@ -16,7 +16,7 @@ import {
   type Job,
   type WorkflowJob,
 } from './job.js';
-import { JobOutput } from './output.js';
+import { JobOutput, OUTPUT } from './output.js';
 import {
   JOIN,
   PROGRESS,
@@ -184,9 +184,8 @@ export class Attempt implements WorkflowJob, BatchJob {
     return this.#steps;
   }
 
-  /** Undefined until the job has any. */
-  get output(): JobOutput | undefined {
-    return this.#output;
+  get [OUTPUT](): JobOutput {
+    return (this.#output ??= new JobOutput(this, this.#link));
   }
 
   get dialect(): StepDialect {
@@ -208,10 +207,6 @@ export class Attempt implements WorkflowJob, BatchJob {
 
   get log(): Logger {
     return this.#log;
-  }
-
-  get warn(): Warn {
-    return this.#handler.warn;
   }
 
   get signal(): AbortSignal {
@@ -243,11 +238,7 @@ export class Attempt implements WorkflowJob, BatchJob {
   write(value: unknown): void {
     if (this.#call ?? this.batch) throw new StepError('a batch handler cannot write');
     if (this.jobId === undefined) throw new StepError('only a tracked job can write; give its task track: true');
-    this.withOutput().write(value);
-  }
-
-  withOutput(): JobOutput {
-    return (this.#output ??= new JobOutput(this, this.#link));
+    this[OUTPUT].write(value);
   }
 
   fail(error: unknown): void {

@@ -13,6 +13,9 @@ const MAX_BYTES = 16 * 2 ** 20;
 /** In JSON. The broker rejects it. */
 const LONE_SURROGATE = /(?<!\\)(?:\\\\)*\\ud[89a-f]/;
 
+/** The key of a job's `JobOutput`. A name could collide with a property that a handler has added to its job. */
+export const OUTPUT = Symbol('output');
+
 export class JobOutput {
   storesLog = false;
   readonly #job: Attempt;

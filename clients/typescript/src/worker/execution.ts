@@ -8,6 +8,7 @@ import { isGeneratorFunction, isGeneratorObject, neverRan, onIteration } from '.
 import type { Handler, Interruption, Subscription } from '../jobs/job.js';
 import { failedTaskOf, type Notice } from '../jobs/notices.js';
 import { COMPLETED, RELEASED, UNDECRYPTABLE, type Outcome } from '../jobs/outcome.js';
+import { OUTPUT } from '../jobs/output.js';
 import type { Started } from '../jobs/registry.js';
 import { withStoredLog } from '../jobs/stored-log.js';
 import type { Envelope } from '../jobs/task-queue.js';
@@ -133,7 +134,7 @@ export function callIsolated(app: Internals, job: Attempt, handler: Handler, don
 }
 
 function callLogged(app: Internals, job: Attempt, handler: Handler, done: Done): void {
-  const output = job.withOutput();
+  const output = job[OUTPUT];
   const end: Done = (outcome, error) => {
     const isLate = job.interruption === 'timeout' && outcome.status !== 'completed';
     output.endAttempt(isLate ? 'failed' : endingOf(outcome));

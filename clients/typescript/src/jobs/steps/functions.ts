@@ -2,10 +2,12 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { clearTimeout, setTimeout } from 'node:timers';
 import { isPostpone, StepError, StepOverrunError } from '../../base/errors.js';
+import type { Warn } from '../../base/logger.js';
 import { now } from '../../base/time.js';
 import type { Attempt } from '../attempt.js';
 import { isGeneratorFunction, isGeneratorObject, neverRan } from '../generators.js';
 import { Interrupted } from '../job.js';
+import { OUTPUT } from '../output.js';
 import { tracedStep } from '../tracing.js';
 import type { Branches } from './branches.js';
 import type { Journal } from './journal.js';
@@ -23,12 +25,14 @@ export class Functions {
   readonly #replay: Replay;
   readonly #journal: Journal;
   readonly #branches: Branches;
+  readonly #warn: Warn;
 
-  constructor(job: Attempt, replay: Replay, journal: Journal, branches: Branches) {
+  constructor(job: Attempt, replay: Replay, journal: Journal, branches: Branches, warn: Warn) {
     this.#job = job;
     this.#replay = replay;
     this.#journal = journal;
     this.#branches = branches;
+    this.#warn = warn;
   }
 
   /** Undefined outside this job's functions. In the test mode, a step's function can run another job. */
@@ -63,13 +67,13 @@ export class Functions {
     step.inner = step.timeoutError = undefined;
     step.move('running');
     const cancelTimer = timeoutMs === undefined ? undefined : this.#startTimer(step, timeoutMs);
-    const output = step.sort === 'step' ? job.output : undefined;
+    const output = step.sort === 'step' ? job[OUTPUT] : undefined;
     output?.startStep(step.name);
     try {
       if (step.sort === 'step' && isGeneratorFunction(run)) throw new StepError(neverRan(`step ${step.name}`));
       const value = await scopes.run({ job, step }, tracedStep(job, step, run));
       if (step.sort === 'step' && isGeneratorObject(value))
-        job.warn('a step has returned a generator, which nothing runs');
+        this.#warn('a step has returned a generator, which nothing runs');
       output?.endStep(step.name, 'completed');
       return value;
     } catch (cause) {

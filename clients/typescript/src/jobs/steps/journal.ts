@@ -4,6 +4,7 @@ import { toStored } from '../../protocol/message.js';
 import { MAX_STEP_BYTES, members, RENEW, type Entry, type Pending, type StepResponse } from '../../protocol/steps.js';
 import type { Attempt } from '../attempt.js';
 import type { Handler } from '../job.js';
+import { OUTPUT } from '../output.js';
 import type { Failure } from './branches.js';
 import { labelsIn } from './race-names.js';
 import type { Replay } from './replay.js';
@@ -57,7 +58,7 @@ export class Journal {
     if (listing.holderCancelled) return job.interrupt('cancelled');
     job.dialect.learn(listing);
     this.hasMail = !!listing.messages?.length;
-    if (listing.outputBytes !== undefined) job.withOutput().resume(listing);
+    if (listing.outputBytes !== undefined) job[OUTPUT].resume(listing);
     if (resumes && job.dialect.workflowError) return replay.halt(job.dialect.workflowError);
     for (const entry of listing.steps!) {
       // A failure may have been saved before the task had its option.

@@ -102,7 +102,7 @@ export class Steps {
       warnOfGuess && new RaceGuesser((text) => warnOfGuess(job.task ? `in task ${job.task}, ${text}` : text));
     this.replay = new Replay(job, this.#rules, this.#branches, guesser);
     this.#journal = new Journal(job, handler, this.replay);
-    this.functions = new Functions(job, this.replay, this.#journal, this.#branches);
+    this.functions = new Functions(job, this.replay, this.#journal, this.#branches, handler.warn);
     this.#owned = new OwnedChildren(this.#journal, this.replay);
     if (job.interruption) this.interrupt();
   }
