@@ -22,6 +22,8 @@ queen_released_tests(0.3.0 ${steps})
 list(APPEND steps python_features python_streams python_oldest typescript_features typescript_streams handlers deployed)
 queen_released_tests(0.4.0 ${steps})
 queen_released_tests(0.5.0 ${steps})
+list(APPEND steps python_workers python_entities typescript_workers typescript_entities)
+queen_released_tests(0.6.0 ${steps})
 
 # queen_types_test(<name> <label> <class of types_test.py>). clients.build installs the TypeScript compiler.
 function(queen_types_test name label class)

@@ -65,7 +65,7 @@ class ReleasedLibraries(Case):
             Mypy(self.folder(), clients): [
                 ("limits.py", "burst: int", "burst: bytes | int", "incompatible type.*bytes"),
                 ("message.py", "duplicate: bool", "duplicate: bool; added: int", "Missing.*added"),
-                ("handle.py", "hook_ran: bool = False", "", 'no attribute "hook_ran"')],
+                ("client/handle.py", "hook_ran: bool = False", "", 'no attribute "hook_ran"')],
             Tsc(self.folder(), clients): [
                 ("worker/worker.ts", "drain?: boolean", "drain?: boolean | 1", "property 'drain'"),
                 ("status.ts", "hookRan: boolean", "hookRan: boolean; added: 1", "'added' is miss"),
