@@ -143,6 +143,9 @@ class Resuming(FlowScenario):
     def test_jobs_that_0_5_0_has_suspended_resume(self) -> None:
         self.resume_jobs_of("0.5.0")
 
+    def test_jobs_that_0_6_0_has_suspended_resume(self) -> None:
+        self.resume_jobs_of("0.6.0")
+
     def resume_jobs_of(self, release: str) -> None:
         self.own_app().add_saga()
         flow = self.submit(

@@ -72,7 +72,7 @@ class Versions(Scenario):
         previous = runpy.run_path(str(Path(__file__).parents[1] / "packaging/previous.py"))
         # A worker of 0.3.0 sends no id, and does not report that it has stopped.
         libraries = [released_libraries(version) / "python/src"
-                     for version in ("0.3.0", "0.4.0", "0.5.0")]
+                     for version in ("0.3.0", "0.4.0", "0.5.0", "0.6.0")]
         with mock.patch.dict(os.environ, QUEEND=previous["broker"]()):
             old = self.broker = Broker(KEY)
         self.addCleanup(old.close)

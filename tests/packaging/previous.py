@@ -7,7 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-COMMIT = "970947409b4ce36e63840951f80be55906bde96e"  # 0.5.0
+COMMIT = "05fbc96ba352dafc75d72019e9c794c61ed8976f"  # 0.6.0
 
 
 def export(folder, *paths):
