@@ -1,4 +1,6 @@
-"""The stored log of a job whose Node child process logs faster than it can send."""
+"""The stored log in Node: a child that logs faster than it can send, long lines, and retries."""
+import re
+
 from harness.output import OutputScenario
 from harness.scenario import only
 from support.waiting import eventually
@@ -54,3 +56,72 @@ class ChildProcesses(OutputScenario):
         while lines := self.broker.call(f"{self.job_path('j')}/log?after={line['offset']}")["lines"]:
             line = lines[-1]
         return line["text"]
+
+
+RETRIED = """
+    let runs = 0;
+    const quiet = app.task('quiet', { queue, track: true, retries: 0 }, () => {
+      if (runs++ === 0) throw new Error('not yet');
+    });
+    async function retry() {
+      const handle = await quiet.enqueue({}, { jobId: 'j' });
+      await handle.result().catch(() => handle.retry());
+      await handle.result();
+      await follow('j');
+    }
+"""
+
+
+class Lines(OutputScenario):
+    @only("typescript")
+    def test_a_long_line_loses_its_middle_and_no_part_of_a_character(self):
+        texts = ["x" * 8192, "start" + "x" * 8185 + "end",
+                 *("a" * shift + "\U0001f600" * 3000 + "z" * shift for shift in range(4))]
+        self.work(typescript="""
+            console.info = () => undefined;
+            app.task('long', { queue, track: true }, ({ texts }) => {
+              for (const text of texts) console.info(text);
+            });
+        """)
+        self.enqueue("long", "j", texts=texts)
+        self.finished("j")
+        lines = self.broker.call(f"{self.job_path('j')}/log")["lines"]
+        whole, *cut = [each["text"] for each in lines[1:-1]]
+        self.assertEqual(whole, texts[0])
+        for text, stored in zip(texts[1:], cut, strict=True):
+            head, count, tail = re.split(r"\n\[\.\.\. (\d+) bytes cut \.\.\.\]\n", stored)
+            self.assertTrue(text.startswith(head) and text.endswith(tail))
+            self.assertEqual(len(head.encode()), len(tail.encode()))
+            self.assertEqual(len((head + tail).encode()) + int(count), len(text.encode()))
+            self.assertIn(len(stored.encode()), range(8180, 8193))
+
+    def check_retry(self, start):
+        self.program(typescript=RETRIED + start + "await retry();")
+        self.assertEqual([each[1::2] for each in self.lines("j")], [
+            ("info", "attemptStarted"), ("error", "attemptEnded"),
+            ("info", "attemptStarted"), ("info", "attemptEnded")])
+
+    @only("typescript")
+    def test_the_log_of_a_dead_job_shows_its_retry_although_that_logs_nothing(self):
+        self.check_retry("    app.start();")
+
+    @only("typescript")
+    def test_so_it_does_in_the_test_mode(self):
+        self.check_retry("    (await import('queen-broker/testing')).capture(app);")
+
+    @only("typescript")
+    def test_the_error_of_a_write_through_a_limiter_names_its_remedy_which_works(self):
+        self.work(typescript="""
+            import { AsyncResource } from 'node:async_hooks';
+            const limiter = new AsyncResource('limiter'); // its context is not that of any step
+            app.workflow('limited', { queue, retries: 0 }, ({ binds }, job) => {
+              const write = () => job.write('value');
+              const call = () => limiter.runInAsyncScope(binds ? AsyncResource.bind(write) : write);
+              return job.step('write', call);
+            });
+        """)
+        self.enqueue("limited", "unbound")
+        self.enqueue("limited", "bound", binds=True)
+        self.assertIn("AsyncResource.bind", self.finished("unbound")["lastError"])
+        self.follow("bound")
+        self.assertEqual(self.shown("bound"), ["value"])

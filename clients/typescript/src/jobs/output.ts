@@ -2,6 +2,7 @@
 import { describe, StepError } from '../base/errors.js';
 import { now } from '../base/time.js';
 import { tooOldFor } from '../protocol/compat.js';
+import { REPLAY_PREFIX } from '../protocol/identity.js';
 import { toStored } from '../protocol/message.js';
 import type { LogLine } from '../protocol/output.js';
 import type { StepLink, StepResponse } from '../protocol/steps.js';
@@ -36,7 +37,10 @@ export class JobOutput {
     if (!this.#job.features.includes('output')) throw new StepError(tooOldFor('write'));
     const step = this.#step;
     if (step === undefined && this.#job.isWorkflow)
-      throw new StepError('a workflow can write only inside a step, because it replays the rest');
+      throw new StepError(
+        'a workflow can write only inside a step, because it replays the rest; ' +
+          'if a step passes a function to a shared limiter, wrap that function in AsyncResource.bind',
+      );
     const json = toValue(value);
     const size = Buffer.byteLength(json);
     if (this.#bytes + size > MAX_BYTES) throw new StepError('the values of a job can hold at most 16 MiB');
@@ -49,7 +53,7 @@ export class JobOutput {
   log(level: LogLine['level'], text: string): void {
     if (!this.storesLog || this.#job.steps?.functions.isReplaying) return;
     this.#openLog();
-    this.#add(level, text.slice(0, MAX_LINE).replace(/\p{Cs}/gu, '\ufffd'), this.#step);
+    this.#add(level, toLineText(text), this.#step);
   }
 
   /** Takes the broker's listing of the job's steps. */
@@ -61,7 +65,8 @@ export class JobOutput {
   /** Begins to store the log. */
   startAttempt(): void {
     this.storesLog = true;
-    if (this.#job.attempt > 1) this.#openLog();
+    // The retry of a dead job counts its attempts from 1 again, but continues the log of the failed ones.
+    if (this.#job.attempt > 1 || this.#job.messageId.startsWith(REPLAY_PREFIX)) this.#openLog();
     this.#start('attempt');
   }
 
@@ -114,6 +119,19 @@ export class JobOutput {
     while (step && step.sort !== 'step') step = step.parent;
     return step?.state === 'running' ? step.name : undefined;
   }
+}
+
+/** Replaces lone surrogates, and cuts the middle of a long line, whose end may name the cause of an error. */
+function toLineText(text: string): string {
+  if (Buffer.byteLength(text) <= MAX_LINE) return text.replace(/\p{Cs}/gu, '\ufffd');
+  const bytes = Buffer.from(text);
+  const marker = (count: number) => `\n[... ${count} bytes cut ...]\n`;
+  const isInsideCharacter = (index: number) => (bytes[index]! & 0xc0) === 0x80;
+  let start = (MAX_LINE - marker(bytes.length).length) >> 1;
+  let end = bytes.length - start;
+  while (isInsideCharacter(start)) start--;
+  while (isInsideCharacter(end)) end++;
+  return bytes.toString('utf8', 0, start) + marker(end - start) + bytes.toString('utf8', end);
 }
 
 function toValue(value: unknown): string {

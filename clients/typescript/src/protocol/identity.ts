@@ -17,9 +17,12 @@ export interface Resets {
   readonly forgotten?: Readonly<Record<string, number>>;
 }
 
+/** The transaction id of a replayed dead letter begins with this. */
+export const REPLAY_PREFIX = 'dlq:';
+
 /** Returns the broker's id of a job's first message, unless a broker has lost it. */
 export function originOf({ id, transactionId, originalId }: MessageIds): string | undefined {
-  return originalId ?? (id && !transactionId.startsWith('dlq:') ? id : undefined);
+  return originalId ?? (id && !transactionId.startsWith(REPLAY_PREFIX) ? id : undefined);
 }
 
 export function idempotencyKey(origin: string | undefined, resets: Resets | undefined, name: string): string {

@@ -6,6 +6,7 @@ import type { Handler, Subscription } from '../jobs/job.js';
 import type { Notice } from '../jobs/notices.js';
 import { afterSuspension, isFailure, RELEASED, stillRunning, type Outcome } from '../jobs/outcome.js';
 import type { Envelope } from '../jobs/task-queue.js';
+import { REPLAY_PREFIX } from '../protocol/identity.js';
 import type { QueueSettings } from '../protocol/queues.js';
 import { members, type StepLink } from '../protocol/steps.js';
 import { admit, callIsolated, UNKNOWN_TASK, type Admission } from '../worker/execution.js';
@@ -113,13 +114,16 @@ export class CapturedDelivery {
   }
 
   #admit(captured: CapturedJob, failures: number, link: StepLink): Admission {
-    const { id: transactionId, jobId, partition = 'Default', payload, headers } = captured;
-    const { origin, isEmpty } = this.#capture.steps.get(captured)!;
+    const { id, jobId, partition = 'Default', payload, headers } = captured;
+    const { origin, isEmpty, isReplay } = this.#capture.steps.get(captured)!;
     const data = JSON.parse(JSON.stringify(payload)) as unknown; // each attempt gets its own copy
     const offset = this.#capture.groups.offsetOf(captured);
     const position = { partition, partitionId: partition, offset, createdAt: new Date().toISOString() };
     const history = { failures, deliveryAttempt: failures + 1, hasSteps: !isEmpty || undefined } as const;
-    const message = { id: origin, transactionId, jobId, data, headers, ...position, ...history };
+    const ids = isReplay
+      ? { transactionId: REPLAY_PREFIX + id, originalTransactionId: id, originalId: origin }
+      : { transactionId: id, id: origin };
+    const message = { ...ids, jobId, data, headers, ...position, ...history };
     const admission = admit(this.#subscription, message, this.#capture.settings, link);
     this.#capture.attempts.set(captured, admission.job);
     return admission;

@@ -83,6 +83,8 @@ export class CapturedSteps {
   /** The retries that the job has used. */
   failures = 0;
   failedStep?: string;
+  /** Whether the job has been retried after its death. */
+  isReplay = false;
   /** Of an invoked child: its last error, for the parent. */
   savedError?: unknown;
   readonly #job: CapturedJob;
@@ -249,6 +251,7 @@ export class CapturedSteps {
       if (this.children.has(name)) this.#pending.set(name, { name, parent, kind: 'join' });
     }
     this.failures = 0;
+    this.isReplay = true;
   }
 
   startAttempt(attempt: number): void {
