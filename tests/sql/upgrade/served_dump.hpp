@@ -39,6 +39,16 @@ protected:
         return api.http.get("/api/v1/jobs/" + job + "/steps?version=2&sagas=true").body;
     }
 
+    /// The message whose transaction id, partition id and lease id the query returns.
+    Message leased_message(const std::string& query) {
+        const auto row = sql.query(query);
+        Message leased;
+        leased.transaction_id = row.get(0, 0);
+        leased.partition_id = row.get(0, 1);
+        leased.lease_id = row.get(0, 2);
+        return leased;
+    }
+
 private:
     TempDirectory folder_;
     std::optional<BrokerProcess> broker_;

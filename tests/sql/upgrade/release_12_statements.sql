@@ -1,4 +1,4 @@
--- Pushes, pops, extends and acknowledges in every delivery mode with the calls of a schema 11 broker, and describes
+-- Pushes, pops, extends and acknowledges in every delivery mode with the calls of a schema 12 broker, and describes
 -- the results. Its plans stay cached in the session, as that broker's prepared statements do.
 CREATE FUNCTION pg_temp.segment(p_queue text, p_partition text, p_hashes text, p_transaction_id text DEFAULT 'a')
 RETURNS queen.segment_v2 LANGUAGE sql AS $$
@@ -101,7 +101,7 @@ $$;
 CREATE FUNCTION pg_temp.replay(p_job text, p_group text) RETURNS text LANGUAGE sql AS $$
     SELECT concat_ws(' ', m.result, m."offset", m.parent_queue, m.parent_id)
     FROM queen.retry_job_v1('00000000-0000-0000-0000-000000000001', 'owners', p_job) r,
-         queen.log_dlq_move_v4(ARRAY[ROW(r.dead_letter, 1, 0)::queen.replayed_frame],
+         queen.log_dlq_move_v5(ARRAY[ROW(r.dead_letter, 1, 0)::queen.replayed_frame],
                                ARRAY[pg_temp.segment('owners', p_job, md5('replay'))], true, p_group) m
 $$;
 
@@ -145,10 +145,97 @@ BEGIN
                          ->> 'targetOffset');
     PERFORM queen.record_tasks_v1(
         ARRAY[ROW(c_tenant, 'campaign', 't', '', 0, 1, 1, 0, 0, 0, 0, 0)::queen.task_counts], '{}', '{1}');
+    PERFORM queen.record_groups_v1(
+        ARRAY[ROW(c_tenant, 'campaign', 'audit', '', 1, 0, 0, 0, 0, 0, 0, 0)::queen.task_counts]);
     PERFORM queen.note_events_v2(ARRAY[ROW(c_tenant, 'campaign', 'source_error', '')::queen.queue_event], '{broken}');
     PERFORM queen.check_progress_v2();
-    RETURN v_said || queen.is_encrypted_v1(c_tenant, 'subscriptions')::text
+    RETURN v_said || queen.is_encrypted_v1(c_tenant, 'answers')::text
                   || (queen.schedules_after_v1(c_tenant, 'digests', 9, NULL, 1, '', '') #>> '{schedules,0,timerKey}');
+END $$;
+
+-- Describes the log or the values of a job. Offsets depend on the time, so it leaves them out.
+CREATE FUNCTION pg_temp.output(p_queue text, p_job text, p_is_log boolean) RETURNS text LANGUAGE sql AS $$
+    SELECT string_agg(coalesce(o.state, concat_ws(':', o.run, o.source, encode(o.value, 'escape'))), ' ')
+    FROM queen.read_output_v1('00000000-0000-0000-0000-000000000001', p_is_log,
+                              ARRAY[ROW(p_queue, p_job, 0)::queen.output_position]) o
+$$;
+
+-- Writes a value, its resend, a line, and a value under another lease. Then it saves the step and continues the job.
+CREATE FUNCTION pg_temp.output_and_continuation() RETURNS text[] LANGUAGE plpgsql AS $$
+DECLARE
+    c_tenant CONSTANT uuid := '00000000-0000-0000-0000-000000000001';
+    v_said   text[];
+    v_job    queen.granted;
+BEGIN
+    PERFORM queen.configure_queue_v1('talks', '{"ordering": "none"}');
+    PERFORM queen.log_append_v3(ARRAY[pg_temp.segment('talks', 'talk', md5('a'))], true, '100ms');
+    v_job := pg_temp.claim('talk', 'talks');
+    v_said := ARRAY(SELECT concat_ws(' ', o.n, o.status) FROM queen.write_output_v1(c_tenant, ARRAY(
+        SELECT ROW(v_job.partition_id, 0, w.lease, w.seq, w.is_log, 'greet', false, 1, 3, '[7]',
+                   false)::queen.output_write
+        FROM unnest('{talk,talk,talk,other}'::text[], '{1,1,2,3}'::bigint[], '{f,f,t,f}'::boolean[])
+             w (lease, seq, is_log))) o);
+    PERFORM queen.write_steps_v2(c_tenant, ARRAY[pg_temp.request(v_job, 'talk', 'step', 'greet', '{}')]);
+    v_said := v_said || ARRAY(SELECT o::text FROM queen.job_output_v1(c_tenant, 'talks', 'talk', NULL) o)
+                     || ARRAY(SELECT encode(p.stored, 'escape')
+                              FROM queen.job_v2(c_tenant, 'talks', 'talk') j,
+                                   queen.job_payload_v1(c_tenant, 'talks', j.job) p)
+                     || queen.is_partition_encrypted_v1(c_tenant, v_job.partition_id)::text;
+    v_said := v_said || ARRAY(SELECT w.status FROM queen.write_steps_v2(
+        c_tenant, ARRAY[pg_temp.request(v_job, 'talk', 'continue', '', '{}')]) w);
+    RETURN v_said || pg_temp.output('talks', 'talk', false) || pg_temp.output('talks', 'talk', true)
+                  || ARRAY(SELECT 'run ' || (j.job ->> 'run') FROM queen.job_v2(c_tenant, 'talks', 'talk') j);
+END $$;
+
+-- Sends a message with a start call to an entity of the queue `carts`.
+CREATE FUNCTION pg_temp.tell(p_job text, p_message_id text) RETURNS text LANGUAGE sql AS $$
+    SELECT concat_ws(' ', p_job, p_message_id, s.stored, s.started, s.error) FROM queen.send_or_start_v1(
+        '00000000-0000-0000-0000-000000000001',
+        ROW('schedule', 'carts', '', '', p_job, 0, NULL, NULL, gen_random_uuid(), '1', false, false, '', 0, p_job,
+            false, 'cart', NULL)::queen.timer_operation_v2, 'add', p_message_id, '1', false) s
+$$;
+
+-- Sends new and repeated messages to a new entity, and to those of release_12.sql.
+CREATE FUNCTION pg_temp.entities() RETURNS text[] LANGUAGE plpgsql AS $$
+DECLARE
+    c_tenant CONSTANT uuid := '00000000-0000-0000-0000-000000000001';
+    v_said   text[];
+BEGIN
+    v_said := ARRAY(SELECT pg_temp.tell(job, id)
+                    FROM unnest('{new,new,open,open,open,open,ordered,ordered,dead,cancelled}'::text[],
+                                '{m1,m1,m1,m3,m4,m5,m2,m3,m3,m2}'::text[]) m (job, id));
+    v_said := v_said || ARRAY(SELECT s.stored::text
+                              FROM unnest('{m2,m6}'::text[]) id,
+                                   queen.send_to_job_v1(c_tenant, 'carts', 'open', 'add', id, '1', false) s);
+    RETURN v_said || pg_temp.output('carts', 'open', false) || pg_temp.output('carts', 'ordered', false)
+                  || ARRAY(SELECT concat_ws(' ', id, j.job ->> 'run', j.job ->> 'unreadMessages')
+                           FROM unnest('{new,open,ordered,dead,cancelled}'::text[]) id,
+                                queen.job_v2(c_tenant, 'carts', id) j);
+END $$;
+
+-- Moves a delayed job of the queue `talks`, and removes the consumed messages and the hashes of a partition.
+CREATE FUNCTION pg_temp.maintenance() RETURNS text[] LANGUAGE plpgsql AS $$
+DECLARE
+    c_tenant CONSTANT uuid := '00000000-0000-0000-0000-000000000001';
+    v_said   text[];
+    v_claim  queen.granted;
+BEGIN
+    PERFORM queen.configure_queue_v1('spent', '{}');
+    PERFORM queen.log_transaction_v3(
+        c_tenant, ARRAY[pg_temp.segment('spent', 'old', md5('a'))], '{}', '{}', '{}', false,
+        ARRAY[ROW('schedule', 'talks', 'key', 'txn', 'later', 1000000, NULL, NULL, c_tenant, '1', false, false, '', 0,
+                  'later', true, 't', NULL)::queen.timer_operation_v2], '{}');
+    v_said := ARRAY(SELECT concat_ws(' ', 'rescheduled', r.obstacle, r.due_in_ms > 60000)
+                    FROM queen.reschedule_job_v1(c_tenant, 'talks', 'later', 3600000, NULL) r);
+    v_claim := pg_temp.claim('old', 'spent');
+    PERFORM queen.log_ack_v3(
+        ARRAY[ROW(1, c_tenant, v_claim.partition_id, '__QUEUE_MODE__', 'old', decode(md5('a'), 'hex'), NULL,
+                  'completed', '', NULL, NULL, false, false, NULL, NULL, NULL)::queen.ack_v2], true, '{}', false);
+    PERFORM FROM queen.log_due_work_v1('retention', NULL, NULL, NULL, 9);
+    v_said := v_said || ARRAY(SELECT concat_ws(' ', r.deleted, r.messages, cardinality(r.finished))
+                              FROM queen.log_shared_retention_step_v1(ARRAY[v_claim.partition_id], 'infinity', 9) r);
+    RETURN v_said || ARRAY(SELECT concat_ws(' ', r.deleted, cardinality(r.finished))
+                           FROM queen.log_shared_txns_purge_step_v1(ARRAY[v_claim.partition_id], 'infinity', 9) r);
 END $$;
 
 -- Declares a queue's options and a schedule, as a worker whose code has this limit.
@@ -218,5 +305,6 @@ BEGIN
                                                                 queen.job_v2(c_tenant, v_queue, id) j);
     END LOOP;
     RETURN array_to_string(v_said || pg_temp.limits_and_workflows() || pg_temp.children() || pg_temp.ownership()
-                           || pg_temp.operations() || pg_temp.declarations(), e'\n');
+                           || pg_temp.operations() || pg_temp.output_and_continuation() || pg_temp.entities()
+                           || pg_temp.maintenance() || pg_temp.declarations(), e'\n');
 END $$;
