@@ -29,6 +29,25 @@ HOOKS = """
     async def choose_zone():
         timezone.activate("Europe/Paris")
 """
+# A `Local` that behaves as that of asgiref 3.12 does, which neither Debian nor conda-forge has.
+THREAD_BOUND = """
+    import asgiref.local, contextvars, threading
+    class Local:
+        def __init__(self, thread_critical=False):
+            vars(self)["variable"] = contextvars.ContextVar("asgiref.local", default=(0, {}))
+        def own(self):
+            thread, values = self.variable.get()
+            return dict(values) if thread == threading.get_ident() else {}
+        def __getattr__(self, name):
+            return getattr(type("Values", (), self.own()), name)
+        def __setattr__(self, name, value):
+            self.variable.set((threading.get_ident(), self.own() | {name: value}))
+        def __delattr__(self, name):
+            (values := self.own()).pop(name)
+            self.variable.set((threading.get_ident(), values))
+    import asgiref.sync
+    asgiref.local.Local = Local
+"""
 
 
 class Locales(ModuleScenario):
@@ -46,3 +65,6 @@ class Locales(ModuleScenario):
 
     def test_those_of_the_start_hooks_reach_every_job(self):
         self.check(MODULE + HOOKS, "fr Europe/Paris")
+
+    def test_so_they_do_if_each_thread_sees_only_its_own_values(self):
+        self.check(THREAD_BOUND + MODULE + HOOKS, "fr Europe/Paris")

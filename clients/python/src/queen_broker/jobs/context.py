@@ -2,23 +2,27 @@
 
 A copy of the context variables does that, except for Django's language and time zone. Those are in
 asgiref's `Local`, which belongs to the thread before asgiref 3.8, and in 3.8 is one dictionary for
-all copies of a context.
+all copies of a context. From 3.12, other threads do not see it.
 """
 import asyncio
 import inspect
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
-from contextvars import ContextVar, copy_context
-from typing import Any
+from contextvars import Context, ContextVar, copy_context
+from datetime import tzinfo
+from functools import partial
+from importlib import import_module
+from typing import Any, NamedTuple
 
-_ASGIREF = "asgiref.local"  # the name of the variable of each Local
-# Django's public functions need its apps to be loaded, and cannot tell a default from a choice.
-_DJANGO_MODULES = ("django.utils.translation.trans_real", "django.utils.timezone")
 
-_Locale = dict[str, Any]
-"""The active value of each of those modules that has one."""
-_START_LOCALE: ContextVar[_Locale] = ContextVar("queen_broker.locale")
+class _Locale(NamedTuple):
+    language: str | None
+    zone: tzinfo | None
+
+
+_START_LOCALE: ContextVar[_Locale | None] = ContextVar("queen_broker.locale")
+"""None if the start hooks ran before Django was configured, which stands for its defaults."""
 
 
 async def call_hook(hook: Callable[[], Any]) -> object:
@@ -45,18 +49,29 @@ def _call_plain(hook: Callable[[], Any]) -> Any:
 def own_locale(_job: object = None) -> AbstractContextManager[None]:
     """Activates the language and time zone of the start hooks, and afterwards the former ones."""
     for variable, value in copy_context().items():
-        if variable.name == _ASGIREF:
-            variable.set(dict(value))
+        if variable.name == "asgiref.local" and type(value) is dict:  # only asgiref 3.8 needs this
+            variable.set(value.copy())
     return _using(_START_LOCALE.get(_active()))
 
 
 def with_active_locale(function: Callable[..., Any]) -> Callable[..., Any]:
     """For a call in a thread that jobs share."""
-    return _using(_active())(function) if _locals() else function
+    if (locale := _active()) is None:
+        return function
+    using = _using(locale)
+    if isinstance(function, partial) and _enters_context(function):
+        # `to_thread` enters the job's context, which would hide what was activated outside it.
+        inner, *args = function.args
+        function = partial(function.func, using(inner), *args, **function.keywords)
+    return using(function)
+
+
+def _enters_context(call: "partial[Any]") -> bool:
+    return isinstance(getattr(call.func, "__self__", None), Context) and bool(call.args)
 
 
 @contextmanager
-def _using(locale: _Locale) -> Iterator[None]:
+def _using(locale: _Locale | None) -> Iterator[None]:
     former = _active()
     _activate(locale)
     try:
@@ -72,18 +87,34 @@ def _keeping_locale() -> Iterator[None]:
         _START_LOCALE.set(_active())
 
 
-def _locals() -> dict[str, Any]:
-    found = {name: getattr(sys.modules.get(name), "_active", None) for name in _DJANGO_MODULES}
-    return {name: local for name, local in found.items() if local is not None}
+def _active() -> _Locale | None:
+    """Returns None unless Django is configured."""
+    settings = getattr(sys.modules.get("django.conf"), "settings", None)
+    if settings is None or not settings.configured:
+        return None
+    translation, timezone = _django_modules()
+    try:
+        zone = timezone.get_current_timezone()
+    except Exception:  # a project that uses no time zones need not have their database
+        zone = None
+    return _Locale(translation.get_language(), zone)
 
 
-def _active() -> _Locale:
-    return {name: local.value for name, local in _locals().items() if hasattr(local, "value")}
+def _activate(locale: _Locale | None) -> None:
+    """Activates only what differs from the defaults, because a language needs the apps loaded."""
+    if _active() == locale:
+        return
+    translation, timezone = _django_modules()
+    translation.deactivate()
+    timezone.deactivate()
+    if locale and (default := _active()):
+        if locale.language is None:
+            translation.deactivate_all()
+        elif locale.language != default.language:
+            translation.activate(locale.language)
+        if locale.zone not in (None, default.zone):
+            timezone.activate(locale.zone)
 
 
-def _activate(locale: _Locale) -> None:
-    for name, local in _locals().items():
-        if name in locale:
-            local.value = locale[name]
-        elif hasattr(local, "value"):
-            del local.value
+def _django_modules() -> tuple[Any, Any]:
+    return import_module("django.utils.translation"), import_module("django.utils.timezone")
