@@ -1,5 +1,6 @@
 """A handle shows its job's arguments, and moves the job to another time."""
 from harness.scenario import Scenario, calls
+from support.waiting import eventually
 
 HOUR = 3_600_000
 
@@ -34,10 +35,23 @@ class Handles(Scenario):
                              "JobNotFoundError")
             self.assertNotIn("error", driver.job("reschedule", "later", delayMs=2 * HOUR))
 
-    def test_a_cancellation_ends_the_wait_of_a_handler_for_a_job_that_needs_its_slot(self):
+    def test_a_handler_that_is_cancelled_still_gets_the_result_that_it_waits_for(self):
         self.create_queue(leaseTime=2)
         producer = self.driver()
-        producer.send([{"args": {"n": 0, "awaits": "inner"}, "jobId": "outer"},
+        producer.send([{"args": {"n": 0, "awaits": "payment"}, "jobId": "order"},
+                       {"args": {"n": 1, "gate": "paid"}, "jobId": "payment"}])
+        worker = self.worker(2)
+        self.events.wait("start", 2)
+        producer.job("cancel", "order")
+        self.events.wait_for_log("cancelled")
+        worker.open("paid")
+        self.events.wait("end", n=0)
+        eventually(lambda: producer.state("order") == "completed")
+
+    def test_a_handler_can_end_its_wait_for_a_job_that_needs_its_slot(self):
+        self.create_queue(leaseTime=2)
+        producer = self.driver()
+        producer.send([{"args": {"n": 0, "awaits": "inner", "explicit": True}, "jobId": "outer"},
                        {"args": {"n": 1, "result": 7}, "jobId": "inner"}])
         self.worker(1)
         self.events.wait("start", n=0)

@@ -7,6 +7,7 @@ import os
 import ssl
 import sys
 import threading
+from contextlib import suppress
 from datetime import date, datetime, timezone
 from typing import Any
 
@@ -105,13 +106,24 @@ def finish(job: Job, step: dict[str, Any]) -> object:
     return object() if step.get("badResult") else step.get("result")
 
 
+def await_result(job: Any, step: dict[str, Any]) -> object:
+    """With `explicit`, an interruption ends the wait, in the way that the guide shows."""
+    handle = app.job(job.queue, step["awaits"])
+    if not step.get("explicit"):
+        return handle.result()
+    while not job.interrupted.is_set():
+        with suppress(queen_broker.WaitTimeoutError):
+            return handle.result(timeout=0.2)
+    raise queen_broker.Interrupted
+
+
 def run_plain(**step: Any) -> object:
     job = current_job()
     begin(job, step)
     while is_held(job, step):
         threading.Event().wait(0.02)
     if "awaits" in step:
-        app.job(job.queue, step["awaits"]).result()
+        await_result(job, step)
     if in_step(step):
         job.step("call", lambda: throttle(step))
     return finish(job, step)

@@ -6,6 +6,8 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import Any
 
+from .base.private_names import warn_of_change
+
 _FOLDERS = {
     "base": ["arguments", "background", "durations", "options", "round_trip"],
     "client": ["admin", "handle", "outbox", "producer", "queue_requests", "queue_state", "sender",
@@ -57,8 +59,8 @@ class _RenamedLogger:
         type(logger).handle(logger, record)
 
     def _merged(self) -> logging.Logger:
-        new, old = self._logger, self._logger.manager.loggerDict.get(self._old_name)
-        if not isinstance(old, logging.Logger):
+        new, old = self._logger, _existing_logger(self._old_name)
+        if old is None:
             return new
         # `dictConfig` disables the name that it does not list, so one with settings overrules that.
         in_use = [each for each in (new, old) if _has_settings(each) and not each.disabled]
@@ -72,6 +74,16 @@ class _RenamedLogger:
         return merged
 
 
+def _existing_logger(name: str) -> logging.Logger | None:
+    """Unlike `logging.getLogger`, this creates none."""
+    try:
+        found = logging.root.manager.loggerDict.get(name)
+    except AttributeError:
+        warn_of_change("logging's loggerDict", "the short names of loggers have no effect")
+        return None
+    return found if isinstance(found, logging.Logger) else None
+
+
 def _has_settings(logger: logging.Logger) -> bool:
     return bool(logger.level or logger.filters or logger.handlers or not logger.propagate)
 
@@ -81,5 +93,5 @@ def keep_old_paths() -> None:
     for old, new in PATHS.items():
         if new in sys.modules:
             setattr(sys.modules[__package__], old.rpartition(".")[2], sys.modules[new])
-        if isinstance(logger := logging.root.manager.loggerDict.get(new), logging.Logger):
+        if logger := _existing_logger(new):
             _RenamedLogger(logger, old)

@@ -21,8 +21,6 @@ T = TypeVar("T")
 
 _POLL_INTERVAL = 0.004  # seconds; a guess
 
-running_loop: Callable[[], asyncio.AbstractEventLoop | None] = asyncio._get_running_loop
-
 
 async def result_of(future: Future[T], is_async: bool) -> T:
     """Blocks instead of suspending, unless `is_async`."""
@@ -51,7 +49,7 @@ def complete(coroutine: Coroutine[Any, Any, T]) -> T:
 
 def blocking(operation: Coroutine[Any, Any, T]) -> T:
     """Like `complete`, for the methods of a job."""
-    if running_loop():
+    if greenlets.running_loop():
         operation.close()
         raise StepError("in an event loop, use the method whose name ends in _async")
     return complete(operation)

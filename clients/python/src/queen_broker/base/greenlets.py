@@ -13,7 +13,17 @@ from importlib import import_module
 from typing import Any
 from weakref import WeakSet
 
+from .private_names import takes, warn_of_change
+
 _traced_hubs: WeakSet[Any] = WeakSet()
+
+
+def running_loop() -> asyncio.AbstractEventLoop | None:
+    """Returns the event loop of the calling thread or greenlet, if one is running."""
+    try:
+        return asyncio.get_running_loop()
+    except RuntimeError:
+        return None
 
 
 def is_patched(module: str = "threading") -> bool:
@@ -100,7 +110,10 @@ def separate_loops() -> None:
         return
     _traced_hubs.add(scheduler)
     paused: dict[int, Callable[[], None]] = {}  # by thread id, which is the greenlet's `id`
-    running_loop = asyncio._get_running_loop
+    if not _can_pause(greenlet):
+        return warn_of_change(
+            "greenlet.settrace, or asyncio's _set_running_loop, _enter_task or _leave_task",
+            "all greenlets see the library's event loop, and Django rejects their queries")
     if loop := running_loop():
         paused[getattr(loop, "_thread_id", 0)] = _pause(loop)
 
@@ -115,6 +128,12 @@ def separate_loops() -> None:
             previous(event, origin_and_target)
 
     previous = greenlet.settrace(on_switch)
+
+
+def _can_pause(greenlet: Any) -> bool:
+    arguments = {"_set_running_loop": 1, "_enter_task": 2, "_leave_task": 2}
+    return takes(getattr(greenlet, "settrace", None), 1) and all(
+        takes(getattr(asyncio, name, None), count) for name, count in arguments.items())
 
 
 def _pause(loop: asyncio.AbstractEventLoop) -> Callable[[], None]:

@@ -222,10 +222,15 @@ def _classes(hint: Any) -> Iterator[type]:
         yield from dict.fromkeys(map(type, members))
     elif typing.is_typeddict(kind):
         yield Mapping
-    elif not isinstance(kind, type) or kind is Any or getattr(kind, "_is_protocol", False):
+    elif not isinstance(kind, type) or kind is Any or _is_protocol(kind):
         yield object
     else:
         yield kind
+
+
+def _is_protocol(kind: type) -> bool:
+    bases: tuple[object, ...] = kind.__bases__
+    return typing.Protocol in bases
 
 
 def _snake_case(name: str) -> str:

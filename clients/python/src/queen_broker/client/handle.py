@@ -11,7 +11,7 @@ from collections.abc import (
     Mapping,
     Sequence,
 )
-from concurrent.futures import CancelledError, Future
+from concurrent.futures import Future
 from contextvars import ContextVar
 from dataclasses import dataclass
 from datetime import datetime
@@ -26,8 +26,7 @@ from ..base.background import complete, result_of, wait_for
 from ..base.durations import Duration, Time, limit, milliseconds, to_time
 from ..base.iso import parse_time
 from ..base.options import checked
-from ..errors import BrokerError, Interrupted, JobFailedError, JobNotFoundError, WaitTimeoutError
-from ..jobs.job import CURRENT_JOB, Job
+from ..errors import BrokerError, JobFailedError, JobNotFoundError, WaitTimeoutError
 from ..jobs.steps.states import ATTEMPT
 from ..protocol import compat
 from ..protocol.message import Call, Receipt, check_name, job_path, to_start
@@ -158,21 +157,6 @@ def _block_on(future: Future[T], before: Callable[[Future[T]], None] = lambda _:
         return wait_for(future)
     finally:
         future.cancel()  # after a KeyboardInterrupt
-
-
-def _block_handler_on(future: Future[T], job: Job) -> T:
-    """A job that is cancelled must free its slot, which the awaited job may need."""
-    job._result_waits.add(future)
-    try:
-        if job.interruption == "cancelled":
-            future.cancel()
-        return _block_on(future)
-    except CancelledError:
-        if job.interruption != "cancelled":
-            raise
-        raise Interrupted(f"{job} must stop: cancelled") from None
-    finally:
-        job._result_waits.discard(future)
 
 
 def _check_offset(after: object) -> None:
@@ -477,8 +461,6 @@ class JobHandle(Generic[R]):
 
     def _wait(self, timeout: Duration | None) -> JobStatus:
         future = self._producer.call(lambda transport: self._outcome(transport, timeout))
-        if job := CURRENT_JOB.get(None):
-            return _block_handler_on(future, job)
         return _block_on(future, BEFORE_BLOCKING.get())
 
     async def _wait_async(self, timeout: Duration | None) -> JobStatus:
@@ -505,12 +487,12 @@ class JobHandle(Generic[R]):
             transport.waits -= 1
 
     async def _until_finished(self, transport: Transport, deadline: float) -> JobStatus:
-        await self._until_queued(transport, deadline)
+        await self._until_queued(transport, deadline, is_poll=True)
         while True:
             polls = transport.waits > _MAX_LONG_POLLS
             wait = 0 if polls else min(deadline - monotonic(), _MAX_WAIT)
             query = f"?wait=true&timeout={math.ceil(wait * 1000)}" if wait > 0 else ""
-            status = await self._request(transport, query, wait=max(wait, 0))
+            status = await self._request(transport, query, wait=max(wait, 0), is_poll=True)
             if status.state in _FINISHED and not status.held:
                 return status
             if monotonic() >= deadline:

@@ -12,7 +12,8 @@ from time import monotonic, time
 from typing import Any, Protocol, TypeVar
 
 from ..base import greenlets
-from ..base.background import result_of, running_loop
+from ..base.background import result_of
+from ..base.greenlets import running_loop
 from ..errors import BufferFullError, QueenError
 from ..jobs import tracing
 from ..jobs.middleware import Hook, around

@@ -4,6 +4,7 @@ from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any
 
+from ..base.private_names import takes, warn_of_change
 from ..errors import BufferFullError, UnavailableError
 
 
@@ -11,10 +12,24 @@ def on_commit(
     connection: Any, raises_outages: bool, send: Callable[[], object]
 ) -> Callable[[], bool]:
     """Serves as `NewJob.after_commit`."""
-    if not isinstance(connection.run_and_clear_commit_hooks, _CallbackRunner):
-        connection.run_and_clear_commit_hooks = _CallbackRunner(connection)
     connection.on_commit(callback := _Send(send, raises_outages))
-    return lambda: any(entry[1] is callback for entry in connection.run_on_commit)
+    run_callbacks = getattr(connection, "run_and_clear_commit_hooks", None)
+    if callback not in _callbacks_of(connection) or not takes(run_callbacks, 0):
+        warn_of_change("Django's run_on_commit or run_and_clear_commit_hooks",
+                       "the error of an enqueue after a commit is only logged, and the test mode "
+                       "keeps the jobs of a rollback")
+        return lambda: True
+    if not isinstance(run_callbacks, _CallbackRunner):
+        connection.run_and_clear_commit_hooks = _CallbackRunner(connection)
+    return lambda: callback in _callbacks_of(connection)
+
+
+def _callbacks_of(connection: Any) -> list[object]:
+    """Returns the callbacks that wait for the commit, or none if Django stores them differently."""
+    try:
+        return [entry[1] for entry in connection.run_on_commit]
+    except (AttributeError, LookupError, TypeError):
+        return []
 
 
 @dataclass(eq=False)
@@ -43,7 +58,7 @@ class _CallbackRunner:
         self._run_callbacks = connection.run_and_clear_commit_hooks
 
     def __call__(self) -> None:
-        callbacks = [entry[1] for entry in self._connection.run_on_commit]
+        callbacks = _callbacks_of(self._connection)
         self._run_callbacks()
         for callback in callbacks:
             if isinstance(callback, _Send):

@@ -1,6 +1,5 @@
 """The project's App, whose jobs follow Django's transactions and its test runner."""
 import inspect
-import sys
 from collections.abc import Iterator
 from functools import cache, partial
 from typing import Any
@@ -15,6 +14,7 @@ from ..base.options import unknown
 from ..protocol.message import NewJob
 from ..testing import Recorder
 from .commits import on_commit
+from .test_runner import is_running_tests
 
 # It reads only the catalogue, because an error would abort the caller's transaction.
 _CAN_ENQUEUE = """
@@ -37,10 +37,7 @@ app._registry.local_zone = None if settings.TIME_ZONE in ("UTC", "Etc/UTC") else
 
 
 def _follow_test_runner() -> Recorder | None:
-    # Django's runner and pytest-django both call `setup_test_environment`, which saves this. Its
-    # `mail.outbox` proves nothing, because the locmem backend also creates that outside tests.
-    state = getattr(sys.modules.get("django.test.utils"), "_TestState", None)
-    is_test = hasattr(state, "saved_data") if _test_mode is None else _test_mode
+    is_test = is_running_tests() if _test_mode is None else _test_mode
     # A thread or an exit hook of the tests may outlive the runner.
     return _test_recorder() if is_test or _test_recorder.cache_info().currsize else None
 

@@ -3,13 +3,12 @@ import json
 import math
 import threading
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
-from concurrent.futures import Future
 from contextvars import ContextVar
 from copy import copy
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from functools import cached_property
-from typing import Any, Literal, NamedTuple, NoReturn, TypeVar, overload
+from typing import Any, Literal, NamedTuple, NoReturn, TypeVar, cast, overload
 
 from ..base.arguments import to_json
 from ..base.background import blocking
@@ -18,10 +17,11 @@ from ..base.iso import parse_time
 from ..base.options import Mistakes, checked
 from ..errors import ArgumentError, Retry, StepError, StepOverrunError, leaves
 from ..protocol.compat import takes_retry_limit
-from ..protocol.identity import Resets, idempotency_key
+from ..protocol.identity import REPLAY_PREFIX, Resets, idempotency_key
 from ..protocol.message import Call, Id, NewJob, check_priority
 from ..protocol.queues import QueueSettings
 from .batch import Batch
+from .interruption import new_event
 from .output import Output
 from .steps.children import Children
 from .steps.races import Winner
@@ -118,21 +118,19 @@ class Job:
     def interrupted(self) -> threading.Event:
         """Set when the handler should stop. An `async` handler is also cancelled.
 
-        In the function of a step with a timeout, it is an event that this timeout sets too.
+        Call its `is_set()`, because an event itself is always true. In the function of a step with
+        a timeout, it is an event that this timeout sets too.
         """
-        return (self._steps and self._steps.functions.interrupted()) or self._attempt_interrupted
+        of_step = self._steps.functions.interrupted() if self._steps else None
+        return self._attempt_interrupted if of_step is None else of_step
 
     @property
     def _attempt_interrupted(self) -> threading.Event:
         # Few jobs need an event, and it is expensive. With `setdefault`, all threads get the same.
         event: threading.Event | None = vars(self).get("_interrupted")
-        return event or vars(self).setdefault("_interrupted", threading.Event())
-
-    @property
-    def _result_waits(self) -> set[Future[Any]]:
-        """The calls of `JobHandle.result` in which the handler blocks."""
-        waits: set[Future[Any]] = vars(self).setdefault("_results", set())
-        return waits
+        if event is None:
+            event = cast(threading.Event, vars(self).setdefault("_interrupted", new_event()))
+        return event
 
     @property
     def enqueued_at(self) -> datetime:
@@ -189,6 +187,11 @@ class Job:
     def _is_invoked(self) -> bool:
         """Whether a parent waits for the job's result or error."""
         return bool(self.job_id and self.task and self.payload.get("invoked"))
+
+    @property
+    def _is_replay(self) -> bool:
+        """Whether an operator has retried the dead job, after which `attempt` begins at 1 again."""
+        return (self._message_id or "").startswith(REPLAY_PREFIX)
 
     @property
     def _steps(self) -> Steps | None:
@@ -449,9 +452,6 @@ class Job:
             if self._steps:
                 self._steps.functions.interrupt()
             self._attempt_interrupted.set()
-            if interruption == "cancelled":
-                for wait in self._result_waits.copy():
-                    wait.cancel()
             for job in self.batch:
                 job._interrupt(interruption)
 

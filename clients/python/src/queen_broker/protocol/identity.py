@@ -6,6 +6,9 @@ from uuid import UUID, uuid5
 from ..errors import QueenError
 from .message import check_name
 
+REPLAY_PREFIX = "dlq:"
+"""The transaction id of a replayed dead letter begins with it."""
+
 
 class Resets(NamedTuple):
     """How often an operator has made a job forget everything, and each step."""
@@ -26,7 +29,7 @@ def first_ids(message: Any) -> tuple[str, str | None]:
     if "originalId" in message:
         return message["originalTransactionId"], message["originalId"]
     chosen = message.get("transactionId")
-    return chosen, None if chosen and chosen.startswith("dlq:") else message.get("id")
+    return chosen, None if chosen and chosen.startswith(REPLAY_PREFIX) else message.get("id")
 
 
 def idempotency_key(origin: str | None, resets: Resets, name: str) -> str:

@@ -40,6 +40,7 @@ _MAX_PAUSE = 2
 _MAX_RETRY_AFTER = 60
 _SLOWEST_UPLOAD = 50_000  # bytes per second; a guess
 _MAX_REQUESTS = 64  # at a time, besides those that wait in the broker; a guess
+_MAX_POLLS = 32  # of callers that wait for results, in addition; a guess
 _MAX_WARNINGS = 1000  # that are remembered; a guess
 
 _open: dict["Transport", int] = {}
@@ -78,6 +79,7 @@ class Transport:
         self._token: str | None = None
         self._token_lock = asyncio.Lock()
         self._permits = asyncio.Semaphore(_MAX_REQUESTS)
+        self._poll_permits = asyncio.Semaphore(_MAX_POLLS)
         tls: dict[str, Any] = {"ssl": greenlets.recognizable(brokers.tls)} if brokers.tls else {}
         self._session = aiohttp.ClientSession(
             connector=aiohttp.TCPConnector(limit=0, **tls), headers=brokers.headers
@@ -88,7 +90,7 @@ class Transport:
         self, path: str, body: str | None = None, *, expect: str | None, method: str | None = None,
         deadline: float = math.inf, wait: float = 0, max_pause: float = _MAX_RETRY_AFTER,
         on_headers: OnHeaders | None = None, must_wait: Callable[[], bool] | None = None,
-        read: Callable[[str], Any] | None = None,
+        read: Callable[[str], Any] | None = None, is_poll: bool = False,
     ) -> Any:
         """Returns the parsed response, or None for 204. Raises BrokerError or UnavailableError.
 
@@ -101,10 +103,12 @@ class Transport:
         on_headers: Receives them when a response begins to arrive.
         must_wait: No attempt is made while it returns true.
         read: Replaces `parse` for a successful response.
+        is_poll: It takes a permit of another kind, so that polls never delay other requests.
         """
         addresses = self._brokers.addresses
         path = path if path.startswith("/") else f"/api/v1/{path}"
         method = method or ("GET" if body is None else "POST")
+        permits = self._poll_permits if is_poll else self._permits
         backoff = _FIRST_PAUSE
         for attempt in itertools.count(1):
             while must_wait and must_wait():
@@ -115,7 +119,7 @@ class Transport:
             send = partial(self._send, address, method, path, body, expect, timeout, on_headers,
                            read or parse)
             try:
-                permit: Any = nullcontext() if wait else self._permits
+                permit: Any = nullcontext() if wait else permits
                 async with permit:
                     response = await self._with_token(send)
                 break

@@ -91,9 +91,9 @@ class Worker:
 
     async def run_async(self, stop: asyncio.Event | None) -> None:
         """Like `run`, in the caller's event loop. If `stop` is given, it replaces the signals."""
-        with nullcontext() if stop else stop_on_signal(self.stop, share=True):
+        with nullcontext() if stop is not None else stop_on_signal(self.stop, share=True):
             async with self:
-                stopping = asyncio.create_task((stop or asyncio.Event()).wait())
+                stopping = asyncio.create_task((asyncio.Event() if stop is None else stop).wait())
                 stopping.add_done_callback(lambda _: self.stop())
                 try:
                     await self._join()

@@ -5,7 +5,8 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from ...base.arguments import to_json
-from ...base.background import blocking, running_loop
+from ...base.background import blocking
+from ...base.greenlets import running_loop
 from ...errors import ChildFailedError, StepError
 from ...protocol.message import Call
 from .failures import rebuild

@@ -5,9 +5,11 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
-from ...base.background import running_loop
+from ...base.asyncio_internals import awaited_thread
+from ...base.greenlets import running_loop
 from ...errors import Postpone, StepError, StepOverrunError, Unwind, causes, decisive
 from ..generators import is_generator, is_unfinished, never_ran
+from ..interruption import new_event
 from ..tracing import step_span
 from .journal import Journal
 from .replay import Replay
@@ -30,7 +32,7 @@ class Functions:
     def interrupted(self) -> threading.Event | None:
         """Returns the event of the nearest enclosing step that has a timeout."""
         step = self._replay.enclosing()
-        while step and not step.interrupted:
+        while step and step.interrupted is None:
             step = step.parent
         return step.interrupted if step else None
 
@@ -42,7 +44,7 @@ class Functions:
         for step in list(self._replay.operations):
             if step.state == "running" and within in (None, step, *step.ancestors()):
                 self._journal.record_cut_off(step)
-                if step.interrupted:
+                if step.interrupted is not None:
                     step.interrupted.set()
 
     async def call(
@@ -125,7 +127,7 @@ class Functions:
     def _runs_apart(self, step: Operation) -> bool:
         """Whether a timeout or a sibling may cancel the function. Another task is expensive."""
         return step.task is not None and step.sort == "step" and bool(
-            step.interrupted or self.interrupted()
+            step.interrupted is not None or self.interrupted() is not None
             or self._attempt.handler.rules.finishes_steps and step.task is not self._attempt.task)
 
     async def _await_apart(self, step: Operation, awaitable: Any, timer: "_Timer | None") -> Any:
@@ -169,7 +171,7 @@ class _Timer:
         self._seconds = seconds
         self._lock = threading.Lock()
         self._pending: asyncio.TimerHandle | threading.Timer | None
-        step.interrupted = threading.Event()
+        step.interrupted = new_event()
         with self._lock:
             self._pending = self._after(seconds, self._expire)
 
@@ -222,19 +224,7 @@ def _check_that_it_ran(step: Operation, function: object, value: object) -> None
 
 def _cancel_after_threads(function: asyncio.Future[Any]) -> None:
     """Cancelling `to_thread` would leave its thread running, and lose its value."""
-    if thread := _awaited_thread(function):
+    if thread := awaited_thread(function):
         thread.add_done_callback(lambda _: _cancel_after_threads(function))
     else:
         function.cancel()
-
-
-def _awaited_thread(future: Any) -> asyncio.Future[Any] | None:
-    """Only the private attributes of tasks and of `gather` show what they wait for."""
-    if future is None or future.done():
-        return None
-    if any(getattr(callback, "__qualname__", "").startswith("_chain_future")
-           for callback, _ in getattr(future, "_callbacks", None) or ()):
-        found: asyncio.Future[Any] = future
-        return found
-    awaited = [getattr(future, "_fut_waiter", None), *getattr(future, "_children", ())]
-    return next(filter(None, map(_awaited_thread, awaited)), None)

@@ -8,7 +8,8 @@ from concurrent.futures import Future
 from typing import Any, NoReturn
 
 from ...base.arguments import to_json
-from ...base.background import Mailbox, running_loop
+from ...base.background import Mailbox
+from ...base.greenlets import running_loop
 from ...errors import QueenError, StepError, Unwind
 from ...protocol.compat import StepDialect
 from ...protocol.identity import Resets

@@ -1,9 +1,8 @@
 """Guesses which receives have lost a race that does not use `Job.race`, so that they take no
 message. `App(guess_races=False)` switches this off."""
-import asyncio
 from collections.abc import Callable
-from typing import Any
 
+from ...base.asyncio_internals import is_awaited
 from .states import Operation
 
 
@@ -26,7 +25,7 @@ class RaceGuesser:
     def observe(self) -> None:
         """Call it before each completion, which may decide a race."""
         for receive in list(self._was_awaited):
-            if _is_awaited(receive.task):
+            if is_awaited(receive.task):
                 self._was_awaited[receive] = True
 
     def eligible(
@@ -59,13 +58,4 @@ class RaceGuesser:
         return chosen
 
     def _has_lost(self, wait: Operation) -> bool:
-        return self._was_awaited.get(wait, False) and not _is_awaited(wait.task)
-
-
-def _is_awaited(task: Any) -> bool:
-    """`await`, `wait`, `gather` and the like each keep a callback in the task while they wait."""
-    for callback, _ in getattr(task, "_callbacks", None) or ():
-        module = getattr(getattr(callback, "func", callback), "__module__", None) or ""
-        if module.startswith("asyncio.") or asyncio.isfuture(getattr(callback, "__self__", None)):
-            return True
-    return False
+        return self._was_awaited.get(wait, False) and not is_awaited(wait.task)

@@ -9,7 +9,8 @@ from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import Any, NamedTuple
 
-from ...base.background import complete, running_loop
+from ...base.background import complete
+from ...base.greenlets import running_loop
 from ...errors import Postpone, StepError, decisive
 from .journal import Journal
 from .late import Late, Turns

@@ -21,7 +21,9 @@ from heapq import heappop, heappush
 from time import monotonic
 from typing import Any, NoReturn
 
-from ...base.background import result_of, running_loop
+from ...base.asyncio_internals import has_ready_callback
+from ...base.background import result_of
+from ...base.greenlets import running_loop
 from ...errors import StepError, Throttled, Unwind, decisive
 from ...protocol.message import CONTINUE
 from .journal import Journal, new_response
@@ -171,7 +173,7 @@ class Replay:
         task = operation.task
         if operation.state == "active" and self._is_alone() and not _is_abandoned(operation) and (
                 not task or (task is self._attempt.task and not self._journal.unreached)
-                or not self._is_active(task.get_loop())):
+                or not has_ready_callback(task.get_loop(), ATTEMPT, self._attempt)):
             self._deliver(operation)
         elif operation.state != "delivered":
             await self.pause(operation, "ready")
@@ -295,14 +297,6 @@ class Replay:
         return len(self.operations) == 1 and self._attempt.phase == "open" and not (
             self._lines or self._journal.requests or BRANCH.get())
 
-    def _is_active(self, loop: asyncio.AbstractEventLoop) -> bool:
-        """Whether a callback of this job is ready. Only the standard event loop can tell."""
-        ready = getattr(loop, "_ready", None)
-        for each in reversed(ready.copy()) if ready else ():
-            if each._context.get(ATTEMPT) is self._attempt:
-                return True
-        return ready is None
-
     def _is_busy(self) -> bool:
         """Whether an operation is under way that can finish in this attempt."""
         operations = list(self.operations)
@@ -342,7 +336,7 @@ class Replay:
         await asyncio.sleep(0)  # the task may start eagerly
         while True:
             for _ in range(_MAX_TURNS):
-                if not self._is_active(loop):
+                if not has_ready_callback(loop, ATTEMPT, self._attempt):
                     break
                 await asyncio.sleep(0)
             self.reacting_to = None

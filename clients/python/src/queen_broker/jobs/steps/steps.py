@@ -16,8 +16,8 @@ from typing import Any, NamedTuple, NoReturn
 from urllib.parse import urlencode
 
 from ...base.arguments import as_annotated, to_json, to_stored
-from ...base.background import running_loop
 from ...base.durations import Backoff, Duration, retry_delay
+from ...base.greenlets import running_loop
 from ...errors import (
     Postpone,
     QueenError,
