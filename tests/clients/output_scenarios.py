@@ -1,5 +1,6 @@
 """The log and the values of a job, from its handler to a reader."""
 import itertools
+import re
 from textwrap import dedent
 
 from harness.modules import COMMANDS
@@ -219,6 +220,44 @@ class Faults(OutputScenario):
         self.assertEqual(self.entries("cancelled"), [])
         self.broker.call(f"resources/queues/{self.escaped_queue}", method="DELETE")
         self.events.wait("ended", len(jobs))
+
+
+class Ends(OutputScenario):
+    def test_a_long_line_loses_its_middle(self):
+        self.work(python="""
+            @app.task(queue=queue, track=True)
+            def long():
+                log.warning("first%slast", "é" * 10_000)
+        """, typescript="""
+            const text = `first${'é'.repeat(10_000)}last`;
+            app.task('long', { queue, track: true }, () => console.warn(text));
+        """)
+        self.enqueue("long", "j")
+        self.finished("j")
+        text = self.broker.call(self.job_path("j") + "/log")["lines"][1]["text"]
+        parts = re.fullmatch(r"first(é+)\n\[\.{3} (\d+) bytes cut \.{3}\]\n(é+)last", text)
+        self.assertEqual(2 * len(parts[1] + parts[3]) + int(parts[2]), 20_000)
+        self.assertIn(len(text.encode()), range(8180, 8193))
+
+    def test_the_log_of_a_silent_job_shows_the_attempt_after_an_operators_retry(self):
+        self.work(python="""
+            @app.task(queue=queue, track=True, retries=0)
+            def silent():
+                os.stat("mended")
+        """, typescript="""
+            app.task('silent', { queue, track: true, retries: 0 }, () => {
+              if (!existsSync('mended')) throw new Error('broken');
+            });
+        """)
+        self.enqueue("silent", "j")
+        self.assertEqual(self.finished("j")["state"], "dead")
+        self.open("mended")
+        self.broker.call(self.job_path("j") + "/retry", b"{}")
+        eventually(lambda: self.broker.job(self.queue, "j")["state"] == "completed")
+        self.follow("j")
+        self.assertEqual([each[1::2] for each in self.lines("j")], [
+            ("info", "attemptStarted"), ("error", "attemptEnded"),
+            ("info", "attemptStarted"), ("info", "attemptEnded")])
 
 
 class Sources(OutputScenario):

@@ -9,8 +9,8 @@ SLOW = {"n": 0, "gate": "slow", "deaf": True, "takesMs": 1100}
 class Cumulative(StreamScenario):
     mode = "cumulative"
 
-    def start_slow_message(self, via=None, first=SLOW):
-        self.create_queue(**MODES[self.mode])
+    def start_slow_message(self, via=None, first=SLOW, **options):
+        self.create_queue(**MODES[self.mode], **options)
         self.broker.push(self.queue, [first, *steps([1, 2, 3])], "p")
         worker = self.consume(via=via)
         self.events.wait("start")
@@ -40,6 +40,19 @@ class Cumulative(StreamScenario):
         self.assertGreaterEqual(len(self.acks(proxy, "postponed")), 3)
         self.assertEqual([(each["n"], each["attempt"]) for each in self.events.find("start")],
                          [(n, 1) for n in range(4)])
+
+    def released_with_a_maximum_age(self, seconds):
+        proxy = self.proxy()
+        self.start_slow_message(proxy, maxWaitTimeSeconds=seconds).open("slow")
+        self.events.wait("end", n=3)
+        self.assertEqual(self.events.numbers("start"), [0, 1, 2, 3])
+        return len(self.acks(proxy, "postponed"))
+
+    def test_within_an_hour_of_the_maximum_age_they_keep_their_lease(self):
+        self.assertEqual(self.released_with_a_maximum_age(3600), 0)
+
+    def test_a_distant_maximum_age_changes_nothing(self):
+        self.assertGreaterEqual(self.released_with_a_maximum_age(7200), 3)
 
     def test_during_an_outage_they_still_run(self):
         proxy = self.proxy()

@@ -2,6 +2,7 @@
 from typing import Any
 
 from harness.forking import ForkedPython
+from harness.modules import ModuleScenario
 from support.runner import slow
 from support.waiting import eventually
 
@@ -93,3 +94,45 @@ class Threads(WorkerCase):
         self.work()
         self.enqueue("in_process", job_id="n", n=-7)
         eventually(lambda: self.broker.job(self.queue, "n").get("result") == 7)
+
+
+HANGING = """
+    async def hang():
+        emit("start")
+        await asyncio.to_thread(block, "never")
+
+    bare = app.task(queue=queue, name="bare", track=True)(hang)
+    app.task(queue=queue, name="hooked", track=True)(hang).on_failure(lambda failed: None)
+
+    @app.task(queue=queue, track=True)
+    async def reporting():
+        await current_job().progress_async(1)
+        await hang()
+
+    @app.task(queue=queue, track=True)
+    async def stepping():
+        await current_job().step_async("hang", hang)
+
+    @app.workflow(queue=queue)
+    def parent():
+        current_job().invoke("child", bare.call())
+"""
+
+
+class HungThreads(ModuleScenario):
+    language = "python"
+
+    def test_only_a_job_that_nothing_follows_gives_its_lease_up_after_the_grace_period(self):
+        self.create_queue(leaseTime=2)
+        for task in "bare", "hooked", "reporting", "stepping", "parent":
+            self.enqueue(task, task)
+        self.work("--grace", 0.1, python=HANGING)
+        self.events.wait("start", 5)
+        for job_id in "hooked", "stepping", "parent":
+            self.broker.call(self.job_path(job_id), method="DELETE")
+        eventually(lambda: self.log().count("has been cancelled") == 3)
+        for job_id in "bare", "reporting":
+            self.broker.call(self.job_path(job_id), method="DELETE")
+            eventually(lambda: not self.broker.job(self.queue, job_id)["held"])
+        self.assertEqual(self.log().count("is left behind"), 2)
+        self.assertEqual(self.broker.depth(self.queue)[1], 3)

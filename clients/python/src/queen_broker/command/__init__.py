@@ -21,6 +21,7 @@ from ..worker.execution import CLEANUP_TIME
 from ..worker.host import exit_now
 from ..worker.options import Processes, concurrency_of
 from ..worker.signals import ignore_repeats_until_exit
+from .log import configure_logging
 
 log = logging.getLogger("queen_broker")
 
@@ -128,12 +129,6 @@ def _to_options(target: str, arguments: argparse.Namespace) -> WorkerOptions:
         labels=dict(label.partition("=")[::2] for label in arguments.labels),
         slots=arguments.slots, queue_order=arguments.queue_order, gather=arguments.gather,
         ready_path=arguments.ready_path)
-
-
-def configure_logging(level: str) -> None:
-    """This has no effect if the application has configured logging."""
-    logging.basicConfig(level=level.upper(),
-                        format="%(asctime)s %(levelname)s %(name)s: %(message)s")
 
 
 def load_app(target: str, options: WorkerOptions = WorkerOptions()) -> App:

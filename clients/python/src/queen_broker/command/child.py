@@ -27,7 +27,8 @@ from ..worker.execution import Execution
 from ..worker.host import run_as_main
 from ..worker.local import local_runner
 from ..worker.signals import STOP_SIGNALS, default_signals_in_forks
-from . import configure_logging, load_app
+from . import load_app
+from .log import configure_logging
 
 
 class _MainThread(Threads):

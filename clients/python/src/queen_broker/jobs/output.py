@@ -12,6 +12,7 @@ from .steps.states import Attempt, Operation
 _MAX_LINE = 8192
 _MAX_BYTES = 16 * 2**20
 
+_CUT = "\n[... {} bytes cut ...]\n"
 _counting = threading.Lock()
 
 
@@ -62,7 +63,7 @@ class Output:
     def start_attempt(self) -> None:
         """Begins to store the log."""
         self.stores_log = True
-        if self._job.attempt > 1:
+        if self._job.attempt > 1 or self._job._is_replay:
             self._open_log()
         self._start("attempt", None)
 
@@ -94,7 +95,7 @@ class Output:
                   step, f',"event":"{subject}Ended","durationMs":{ms}')
 
     def _add(self, level: str, text: str, step: str | None, members: str = "") -> None:
-        text = text[:_MAX_LINE].encode(errors="replace").decode()  # it may have lone surrogates
+        text = _fitted(text)
         if step is not None:
             members += f',"step":{to_json(step)}'
         line = f'{{"at":{int(time() * 1000)},"level":"{level}","text":{to_json(text)}{members}}}'
@@ -115,3 +116,16 @@ class Output:
         while step and step.sort != "step":
             step = step.parent
         return step.name if step else None
+
+
+def _fitted(text: str) -> str:
+    """Replaces lone surrogates, and cuts the middle of a long line.
+
+    The end of a traceback names its error.
+    """
+    data = text.encode(errors="replace")
+    if len(data) <= _MAX_LINE:
+        return data.decode()
+    half = (_MAX_LINE - len(_CUT.format(len(data)))) // 2
+    head, tail = data[:half].decode(errors="ignore"), data[-half:].decode(errors="ignore")
+    return head + _CUT.format(len(data) - len((head + tail).encode())) + tail

@@ -11,7 +11,7 @@ from ..errors import PermanentError, UnknownTask
 from ..protocol.message import check_name, check_priority
 from ..protocol.queues import TASK_QUEUE, Declaration
 from . import notices
-from .job import DeclaredHook, Handler, task_name
+from .job import DeclaredHook, Handler, Job, task_name
 from .middleware import Encode, Hook, RunHooks, run_hooks
 
 _TIME_ZONE = re.compile(r"(CRON_)?TZ=|[A-Za-z]+/[A-Za-z]|UTC|GMT")
@@ -158,6 +158,12 @@ class Registry:
         if not of_app and not any(each.on_failure for each in tasks.values()):
             return None
         return Subscription(queue + notices.SUFFIX, None, None, tasks, queue, of_app)
+
+    def may_have_hook(self, job: Job, handler: Handler) -> bool:
+        """Whether a failure hook may follow the job, in this program or in another."""
+        if handler.on_failure or handler.task and self.on_failure:
+            return True
+        return job._settings.has_notices and self.notices(job.queue) is None
 
     def queue(self, name: str) -> Declaration:
         return self.queues.setdefault(name, Declaration(name))

@@ -11,6 +11,8 @@ from ..protocol.identity import first_ids
 from ..protocol.queues import QueueSettings
 from .lease import Lease
 
+_NEAR_REMOVAL = 3600  # seconds; a guess
+
 
 class Delivery(Job):
     """Adds what the worker needs to what handlers see."""
@@ -87,6 +89,11 @@ class Delivery(Job):
     @property
     def time_in_queue(self) -> float:
         return max(time() - _timestamp(self._created_at), 0)
+
+    @property
+    def is_near_removal(self) -> bool:
+        """Whether the queue's maximum age could remove the message soon, if it had no lease."""
+        return self.time_in_queue + _NEAR_REMOVAL >= self._settings.max_age
 
     def lifetime(self, handler: Handler) -> float:
         """Seconds from its entry into the queue until the job expires, or may be removed."""

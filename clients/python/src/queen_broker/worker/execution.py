@@ -5,7 +5,8 @@ from collections.abc import Awaitable, Callable, Coroutine
 from time import monotonic
 from typing import Any, Protocol
 
-from ..base.background import complete, running_loop
+from ..base.background import complete
+from ..base.greenlets import running_loop
 from ..errors import drop_tracebacks
 from ..jobs.generators import is_generator, is_unfinished, never_ran
 from ..jobs.job import CURRENT_JOB, Handler, Interruption, Job
@@ -42,8 +43,11 @@ class Execution:
         """Returns what a local runner starts in this one's place, without the control loop."""
         return None
 
-    def vacate(self) -> None:
-        """The handler has ended, but the outcome waits for its threads. In the control loop."""
+    def vacate(self, is_followed: bool) -> None:
+        """The handler has ended, but the outcome waits for its threads. In the control loop.
+
+        is_followed: Whether other work follows the job's end that must not run beside them.
+        """
 
     def run(self, hooks: RunHooks, wait: Wait) -> Outcome:
         """`wait` serves a plain decorator around an async function, which returns an awaitable."""

@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any
 
 from ..base.background import Mailbox, Threads
+from ..base.own_log import enable_own_loggers
 from ..jobs.context import call_hook
 from ..jobs.generators import is_unfinished
 from ..jobs.job import Interruption
@@ -26,6 +27,7 @@ class LocalRunner:
     def __init__(
         self, registry: Registry, control_loop: asyncio.AbstractEventLoop, threads: Threads
     ) -> None:
+        self._registry = registry
         self._hooks = registry.run_hooks()
         self._context, self._task_context = copy_context(), copy_context()
         self._loop = asyncio.get_running_loop()
@@ -72,7 +74,7 @@ class LocalRunner:
         job = ended.job
         if job.interruption and outcome["status"] != "completed" and self._calls.running(job):
             # The ack would let a retry, a failure hook or the job's parent run beside the threads.
-            self._to_control.post(ended.vacate)
+            self._to_control.post(ended.vacate, self._is_followed(ended))
             self._calls.after(job, partial(self._to_control.post, on_return, ended, outcome))
             return None
         successor = ended.follow(outcome)
@@ -81,6 +83,13 @@ class LocalRunner:
             self.start(successor, on_return)
             return None
         return successor
+
+    def _is_followed(self, ended: Execution) -> bool:
+        """Whether a replay of its steps, a failure hook or a parent acts on the job's end."""
+        job = ended.job
+        has_steps = job.has_steps or bool(job._steps and job._steps.branches.reached)
+        is_invoked = any(each._is_invoked for each in job.batch or [job])
+        return has_steps or is_invoked or self._registry.may_have_hook(job, ended.handler)
 
     def _cancel(self, execution: Execution) -> None:
         # A task that has not started sees the interruption itself, and must report its outcome.
@@ -111,6 +120,7 @@ async def local_runner(
     threads = threads or Threads("queen-handler")  # before a hook can apply gevent's patch
     for hook in registry.on_start:
         await _call(registry, hook)
+    enable_own_loggers()
     async with AsyncExitStack() as stack:
         for hook in registry.on_stop:
             stack.push_async_callback(_call, registry, hook)

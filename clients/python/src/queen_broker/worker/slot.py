@@ -62,8 +62,8 @@ class Slot(Execution):
         self.successor = self.pool.admit(sequence) if sequence else None
         return self.successor if isinstance(self.successor, Slot) else None
 
-    def vacate(self) -> None:
-        self.pool.vacate(self)
+    def vacate(self, is_followed: bool) -> None:
+        self.pool.vacate(self, is_followed)
 
 
 class Refusal(NamedTuple):

@@ -1,0 +1,21 @@
+"""Keeps an application's logging configuration from silencing the worker by accident."""
+import logging
+import sys
+
+log = logging.getLogger(__name__)
+
+_PACKAGE = __name__.partition(".")[0]
+
+
+def enable_own_loggers() -> None:
+    """Undoes `disable_existing_loggers`, the default of `dictConfig`, for the library's loggers.
+
+    The worker is imported before the application, so its loggers always exist by then. No program
+    has a reason to disable this module's logger, so its state shows that all were disabled at once.
+    """
+    if not log.disabled:
+        return
+    for name, module in list(sys.modules.items()):
+        if name.partition(".")[0] == _PACKAGE:
+            if isinstance(logger := vars(module).get("log"), logging.Logger):
+                logger.disabled = False

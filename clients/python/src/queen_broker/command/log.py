@@ -1,0 +1,31 @@
+"""The worker command's handler for the log, which applies if the root logger has none."""
+import logging
+import sys
+
+from ..base.own_log import enable_own_loggers
+from ..jobs.stored_log import handlers_of
+
+
+def configure_logging(level: str) -> None:
+    enable_own_loggers()
+    handler = logging.StreamHandler()
+    handler.addFilter(lambda record: not _has_other_console(record, handler))
+    logging.basicConfig(level=level.upper(), handlers=[handler],
+                        format="%(asctime)s %(levelname)s %(name)s: %(message)s")
+
+
+def _has_other_console(record: logging.LogRecord, own: logging.Handler) -> bool:
+    """Whether a handler of the application prints the record, or has chosen to filter it out.
+
+    Django gives its own loggers a console handler that prints only with DEBUG, so theirs do not
+    count.
+    """
+    name = str(record.name)
+    return name.partition(".")[0] != "django" and any(
+        each is not own and _is_console(each) and each.level <= (record.levelno or 0)
+        for each in handlers_of(logging.getLogger(name)))
+
+
+def _is_console(handler: logging.Handler) -> bool:
+    streams = sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__
+    return isinstance(handler, logging.StreamHandler) and handler.stream in filter(None, streams)

@@ -1,0 +1,101 @@
+"""What the worker prints and stores, with the usual ways to configure logging."""
+import sys
+from importlib.util import find_spec
+from textwrap import dedent
+from unittest import skipUnless
+
+from harness.output import OutputScenario
+
+TASK = """
+    @app.task(queue=queue, track=True, retries=0)
+    def sign_in(logger="shop"):
+        logging.getLogger(logger).info("signed in")
+        logging.getLogger(logger).warning("password=sesame")
+        raise KeyError("the job's own error")
+"""
+CONFIGURE = """
+    import logging.config
+    def configure(logger="shop", level="INFO", **more):
+        private = {"()": lambda: lambda record: "sesame" not in record.getMessage()}
+        console = {"class": "logging.StreamHandler", "filters": ["private"], "level": level}
+        logging.config.dictConfig({
+            "version": 1, "filters": {"private": private}, "handlers": {"console": console},
+            "loggers": {logger: {"handlers": ["console"], "level": "INFO"}}, **more})
+"""
+
+
+class Logs(OutputScenario):
+    language = "python"
+
+    def run_job(self, set_up, *options, **args):
+        """Returns the stored lines of the handler."""
+        self.work(*options, python=dedent(CONFIGURE) + dedent(set_up) + "\n" + dedent(TASK))
+        self.enqueue("sign_in", "j", **args)
+        self.finished("j")
+        return [each["text"] for each in self.broker.call(self.job_path("j") + "/log")["lines"]
+                if not each.get("event")]
+
+    def assert_printed(self, ordinary, secret):
+        self.assertEqual([self.log().count(each) for each in ("signed in", "sesame")],
+                         [ordinary, secret])
+
+    def test_a_line_is_printed_once_and_a_filtered_one_nowhere(self):
+        self.assertEqual(self.run_job("configure()"), ["signed in"])
+        self.assert_printed(1, 0)
+
+    def test_so_it_is_in_a_child_process(self):
+        self.assertEqual(self.run_job("configure()", "--processes", 1), ["signed in"])
+        self.assert_printed(1, 0)
+        self.wait_for_log("the job's own error")
+
+    def test_the_command_prints_the_levels_that_the_applications_handler_leaves(self):
+        self.assertEqual(self.run_job("configure(level='WARNING')"), ["signed in"])
+        self.assert_printed(1, 0)
+
+    def test_the_command_prints_what_the_application_writes_to_a_file(self):
+        self.run_job("log.addHandler(logging.FileHandler('shop.log'))")
+        self.assert_printed(1, 1)
+
+    def test_the_command_prints_for_djangos_own_loggers(self):
+        self.run_job("configure('django')", logger="django.request")
+        self.assertEqual(self.log().count("sesame"), 1)
+
+    def test_the_default_of_dict_config_does_not_silence_the_worker(self):
+        self.run_job("configure()")
+        self.wait_for_log("the job's own error")
+
+    def test_nor_does_it_in_a_start_hook(self):
+        self.run_job("app.on_start(configure)")
+        self.wait_for_log("the job's own error")
+
+    def test_a_program_can_still_silence_the_worker(self):
+        self.run_job("configure(); logging.getLogger('queen_broker').setLevel('CRITICAL')")
+        self.assertNotIn("the job's own error", self.log())
+
+    def test_a_handler_that_is_not_on_the_loggers_chain_stores_nothing(self):
+        self.assertEqual(self.run_job("""
+            configure()
+            tracker, original = logging.FileHandler(os.devnull), logging.Logger.callHandlers
+            def call_handlers(logger, record):
+                original(logger, record)
+                tracker.handle(record)
+            logging.Logger.callHandlers = call_handlers
+        """), ["signed in"])
+
+    @skipUnless(find_spec("sentry_sdk"), "Sentry is not installed")
+    def test_nor_does_sentry(self):
+        self.assertEqual(self.run_job("""
+            import sentry_sdk
+            configure()
+            sentry_sdk.init(auto_enabling_integrations=False)
+        """), ["signed in"])
+
+    @skipUnless(sys.version_info >= (3, 12), "a filter cannot return a copy")
+    def test_the_copy_of_a_filter_wins(self):
+        self.assertEqual(self.run_job("""
+            def clean(record):
+                text = record.getMessage().replace("sesame", "***")
+                return logging.makeLogRecord({**vars(record), "msg": text})
+            log.addHandler(logging.FileHandler(os.devnull))
+            log.handlers[0].addFilter(clean)
+        """), ["signed in", "password=***"])
