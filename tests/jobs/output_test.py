@@ -177,6 +177,13 @@ class Logs(OutputCase):
         texts = column(read(self.queue, "log"), "text")
         self.assertIn(len(texts), range(120, 160))
         self.assertEqual(texts, [f"{each:03}" + "é" * 4094 for each in range(400 - len(texts), 400)])
+        self.assertIn("oldest lines were dropped", broker.ctl("jobs", "log", self.queue.name, "j").stderr)
+
+    def test_queenctl_reports_no_loss_for_a_whole_log(self):
+        append(self.held, lines=[{"text": "attempt started", "event": "attemptStarted"}])
+        for _ in range(10):
+            append(self.held, lines=[{"text": "x" * 8000}] * 8)
+        self.assertEqual(broker.ctl("jobs", "log", self.queue.name, "j").stderr, "")
 
     def test_queenctl_follows_a_log_and_shows_its_text_as_text(self):
         append(self.held, lines=[{"at": 0, "level": "error", "step": "s", "text": "\x1b[2J\0one\ntwo"}])

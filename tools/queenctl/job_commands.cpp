@@ -174,6 +174,13 @@ void print_log_line(std::ostream& out, json::Value line) {
     out << "\n";
 }
 
+/// A worker begins each log with the start of an attempt. Other writers need not, but only a log
+/// of more than one page can have been trimmed.
+bool lacks_its_start(json::Value first_page) {
+    return first_page["more"].boolean() == true && first_page["lines"].size() > 0 &&
+           first_page["lines"].at(0)["event"].string() != "attemptStarted";
+}
+
 } // namespace
 
 constinit const std::span<const Flag> kJobLogFlags = kJobLogOptions;
@@ -232,6 +239,10 @@ Result<Exit> job_log(Session& session) {
             return fail(reply.error());
         }
         const json::Value page = reply->document.root();
+        if (after == "0" && lacks_its_start(page)) {
+            session.terminal.err << "the oldest lines were dropped, because a job keeps about "
+                                    "1 MiB of its log\n";
+        }
         for (std::size_t i = 0; i < page["lines"].size(); ++i) {
             const json::Value line = page["lines"].at(i);
             after = to_plain(line["offset"]);
@@ -245,7 +256,8 @@ Result<Exit> job_log(Session& session) {
     }
     if (after == "0") {
         session.terminal.err << "the job has no stored log; its worker needs store_logs, storeLogs "
-                                "or --store-logs\n";
+                                "or --store-logs. The libraries store only what a handler logs "
+                                "through logging, console or pino.\n";
     }
     return Exit::ok;
 }
