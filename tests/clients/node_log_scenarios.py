@@ -27,8 +27,9 @@ class ChildProcesses(OutputScenario):
         self.follow("j")
         self.assertEqual(self.shown("j"), list(range(0, total, 100)))
         numbers = [int(each[3].split()[0]) for each in self.lines("j") if each[3][0].isdigit()]
-        self.assertGreater(len(numbers), 100)
-        self.assertEqual(numbers, list(range(total - len(numbers), total)))
+        newest = 2**20 // 8100  # a line has its time and level beside its 8,000 characters
+        self.assertEqual(numbers[-newest:], list(range(total - newest, total)))
+        self.assertEqual(numbers, sorted(set(numbers)))
 
     @only("typescript")
     def test_a_synchronous_loop_keeps_its_newest_lines_and_all_values_in_bounded_memory(self):
@@ -52,8 +53,8 @@ class ChildProcesses(OutputScenario):
         self.assert_has_the_newest_lines(2000)
 
     def last_line(self):
-        line = {"offset": 0, "text": ""}
-        while lines := self.broker.call(f"{self.job_path('j')}/log?after={line['offset']}")["lines"]:
+        path, line = self.job_path("j"), {"offset": 0, "text": ""}
+        while lines := self.broker.call(f"{path}/log?after={line['offset']}")["lines"]:
             line = lines[-1]
         return line["text"]
 
