@@ -15,6 +15,7 @@ const ended = (how, durationMs) => ({
 });
 const stepStarted = (step) => ({ event: 'stepStarted', step, text: 'step started' });
 const stepEnded = (step) => ({ event: 'stepEnded', step, text: 'step completed after 40 ms', durationMs: 40 });
+const DROPPED = 'The start of this log was dropped. A job keeps about its newest MiB.';
 const longLines = (length) => range(length).map(() => ({ text: 'x'.repeat(8192) }));
 
 describe('logs in the console', () => {
@@ -64,6 +65,7 @@ describe('logs in the console', () => {
     const job = await start('texts');
     await open('texts');
     await tab.sees('--store-logs');
+    await tab.sees(/nothing from print, loguru, winston/);
     await Promise.all([page.waitForResponse(/\/log$/), job.write({ values: [1] })]);
     await tab.sees('--store-logs');
     await job.log({ text: MARKUP }, { text: '\x1b[31mred\b\r\u202eleft', step: 'a\u202eb' }, { text: 'one\n\ttwo' });
@@ -71,6 +73,7 @@ describe('logs in the console', () => {
     assert.deepEqual(await texts(), [MARKUP, String.raw`\x1b[31mred\x08\x0d\u202eleft`, 'one\n\ttwo']);
     await tab.sees(String.raw`[a\u202eb]`, panel);
     assert.equal(await page.locator('main img').count(), 0);
+    assert.equal(await page.getByText(DROPPED).count(), 0);
   });
 
   it('lists crashed, resumed and running attempts with their unfinished steps', async () => {
@@ -149,6 +152,7 @@ describe('logs in the console', () => {
     for (const round of range(4)) {
       await job.log(...longLines(90), { text: `round ${round}` });
       await endsWith(`round ${round}`);
+      if (round === 0) assert.equal(await page.getByText(DROPPED).count(), 0);
     }
     assert.ok((await texts()).length < 4 * 90);
     assert.ok(await isAtEnd());
@@ -183,6 +187,7 @@ describe('logs in the console', () => {
     );
     assert.ok(await isAtEnd());
     await tab.sees(/^The last [\d,]+ lines$/, page.locator('h2'));
+    await tab.sees(DROPPED);
     assert.deepEqual(await page.locator('.attempts .step').allTextContents(), ['copy']);
   });
 });

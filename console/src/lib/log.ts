@@ -27,6 +27,16 @@ const MAX_SIZE = 2_500_000;
 /** About twice the pages of a full log. It ends a poll even if the job writes faster than the browser reads. */
 const MAX_PAGES = 32;
 
+/** Less than the size of any full log, whose lines may have many more bytes than characters. */
+const FULL_SIZE = 100_000;
+
+const sizeOf = (blocks: Block[]) => blocks.reduce((sum, { size }) => sum + size, 0);
+
+export const hasStart = ({ blocks }: Log) => blocks[0]?.lines[0]?.event === 'attemptStarted';
+
+/** A short log lacks its start for another reason, such as a worker that does not log the start of an attempt. */
+export const hasDroppedStart = (log: Log) => !hasStart(log) && sizeOf(log.blocks) > FULL_SIZE;
+
 const lastOffset = ({ blocks }: Log) => blocks.at(-1)?.lines.at(-1)?.offset;
 
 function extendBlocks(earlier: Block[], lines: LogLine[]): Block[] {
@@ -37,7 +47,7 @@ function extendBlocks(earlier: Block[], lines: LogLine[]): Block[] {
     if (!last || last.size >= BLOCK_SIZE) blocks.push({ lines: [line], size });
     else blocks[blocks.length - 1] = { lines: [...last.lines, line], size: last.size + size };
   }
-  let total = blocks.reduce((sum, { size }) => sum + size, 0);
+  let total = sizeOf(blocks);
   while (total > MAX_SIZE) total -= blocks.shift()?.size ?? 0;
   return blocks;
 }

@@ -1,6 +1,6 @@
 // The stored log of a job.
 import { plural } from '../lib/format';
-import { useLog, type Log } from '../lib/log';
+import { hasDroppedStart, hasStart, useLog, type Log } from '../lib/log';
 import { Card, Loaded } from '../ui/layout';
 import { LogPanel } from '../ui/log-panel';
 import { Attempts } from './job-attempts';
@@ -10,15 +10,15 @@ function Hint() {
   return (
     <p class="muted">
       No log is stored. Workers store one with <code>store_logs</code>, <code>storeLogs</code> or{' '}
-      <code>--store-logs</code>.
+      <code>--store-logs</code>. It has only what a job logs through <code>logging</code>, <code>console</code> or pino,
+      and nothing from <code>print</code>, loguru, winston or a thread pool.
     </p>
   );
 }
 
-function describe({ blocks }: Log) {
-  const total = blocks.reduce((sum, { lines }) => sum + lines.length, 0);
-  const hasStart = blocks[0]?.lines[0]?.event === 'attemptStarted';
-  return hasStart ? plural(total, 'line') : `The last ${plural(total, 'line')}`;
+function describe(log: Log) {
+  const total = log.blocks.reduce((sum, { lines }) => sum + lines.length, 0);
+  return hasStart(log) ? plural(total, 'line') : `The last ${plural(total, 'line')}`;
 }
 
 function StoredLog({ job }: { job: JobDetail }) {
@@ -29,7 +29,14 @@ function StoredLog({ job }: { job: JobDetail }) {
       {log.data && <Attempts job={job} attempts={log.data.attempts} />}
       <Card title="Log" note={log.data && describe(log.data)}>
         <Loaded from={log} forbidden="You may not read logs.">
-          {({ blocks }) => <LogPanel blocks={blocks} />}
+          {(loaded) => (
+            <>
+              {hasDroppedStart(loaded) && (
+                <p class="log-note muted">The start of this log was dropped. A job keeps about its newest MiB.</p>
+              )}
+              <LogPanel blocks={loaded.blocks} />
+            </>
+          )}
         </Loaded>
       </Card>
     </>
