@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { App } from 'queen-broker';
 import { emit } from '../emit.mjs'; // the build copies it from ../drivers
 
-const { queues, failStart, childGate, ...options } = JSON.parse(process.env.SETTINGS);
+const { queues, failStart, childGate, exitGate, ...options } = JSON.parse(process.env.SETTINGS);
 const cell = new Int32Array(new SharedArrayBuffer(4));
 const kept = [];
 
@@ -37,6 +37,8 @@ if (childGate && process.send) {
   emit('loading');
   handlers.block({ gate: childGate });
 }
+
+if (exitGate) process.on('exit', () => handlers.block({ gate: exitGate }));
 
 export const app = new App({ logger: console });
 app.onStart(() => {

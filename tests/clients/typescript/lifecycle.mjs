@@ -173,7 +173,7 @@ export default function () {
   it('exits as the first process of a container if a handler blocks for ever', NEEDS_NAMESPACE, async (t) => {
     const queue = await broker.queue({ retryLimit: 0 });
     await broker.enqueue(queue, 'block', [{ gate: 'never' }]);
-    const env = { SETTINGS: JSON.stringify({ queues: [queue], timeoutMs: 100 }) };
+    const env = { SETTINGS: JSON.stringify({ queues: [queue], timeoutMs: 100, exitGate: 'never' }) };
     const worker = createFolder(t).run([...UNSHARE, ...CLI, 'worker', APPLICATION, '--grace', '0.1'], env);
     assert.equal(await worker.exit(), 137, worker.output);
   });

@@ -106,6 +106,30 @@ export default function () {
     assert.equal(written.length, 3);
   });
 
+  for (const options of [{ errorKey: 'error' }, { nestedKey: 'data' }, { errorKey: 'error', nestedKey: 'data' }]) {
+    it(
+      `stores the redacted stack and no other field with pino's ${Object.keys(options).join(' and ')}`,
+      NEEDS_NODE_20,
+      async (t) => {
+        const hooks = { streamWrite: (line) => line.replaceAll('sesame', '***') };
+        const log = load('pino')({ ...options, hooks }, { write() {} }).child({ user: { name: 'ada' } });
+        const error = Object.assign(new Error('hung up'), { stack: 'the stack of sesame', card: '4242' });
+        const app = createApp(t, { storeLogs: true });
+        const task = app.task('noisy', { queue: await broker.queue(), track: true }, () => {
+          log.error(error);
+          log.error({ order: { id: 1 }, [options.errorKey ?? 'err']: error, last: {} }, 'failed');
+          log.info({ deploy: { stack: 'a field' }, response: { err: { stack: 'another' } } }, 'no error');
+        });
+        const handle = await task.enqueue({});
+        await app.work({ drain: true });
+        assert.deepEqual(
+          (await handle.logs()).filter(({ event }) => !event).map(({ text }) => text),
+          ['hung up\nthe stack of ***', 'failed\nthe stack of ***', 'no error'],
+        );
+      },
+    );
+  }
+
   it("runs only the newest code under Vite, with the manual's recipe", NEEDS_NODE_20, async (t) => {
     const [, recipe] = /```js\n(.*?)```/s.exec(readFileSync(`${ROOT}/docs/workers/reloading.md`, 'utf8'));
     const queue = await broker.queue({ leaseTime: 5 });

@@ -40,8 +40,8 @@ export class Registry {
   readonly schedules: Schedule[] = [];
   /** A task, a queue that it has left, and one that takes its new jobs. */
   readonly moves: { task: string; from: string; to: string }[] = [];
-  readonly aroundEnqueue = new Chain<OutgoingJob, Receipt>(tracedEnqueue);
-  readonly aroundRun = new Chain<Job, unknown>(tracedRun);
+  readonly aroundEnqueue = new Chain<OutgoingJob, Receipt>(() => tracedEnqueue(this.warn));
+  readonly aroundRun = new Chain<Job, unknown>(() => tracedRun(this.warn));
   readonly onStart: Hook[] = [];
   readonly onStop: Hook[] = [];
   /** The workers that are running. They have read the schedules and the queues' options. */

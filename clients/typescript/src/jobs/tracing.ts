@@ -2,6 +2,8 @@
 // object instead of importing the optional package works in ES modules, CommonJS and bundles alike.
 import type { Context, ContextManager, Span, SpanKind, TextMapPropagator, TracerProvider } from '@opentelemetry/api';
 import { describe, isPostpone, isSuspension, report, typeOf } from '../base/errors.js';
+import type { Warn } from '../base/logger.js';
+import { changedName } from '../base/private-names.js';
 import { within } from '../base/time.js';
 import type { Attempt } from './attempt.js';
 import type { Job } from './job.js';
@@ -21,9 +23,18 @@ const STATUS_ERROR = 2;
 /** A child process must end within 3 s. */
 const FLUSH_MS = 2000;
 
-function registered(): Registered | undefined {
+function registered(warn?: Warn): Registered | undefined {
   const api = (globalThis as { [REGISTERED]?: Registered })[REGISTERED];
-  return api?.trace || api?.propagation ? api : undefined;
+  if (!api?.trace && !api?.propagation) return undefined;
+  const { trace, context, propagation } = api;
+  if (fits(trace, 'getTracer') && fits(context, 'active', 'with') && fits(propagation, 'inject', 'extract')) return api;
+  warn?.(changedName("OpenTelemetry's global object", 'jobs are not traced'));
+  return undefined;
+}
+
+/** Whether a part of the API has these methods, or is not registered. */
+function fits<Part>(part: Part | undefined, ...methods: (keyof Part)[]): boolean {
+  return !part || methods.every((method) => typeof part[method] === 'function');
 }
 
 /** A worker's process may exit before a batch processor exports its spans. The API hides the SDK behind a proxy. */
@@ -34,8 +45,8 @@ export async function flushSpans(): Promise<void> {
 }
 
 /** Sends a job in a producer span, and adds the trace context and baggage to its headers. */
-export function tracedEnqueue(): EnqueueMiddleware | undefined {
-  const api = registered();
+export function tracedEnqueue(warn: Warn): EnqueueMiddleware | undefined {
+  const api = registered(warn);
   if (!api) return undefined;
   return ({ queue, task, options: { id, headers } }, next) =>
     inSpan(api, 'send', { queue, task, id }, api.context?.active() ?? toContext(), (context) => {
@@ -45,8 +56,8 @@ export function tracedEnqueue(): EnqueueMiddleware | undefined {
 }
 
 /** Runs a handler in a consumer span that continues the producer's trace. */
-export function tracedRun(): RunMiddleware | undefined {
-  const api = registered();
+export function tracedRun(warn: Warn): RunMiddleware | undefined {
+  const api = registered(warn);
   if (!api) return undefined;
   return (job, next) => {
     const parent = job.batch ? toContext() : contextOf(api, job);

@@ -141,7 +141,7 @@ function callLogged(app: Internals, job: Attempt, handler: Handler, done: Done):
     done(outcome, error);
   };
   output.startAttempt();
-  withStoredLog(output, () => callHandler(app, job, handler, end));
+  withStoredLog(output, app.registry.warn, () => callHandler(app, job, handler, end));
 }
 
 /** Calls a handler through the middleware. A callback reports the end one microtask sooner than a promise would. */

@@ -2,6 +2,7 @@
 // npm or tini forwards its own copy, so one request often arrives twice.
 import { syncBuiltinESMExports } from 'node:module';
 import { constants } from 'node:os';
+import { defaultLogger } from '../base/logger.js';
 
 export const STOP_SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT'];
 /** How much later than the original a forwarded copy may arrive. A guess. */
@@ -80,7 +81,9 @@ function onRaise(report: (name: NodeJS.Signals, isForGroup: boolean) => void): (
     return original.call(process, pid, signal);
   };
   const install = (kill: typeof original) => {
-    process.kill = kill;
+    if (!Reflect.set(process, 'kill', kill)) {
+      defaultLogger.warn('process.kill is read-only, so the worker ignores a signal that the program sends to itself');
+    }
     syncBuiltinESMExports(); // for `import { kill } from 'node:process'`
   };
   install(watching);

@@ -21,6 +21,9 @@ export class RaceGuesser {
   watch<Value>(message: Promise<Value>, topics: readonly string[], receive?: Operation): Promise<Value> {
     for (const topic of topics) this.#turns.set(topic, receive?.turn ?? 0);
     if (receive?.sort !== 'receive' || receive.branch || this.#promises.has(receive)) return message;
+    if (unwatched)
+      this.#warn(`${unwatched} cannot be wrapped, so a receive that loses it may take a message; use job.race`);
+    unwatched = undefined;
     const promise = new WatchedPromise(message);
     this.#promises.set(receive, promise);
     return promise;
@@ -103,13 +106,18 @@ class WatchedPromise<Value> extends Promise<Value> {
 }
 
 let isWatching = false;
+/** A method of `Promise` that is missing or read-only, until a receive has caused the warning about it. */
+let unwatched: string | undefined;
 
 /** It has no effect if `Promise` is frozen. No promise then counts as having lost. */
 function watchRaces(): void {
   if (isWatching) return;
   isWatching = true;
   for (const name of ['race', 'any'] as const) {
-    Reflect.set(Promise, name, new Proxy(Reflect.get(Promise, name), { apply: runRace }));
+    const original = Reflect.get(Promise, name);
+    const isWrapped =
+      typeof original === 'function' && Reflect.set(Promise, name, new Proxy(original, { apply: runRace }));
+    if (!isWrapped) unwatched ??= `Promise.${name}`;
   }
 }
 

@@ -348,7 +348,8 @@ class Keeper implements KeeperApi, Context {
       // The first process of a container cannot kill itself, but the inspector can interrupt its main thread.
       const session = new (await import('node:inspector')).Session();
       session.connectToMainThread();
-      session.post('Runtime.evaluate', { expression: 'process.reallyExit(137)' });
+      // A listener of the program could block the exit.
+      session.post('Runtime.evaluate', { expression: "process.removeAllListeners('exit').exit(137)" });
     }
   }
 }

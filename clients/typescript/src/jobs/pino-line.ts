@@ -1,0 +1,77 @@
+// Reads the lines that pino publishes on its diagnostics channel, from version 9.10.
+import { format } from 'node:util';
+import type { Warn } from '../base/logger.js';
+import { changedName } from '../base/private-names.js';
+import type { LogLine } from '../protocol/output.js';
+
+export const PINO_CHANNEL = 'tracing:pino_asJson:end';
+
+/** pino publishes a line before its hook `streamWrite` has redacted it, and documents no way to read that hook. */
+const HOOKS = Symbol.for('pino.hooks');
+
+export interface PinoEvent {
+  readonly arguments?: readonly [fields?: unknown, message?: unknown, level?: unknown];
+  readonly instance?: { readonly [HOOKS]?: unknown };
+  /** The finished line, to which pino has applied its option `redact`. */
+  readonly result?: unknown;
+}
+
+type Fields = Record<string, unknown>;
+type Redact = (line: string) => string;
+
+/** Returns `undefined` for a line that must not be stored. */
+export function fromPino(event: PinoEvent, warn: Warn): [LogLine['level'], string] | undefined {
+  if ('error' in event) return undefined; // a serializer has thrown, so pino writes no line either
+  const skip = (name: string) => void warn(changedName(name, "pino's lines are not stored"));
+  const { result } = event;
+  const [fields, level] = [event.arguments?.[0], event.arguments?.[2]];
+  if (typeof result !== 'string' || typeof level !== 'number') return skip(`the event ${PINO_CHANNEL}`);
+  const redact = redactionOf(event.instance?.[HOOKS]);
+  if (!redact) return skip('the symbol pino.hooks');
+  const text = redact(result);
+  const line = parse(text);
+  if (!line) return void warn('a line of pino is not stored, because it is not a JSON object after its hooks');
+  const stack = stackOf(line, Object(fields) as Fields);
+  return [toLevel(level), format('%s', line.msg ?? line.message ?? text.trim()) + (stack ? `\n${stack}` : '')];
+}
+
+/** Returns `undefined` unless it is certain what the hooks do to a line. */
+function redactionOf(hooks: unknown): Redact | undefined {
+  if (Object.prototype.toString.call(hooks) !== '[object Object]') return undefined;
+  const { streamWrite } = hooks as Fields;
+  if (typeof streamWrite === 'function') return streamWrite as Redact;
+  // `logMethod` has run before pino made the line. Any other hook might redact it.
+  const hasOther = Object.entries(hooks as Fields).some(([name, hook]) => hook && name !== 'logMethod');
+  return hasOther ? undefined : (line) => line;
+}
+
+function parse(text: string): Fields | undefined {
+  try {
+    const line: unknown = JSON.parse(text);
+    return typeof line === 'object' && line ? (line as Fields) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Returns the stack of the logged error, as it is in the redacted line. The options `errorKey` and `nestedKey` cannot be
+ * read, so the fields of the call show which key has an error. With `nestedKey`, they are in the line's last object.
+ */
+function stackOf(line: Fields, fields: Fields): string | undefined {
+  const nested = Object(
+    Object.values(line)
+      .filter((each) => typeof each === 'object')
+      .at(-1),
+  ) as Fields;
+  const keys = Object.keys(fields).filter((key) => key === 'err' || fields[key] instanceof Error);
+  const errors = [line.err, ...keys.map((key) => line[key] ?? nested[key])];
+  return errors
+    .map((each) => (Object(each) as Fields).stack)
+    .find((stack): stack is string => typeof stack === 'string');
+}
+
+function toLevel(level: number): LogLine['level'] {
+  if (level >= 40) return level >= 50 ? 'error' : 'warning';
+  return level >= 30 ? 'info' : 'debug';
+}

@@ -1,0 +1,129 @@
+// The library goes on, with one warning, if a name that it reads or patches in another package or in Node has changed.
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { it } from 'node:test';
+import { broker, createFolder, LIBRARY } from './support.mjs';
+
+/**
+ * Runs two jobs of a workflow in a process of its own, after `setUp`. `body` is the source of their handler.
+ * Returns the warnings of the library, and the results and the stored lines of the jobs.
+ */
+async function runJobs(t, setUp, body) {
+  const folder = createFolder(t, LIBRARY);
+  const file = folder.write(
+    'program.mjs',
+    `import { App } from 'queen-broker';
+    ${setUp}
+    const warnings = [], results = [], lines = [];
+    const warn = (text) => warnings.push(text);
+    const app = new App({ storeLogs: true, logger: { info() {}, warn, error: warn } });
+    const task = app.workflow('job', { queue: '${randomUUID()}', retries: 0 }, async (_, job) => { ${body} });
+    const handles = [await task.enqueue({}), await task.enqueue({})];
+    const worker = app.start();
+    for (const handle of handles) {
+      results.push(await handle.result());
+      for (const { event, text } of await handle.logs()) if (!event) lines.push(text);
+    }
+    await worker.stop();
+    process.stdout.write(JSON.stringify({ event: 'ran', warnings, results, lines }) + '\\n');`,
+  );
+  const program = folder.run(['node', file]);
+  assert.equal(await program.exit(), 0, program.output);
+  return program.find('ran')[0];
+}
+
+function assertOneWarning({ warnings }, pattern) {
+  assert.equal(warnings.length, 1, warnings.join('\n'));
+  assert.match(warnings[0], pattern);
+}
+
+/** A logger that publishes its lines as pino does. `changes` is the source of members that replace those of its event. */
+const pino = (changes) => `
+  import { channel } from 'node:diagnostics_channel';
+  const HOOKS = Symbol.for('pino.hooks');
+  const streamWrite = (line) => line.replace('sesame', '***');
+  console.info = (msg) => channel('tracing:pino_asJson:end').publish({
+    instance: { [HOOKS]: { streamWrite } }, arguments: [{}, msg, 30], result: JSON.stringify({ msg }), ${changes}
+  });`;
+const LOGS = "console.info('open sesame'); console.log('plain');";
+
+const CHANGED_PINO = {
+  'its hooks are missing': ['instance: {}', /pino\.hooks/],
+  'its hooks are a map': ["instance: { [HOOKS]: new Map([['streamWrite', streamWrite]]) }", /pino\.hooks/],
+  'its hook is a list': ['instance: { [HOOKS]: { streamWrite: [streamWrite] } }', /pino\.hooks/],
+  'its hook has another name': ['instance: { [HOOKS]: { beforeWrite: streamWrite } }', /pino\.hooks/],
+  'its event has no logger': ['instance: undefined', /pino\.hooks/],
+  'its event has no line': ['result: undefined', /pino_asJson/],
+  'its event has other arguments': ['arguments: [30, {}, msg]', /pino_asJson/],
+  'its hook returns no JSON': ["instance: { [HOOKS]: { streamWrite: () => 'text' } }", /not a JSON object/],
+};
+
+const registerOpenTelemetry = (parts) => `globalThis[Symbol.for('opentelemetry.js.api.1')] = ${parts};`;
+const RECEIVE = `await job.step('send', () => app.job(job.queue, job.jobId).send('topic', 'message'));
+  return (await job.receive('first', 'topic')).value;`;
+const STEP = "return job.step('step', () => 1);";
+
+export default function () {
+  it("stores pino's line after its hook, without a warning", async (t) => {
+    const { lines, warnings } = await runJobs(t, pino(''), LOGS);
+    assert.deepEqual([lines, warnings], [['open ***', 'plain', 'open ***', 'plain'], []]);
+  });
+
+  for (const [change, [members, warning]] of Object.entries(CHANGED_PINO)) {
+    it(`stores no line of pino, not even through console, if ${change}`, async (t) => {
+      const ran = await runJobs(t, pino(members), LOGS);
+      assert.deepEqual(ran.lines, ['plain', 'plain']);
+      assertOneWarning(ran, warning);
+    });
+  }
+
+  it('runs jobs if console is frozen', async (t) => {
+    const ran = await runJobs(t, 'Object.freeze(console);', `console.log('plain'); ${STEP}`);
+    assert.deepEqual([ran.results, ran.lines], [[1, 1], []]);
+    assertOneWarning(ran, /console is read-only/);
+  });
+
+  for (const parts of [
+    '{ trace: {} }',
+    '{ propagation: { inject() {} } }',
+    '{ trace: { getTracer() {} }, context: {} }',
+  ]) {
+    it(`traces nothing if OpenTelemetry has registered ${parts}`, async (t) => {
+      const ran = await runJobs(t, registerOpenTelemetry(parts), STEP);
+      assert.deepEqual(ran.results, [1, 1]);
+      assertOneWarning(ran, /OpenTelemetry/);
+    });
+  }
+
+  it("runs jobs if OpenTelemetry has neither its key for spans nor a provider's delegate", async (t) => {
+    const span = '{ spanContext: () => ({}), isRecording: () => false, end() {} }';
+    const parts = `{ trace: { getTracer: () => ({ startSpan: () => (${span}) }) } }`;
+    const { results, warnings } = await runJobs(t, registerOpenTelemetry(parts), STEP);
+    assert.deepEqual([results, warnings], [[1, 1], []]);
+  });
+
+  for (const setUp of ['Object.freeze(Promise);', 'delete Promise.any;']) {
+    it(`receives messages after ${setUp}`, async (t) => {
+      const ran = await runJobs(t, setUp, RECEIVE);
+      assert.deepEqual(ran.results, ['message', 'message']);
+      assertOneWarning(ran, /Promise\.(race|any) cannot be wrapped/);
+    });
+  }
+
+  it('stops gracefully if process.kill is read-only', async (t) => {
+    const folder = createFolder(t, LIBRARY);
+    const file = folder.write(
+      'program.mjs',
+      `import { App } from 'queen-broker';
+      Object.defineProperty(process, 'kill', { writable: false });
+      const app = new App();
+      app.task('idle', { queue: '${await broker.queue()}' }, () => undefined);
+      app.onStart(() => console.log('started'));
+      await app.work();`,
+    );
+    const program = folder.run(['node', file]);
+    await program.printed(/started/);
+    assert.equal(await program.stop(), 0, program.output);
+    assert.equal(program.output.match(/process\.kill is read-only/g).length, 1);
+  });
+}
