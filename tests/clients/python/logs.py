@@ -15,6 +15,10 @@ TASK = """
 """
 CONFIGURE = """
     import logging.config
+    def redact(record):
+        if "sesame" in record.msg:
+            record.msg = record.msg.replace("sesame", "***")
+        return True
     def configure(logger="shop", level="INFO", **more):
         private = {"()": lambda: lambda record: "sesame" not in record.getMessage()}
         console = {"class": "logging.StreamHandler", "filters": ["private"], "level": level}
@@ -99,3 +103,36 @@ class Logs(OutputScenario):
             log.addHandler(logging.FileHandler(os.devnull))
             log.handlers[0].addFilter(clean)
         """), ["signed in", "password=***"])
+
+    @skipUnless(sys.version_info >= (3, 12), "a filter cannot return a copy")
+    def test_a_copy_that_still_has_the_secret_does_not_win(self):
+        self.assertEqual(self.run_job("""
+            import copy
+            for each in copy.copy, redact, copy.copy:
+                log.addHandler(logging.FileHandler(os.devnull))
+                log.handlers[-1].addFilter(each)
+        """), ["signed in", "password=***"])
+
+    def test_a_handler_may_pass_a_redacted_copy_to_another(self):
+        self.assertEqual(self.run_job("""
+            import copy
+            class Outer(logging.Handler):
+                def handle(self, record):
+                    redact(record := copy.copy(record))
+                    logging.FileHandler(os.devnull).handle(record)
+            log.addHandler(Outer())
+        """), ["signed in", "password=***"])
+
+    def test_a_filter_on_the_commands_handler_redacts_a_line_that_it_skips(self):
+        self.assertEqual(self.run_job("""
+            log.addHandler(logging.StreamHandler())
+            app.on_start(lambda: logging.root.handlers[0].addFilter(redact))
+        """), ["signed in", "password=***"])
+
+    def test_a_stream_handler_needs_no_stream(self):
+        self.assertEqual(len(self.run_job("""
+            class Shipper(logging.StreamHandler):
+                __init__, emit = logging.Handler.__init__, logging.NullHandler.emit
+                flush = logging.Handler.flush
+            log.addHandler(Shipper())
+        """)), 2)

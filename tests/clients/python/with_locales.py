@@ -68,3 +68,23 @@ class Locales(ModuleScenario):
 
     def test_so_they_do_if_each_thread_sees_only_its_own_values(self):
         self.check(THREAD_BOUND + MODULE + HOOKS, "fr Europe/Paris")
+
+    def test_a_thread_may_call_a_proxy_and_leaves_the_jobs_language_alone(self):
+        self.create_queue()
+        self.work(python=MODULE + """
+    class Proxy:
+        __getattr__ = lambda self, name: self
+        __call__ = lambda self, gate: block(gate)
+
+    @app.task(queue=queue)
+    async def switching():
+        translation.activate("fr")
+        call = asyncio.ensure_future(asyncio.to_thread(Proxy().method, "switched"))
+        await asyncio.sleep(0)
+        translation.activate("de")
+        open("switched", "w").close()
+        await call
+        emit("saw", language=translation.get_language())
+""")
+        self.enqueue("switching")
+        self.assertEqual(self.events.wait("saw")[0]["language"], "de")

@@ -119,12 +119,13 @@ export default function () {
           log.error(error);
           log.error({ order: { id: 1 }, [options.errorKey ?? 'err']: error, last: {} }, 'failed');
           log.info({ deploy: { stack: 'a field' }, response: { err: { stack: 'another' } } }, 'no error');
+          log.error({ cause: error }, 'another key');
         });
         const handle = await task.enqueue({});
         await app.work({ drain: true });
         assert.deepEqual(
           (await handle.logs()).filter(({ event }) => !event).map(({ text }) => text),
-          ['hung up\nthe stack of ***', 'failed\nthe stack of ***', 'no error'],
+          ['hung up\nthe stack of ***', 'failed\nthe stack of ***', 'no error', 'another key'],
         );
       },
     );

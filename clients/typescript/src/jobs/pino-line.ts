@@ -31,7 +31,7 @@ export function fromPino(event: PinoEvent, warn: Warn): [LogLine['level'], strin
   const text = redact(result);
   const line = parse(text);
   if (!line) return void warn('a line of pino is not stored, because it is not a JSON object after its hooks');
-  const stack = stackOf(line, Object(fields) as Fields);
+  const stack = stackOf(line, Object(fields) as Fields, errorKeyOf(event.instance));
   return [toLevel(level), format('%s', line.msg ?? line.message ?? text.trim()) + (stack ? `\n${stack}` : '')];
 }
 
@@ -54,19 +54,27 @@ function parse(text: string): Fields | undefined {
   }
 }
 
+/** Only a private symbol of the root logger has the option `errorKey`. Without it, pino's default applies. */
+function errorKeyOf(logger: unknown): string {
+  for (let each = logger; each; each = Object.getPrototypeOf(each)) {
+    const symbol = Object.getOwnPropertySymbols(each).find(({ description }) => description === 'pino.errorKey');
+    const key = symbol && (each as Record<symbol, unknown>)[symbol];
+    if (typeof key === 'string') return key;
+  }
+  return 'err';
+}
+
 /**
- * Returns the stack of the logged error, as it is in the redacted line. The options `errorKey` and `nestedKey` cannot be
- * read, so the fields of the call show which key has an error. With `nestedKey`, they are in the line's last object.
+ * Returns the stack of the logged error, as it is in the redacted line. An error under any other key is a field, and is
+ * not stored. With the option `nestedKey`, the fields of the call are in the line's last object.
  */
-function stackOf(line: Fields, fields: Fields): string | undefined {
+function stackOf(line: Fields, fields: Fields, errorKey: string): string | undefined {
   const nested = Object(
     Object.values(line)
       .filter((each) => typeof each === 'object')
       .at(-1),
   ) as Fields;
-  const keys = Object.keys(fields).filter((key) => key === 'err' || fields[key] instanceof Error);
-  const errors = [line.err, ...keys.map((key) => line[key] ?? nested[key])];
-  return errors
+  return [line.err, line[errorKey], errorKey in fields && nested[errorKey]]
     .map((each) => (Object(each) as Fields).stack)
     .find((stack): stack is string => typeof stack === 'string');
 }

@@ -1,6 +1,7 @@
 """The worker command's handler for the log, which applies if the root logger has none."""
 import logging
 import sys
+from typing import Any
 
 from ..base.own_log import enable_own_loggers
 from ..jobs.stored_log import handlers_of
@@ -8,10 +9,15 @@ from ..jobs.stored_log import handlers_of
 
 def configure_logging(level: str) -> None:
     enable_own_loggers()
-    handler = logging.StreamHandler()
-    handler.addFilter(lambda record: not _has_other_console(record, handler))
-    logging.basicConfig(level=level.upper(), handlers=[handler],
+    logging.basicConfig(level=level.upper(), handlers=[_Console()],
                         format="%(asctime)s %(levelname)s %(name)s: %(message)s")
+
+
+class _Console(logging.StreamHandler):  # type: ignore[type-arg]
+    def filter(self, record: logging.LogRecord) -> Any:
+        """A filter that the application has added runs first, because it may redact the record."""
+        passed = super().filter(record)
+        return False if _has_other_console(record, self) else passed
 
 
 def _has_other_console(record: logging.LogRecord, own: logging.Handler) -> bool:
@@ -28,4 +34,5 @@ def _has_other_console(record: logging.LogRecord, own: logging.Handler) -> bool:
 
 def _is_console(handler: logging.Handler) -> bool:
     streams = sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__
-    return isinstance(handler, logging.StreamHandler) and handler.stream in filter(None, streams)
+    stream = getattr(handler, "stream", None)
+    return stream is not None and any(stream is each for each in streams)

@@ -14,7 +14,7 @@ def on_commit(
     """Serves as `NewJob.after_commit`."""
     connection.on_commit(callback := _Send(send, raises_outages))
     run_callbacks = getattr(connection, "run_and_clear_commit_hooks", None)
-    if callback not in _callbacks_of(connection) or not takes(run_callbacks, 0):
+    if callback not in _callbacks_of(connection, -1) or not takes(run_callbacks, 0):
         warn_of_change("Django's run_on_commit or run_and_clear_commit_hooks",
                        "the error of an enqueue after a commit is only logged, and the test mode "
                        "keeps the jobs of a rollback")
@@ -24,10 +24,10 @@ def on_commit(
     return lambda: callback in _callbacks_of(connection)
 
 
-def _callbacks_of(connection: Any) -> list[object]:
+def _callbacks_of(connection: Any, start: int = 0) -> list[object]:
     """Returns the callbacks that wait for the commit, or none if Django stores them differently."""
     try:
-        return [entry[1] for entry in connection.run_on_commit]
+        return [entry[1] for entry in connection.run_on_commit[start:]]
     except (AttributeError, LookupError, TypeError):
         return []
 

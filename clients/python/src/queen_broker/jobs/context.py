@@ -48,9 +48,7 @@ def _call_plain(hook: Callable[[], Any]) -> Any:
 
 def own_locale(_job: object = None) -> AbstractContextManager[None]:
     """Activates the language and time zone of the start hooks, and afterwards the former ones."""
-    for variable, value in copy_context().items():
-        if variable.name == "asgiref.local" and type(value) is dict:  # only asgiref 3.8 needs this
-            variable.set(value.copy())
+    _unshare_locals()
     return _using(_START_LOCALE.get(_active()))
 
 
@@ -58,12 +56,29 @@ def with_active_locale(function: Callable[..., Any]) -> Callable[..., Any]:
     """For a call in a thread that jobs share."""
     if (locale := _active()) is None:
         return function
-    using = _using(locale)
     if isinstance(function, partial) and _enters_context(function):
-        # `to_thread` enters the job's context, which would hide what was activated outside it.
-        inner, *args = function.args
-        function = partial(function.func, using(inner), *args, **function.keywords)
-    return using(function)
+        # `to_thread` enters a copy of the job's context, which hides what was activated outside it.
+        function = partial(function.func, _call_in_copy, locale, *function.args,
+                           **function.keywords)
+    return partial(_call_using, locale, function)
+
+
+def _call_using(locale: _Locale, function: Callable[..., Any], /, *args: Any) -> Any:
+    with _using(locale):
+        return function(*args)
+
+
+def _call_in_copy(locale: _Locale, function: Callable[..., Any], /, *args: Any, **more: Any) -> Any:
+    _unshare_locals()
+    _activate(locale)
+    return function(*args, **more)
+
+
+def _unshare_locals() -> None:
+    """In asgiref 3.8, all copies of a context share one dictionary. Later versions copy it."""
+    for variable, value in copy_context().items():
+        if variable.name == "asgiref.local" and type(value) is dict:
+            variable.set(value.copy())
 
 
 def _enters_context(call: "partial[Any]") -> bool:

@@ -10,7 +10,8 @@ from collections.abc import Iterator
 from contextlib import suppress
 from contextvars import ContextVar
 from functools import cache
-from typing import Any
+from operator import is_not
+from typing import Any, cast
 
 from ..base.private_names import takes, warn_of_change
 from .job import CURRENT_JOB
@@ -20,24 +21,28 @@ _formatter = logging.Formatter()
 
 
 class _Takers:
-    """The handlers that have taken one record."""
+    """The handlers that have taken one record, each with its version of that record."""
 
     def __init__(self, record: logging.LogRecord) -> None:
+        self.delegating: logging.Handler | None = None
+        """The handler whose own `handle` is running, and which may pass the record to another."""
         self._record = record
+        self._content = _content(record)
         self._taken: dict[int, logging.LogRecord] = {}  # by the handler's id
 
-    def note(self, handler: logging.Handler, record: logging.LogRecord, passed: object) -> None:
-        """`passed` is the result of the handler's filters, which can be a copy from Python 3.12."""
-        if passed and record is self._record:  # a `MemoryHandler` passes earlier records on
-            self._taken[id(handler)] = passed if isinstance(passed, logging.LogRecord) else record
+    def note(self, handler: logging.Handler, version: logging.LogRecord) -> None:
+        """A `MemoryHandler` also passes earlier records on, which do not count."""
+        if (version.created, version.lineno) == (self._record.created, self._record.lineno):
+            self._taken[id(self.delegating or handler)] = version
 
     def to_store(self, logger: logging.Logger) -> logging.LogRecord | None:
-        """A filter's copy wins, because the filter may have removed a secret from it."""
+        """A version that a filter has changed or copied wins, because it may lack a secret."""
         if not logger.hasHandlers():
             return self._record
         taken = [self._taken[id(each)] for each in handlers_of(logger) if id(each) in self._taken]
+        changed = [each for each in taken if any(map(is_not, _content(each), self._content))]
         copies = [each for each in taken if each is not self._record]
-        return next(iter(copies or taken), None)
+        return (changed or copies or taken)[-1] if taken else None
 
 
 _TAKERS: ContextVar[_Takers | None] = ContextVar("queen_broker.takers", default=None)
@@ -59,9 +64,9 @@ def capture_logs() -> None:
                               "what handlers log is not stored")
 
     def handle(self: logging.Handler, record: logging.LogRecord) -> Any:
-        passed = original_handle(self, record)
-        if takers := _TAKERS.get():
-            takers.note(self, record, passed)
+        passed: Any = original_handle(self, record)  # from Python 3.12, a filter may return a copy
+        if passed and (takers := _TAKERS.get()):
+            takers.note(self, passed if isinstance(passed, logging.LogRecord) else record)
         return passed
 
     def call_handlers(self: logging.Logger, record: logging.LogRecord) -> Any:
@@ -69,6 +74,8 @@ def capture_logs() -> None:
         output = job._output if job else None
         if not (output and output.stores_log):
             return original(self, record)
+        for each in handlers_of(self):
+            _watch_delegation(cast(Any, type(each)))
         token = _TAKERS.set(takers := _Takers(record))
         try:
             original(self, record)
@@ -80,6 +87,28 @@ def capture_logs() -> None:
 
     logging.Handler.handle = handle  # type: ignore[assignment]
     logging.Logger.callHandlers = call_handlers  # type: ignore[assignment]
+
+
+@cache
+def _watch_delegation(kind: Any) -> None:
+    """Credits a handler that overrides `handle`, as absl's does, with what its inner one takes."""
+    original = kind.handle
+
+    def handle(self: logging.Handler, record: logging.LogRecord) -> Any:
+        if not (takers := _TAKERS.get()) or takers.delegating:
+            return original(self, record)
+        takers.delegating = self
+        try:
+            return original(self, record)
+        finally:
+            takers.delegating = None
+
+    if original not in (logging.Handler.handle, logging.NullHandler.handle):
+        kind.handle = handle
+
+
+def _content(record: logging.LogRecord) -> tuple[object, ...]:
+    return record.msg, record.args, record.exc_info
 
 
 def _level(number: int) -> str:
