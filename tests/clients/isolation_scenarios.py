@@ -165,7 +165,6 @@ class Isolation(ModuleScenario):
         self.work("--processes", 2, "--grace", 600, typescript=CARELESS + """
             app.task('forgetful', { queue }, async () => {
               [1].forEach(async () => { throw new Error('a row is lost'); });
-              await sleep(1);
             });
         """)
         self.enqueue("healthy", "neighbour")

@@ -60,9 +60,36 @@ class Logs(OutputScenario):
         self.run_job("log.addHandler(logging.FileHandler('shop.log'))")
         self.assert_printed(1, 1)
 
-    def test_the_command_prints_for_djangos_own_loggers(self):
-        self.run_job("configure('django')", logger="django.request")
-        self.assertEqual(self.log().count("sesame"), 1)
+    def test_the_command_prints_what_djangos_own_handler_does_not(self):
+        self.run_job("""
+            import django, django.conf
+            django.conf.settings.configure()
+            django.setup()
+        """, logger="django.request")
+        self.assert_printed(1, 1)
+
+    def test_a_filter_of_the_application_also_covers_djangos_loggers(self):
+        self.assertEqual(self.run_job("configure('django')", logger="django.request"),
+                         ["signed in"])
+        self.assert_printed(1, 0)
+
+    def test_a_chatty_child_keeps_its_newest_lines_and_all_values_in_bounded_memory(self):
+        self.work("--processes", 1, "--max-memory", 150, python="""
+            logging.basicConfig(filename=os.devnull)
+
+            @app.task(queue=queue, track=True)
+            async def talk():
+                for n in range(40_000):
+                    log.info("%d %s", n, "x" * 8000)
+                    if n % 100 == 0:
+                        current_job().write(n)
+        """)
+        self.enqueue("talk", "j")
+        self.assertEqual(self.finished("j")["errors"], [])
+        self.follow("j")
+        self.assertEqual(self.shown("j"), list(range(0, 40_000, 100)))
+        self.assertEqual([each[3].split()[0] for each in self.lines("j")[-101:]],
+                         [*map(str, range(39_900, 40_000)), "attemptEnded"])
 
     def test_the_default_of_dict_config_does_not_silence_the_worker(self):
         self.run_job("configure()")

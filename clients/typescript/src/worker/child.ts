@@ -1,4 +1,5 @@
 // The side of a child process that runs one job at a time for its supervisor.
+import { setImmediate } from 'node:timers/promises';
 import { Worker as Thread } from 'node:worker_threads';
 import { QueenError, report } from '../base/errors.js';
 import type { Internals } from '../client/internals.js';
@@ -111,6 +112,7 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number): Prom
       if (!handler) throw new QueenError('a child process has no handler for the job; its code may have changed');
       registry.onCrash.delete(crash);
       const outcome = await new Promise<Outcome>((resolve) => execute(app, started, job, handler, resolve));
+      await setImmediate(); // Node reports an unhandled rejection only after the handler's last microtask
       registry.onCrash.add(crash);
       current = undefined;
       pipe.flush();

@@ -28,6 +28,7 @@ from ..worker.host import run_as_main
 from ..worker.local import local_runner
 from ..worker.signals import STOP_SIGNALS, default_signals_in_forks
 from . import load_app
+from .child_output import ChildOutput
 from .log import configure_logging
 
 
@@ -101,22 +102,21 @@ async def _serve(registry: Registry, connection: socket.socket, main_thread: _Ma
     loop, numbers = asyncio.get_running_loop(), itertools.count()
     responses: dict[int, Future[Any]] = {}
     execution: Execution | None = None
+    output = ChildOutput(channel, lambda job: bool(execution and execution.job is job))
 
     def link(job: Job, kind: str, text: str) -> Future[Any]:
         """The supervisor makes the requests, so that the jobs of all processes share them."""
         if kind in OUTPUT_KINDS:
-            loop.call_soon_threadsafe(forward_output, job, kind, text)
+            output.add(job, kind, text)
             return NO_RESPONSE
         response = new_response()
         loop.call_soon_threadsafe(forward, job, kind, text, response)
         return response
 
-    def forward_output(job: Job, kind: str, text: str) -> None:
-        if execution and execution.job is job:
-            channel.send((None, kind, text))
-
     def forward(job: Job, kind: str, text: str, response: Future[Any]) -> None:
         if execution and execution.job is job:
+            if kind != "progress":  # a loop that reports it must not lift the bound on its lines
+                output.flush()
             responses[number := next(numbers)] = response
             channel.send((number, kind, text))
         else:  # a thread or a task has outlived its handler
@@ -124,6 +124,7 @@ async def _serve(registry: Registry, connection: socket.socket, main_thread: _Ma
 
     def report(_: Execution, outcome: object) -> None:
         nonlocal execution
+        output.flush()
         execution = None
         sys.stdout.flush()  # the process may be killed during its next job
         channel.send(outcome)

@@ -21,18 +21,15 @@ class _Console(logging.StreamHandler):  # type: ignore[type-arg]
 
 
 def _has_other_console(record: logging.LogRecord, own: logging.Handler) -> bool:
-    """Whether a handler of the application prints the record, or has chosen to filter it out.
-
-    Django gives its own loggers a console handler that prints only with DEBUG, so theirs do not
-    count.
-    """
-    name = str(record.name)
-    return name.partition(".")[0] != "django" and any(
-        each is not own and _is_console(each) and each.level <= (record.levelno or 0)
-        for each in handlers_of(logging.getLogger(name)))
+    """Whether a handler of the application prints the record, or has chosen to filter it out."""
+    return any(each is not own and _is_console(each) and each.level <= (record.levelno or 0)
+               for each in handlers_of(logging.getLogger(str(record.name))))
 
 
 def _is_console(handler: logging.Handler) -> bool:
+    """Django gives its own loggers a handler that prints only with DEBUG, which does not count."""
+    if any(type(each).__name__ == "RequireDebugTrue" for each in handler.filters):
+        return False
     streams = sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__
     stream = getattr(handler, "stream", None)
     return stream is not None and any(stream is each for each in streams)

@@ -2,6 +2,7 @@
 import asyncio
 import pickle
 import socket
+from contextlib import suppress
 from typing import Any
 
 
@@ -17,6 +18,11 @@ class Channel:
     def send(self, message: object) -> None:
         data = pickle.dumps(message)
         self._writer.write(len(data).to_bytes(4, "big") + data)
+
+    async def drain(self) -> None:
+        """Waits while the other side is behind with reading."""
+        with suppress(OSError):
+            await self._writer.drain()
 
     async def receive(self) -> Any:
         """Returns None when the channel is closed."""

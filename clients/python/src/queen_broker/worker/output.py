@@ -23,7 +23,7 @@ from .state import LEASE_PAUSE, WorkerState
 log = logging.getLogger(__name__)
 
 _PAUSE = 0.05  # seconds for which output gathers
-_MAX_LOG = 2**20  # unsent characters of a job; the broker keeps no more
+MAX_LOG = 2**20  # unsent characters of a job; the broker keeps no more
 _MAX_ITEM = 2**16  # characters; the broker deletes old lines by the item
 _MAX_REQUEST = 2**18  # characters, which stay below the 1 MiB that nginx accepts by default
 # These are guesses, and the times are in seconds.
@@ -49,7 +49,7 @@ class _Unsent:
     def add_line(self, line: str) -> None:
         self._lines.append(line)
         self._size += len(line)
-        while self._size > _MAX_LOG:
+        while self._size > MAX_LOG:
             self._size -= len(self._lines.popleft())
 
     def add_value(self, text: str) -> None:
