@@ -2,9 +2,7 @@
 import itertools
 import os
 import random
-import time
 from collections import Counter
-from urllib.parse import quote
 
 from harness.scenario import steps
 from harness.streams import AT_ONCE, MODES, StreamScenario
@@ -14,7 +12,6 @@ from support.waiting import eventually
 RETRIES, LEASE_SECONDS, EARLY_JOBS = 2, 3, 6
 TICK_MS = 250
 WAIT_TICKS, SPARE_TICKS, LEASE_TICKS = 2, 24, 1000 * LEASE_SECONDS // TICK_MS
-FREE_BAD_JOBS, BAD_JOB_TICKS = 4, 5000 // TICK_MS  # each further one blocks an ordered partition
 
 
 class Side:
@@ -30,10 +27,10 @@ class Side:
         self.consumers = [{"queue": self.queue, "group": "g", **AT_ONCE, **options},
                           {"queue": self.neighbour}]
         self.proxy = test.proxy()
-        self.start(self.proxy)
+        self.start()
 
-    def start(self, via=None):
-        self.worker = self.test.driver(via=via, consumers=self.consumers, work={"slots": 4},
+    def start(self):
+        self.worker = self.test.driver(via=self.proxy, consumers=self.consumers, work={"slots": 4},
                                        released=os.environ.get("QUEEN_BATCH_RELEASE"))
 
     def push(self, jobs):
@@ -49,15 +46,27 @@ class Side:
     def has_finished(self):
         return not any(map(self.test.counts(queue=self.queue).get, ("waiting", "running")))
 
+    def has_only_postponed_jobs(self):
+        counts = self.test.counts(queue=self.queue)
+        return not (counts["ready"] or counts["running"])
+
+    def postponed_ticks(self, is_ordered):
+        """The longest time for which the worker has postponed one job, or one ordered partition."""
+        delays = Counter()
+        for body in filter(None, self.proxy.bodies("ack")):  # a crash cuts a request off
+            for ack in body["acknowledgments"] if body.get("consumerGroup") == "g" else ():
+                if ack.get("status") == "postponed":
+                    delays[ack["partitionId"], is_ordered or ack["offset"]] += ack.get("delayMs", 0)
+        return max(delays.values(), default=0) // TICK_MS
+
     def dead(self):
         return {each["data"]["n"] for each in self.test.broker.dead_letters(self.queue)}
 
 
 class Oracle(StreamScenario):
     seed, count, run_length = int(os.environ.get("QUEEN_BATCH_SEED", 1)), 60, 10
-    ordered_run_length = FREE_BAD_JOBS
 
-    def draw(self, rng, is_ordered):
+    def draw(self, rng):
         jobs = [{"n": n, "key": rng.choice("abcd"), "gate": "go",
                  "failsTimes": rng.choices(range(RETRIES + 2), [20, 2, 1, 1])[0],
                  **({"takesMs": 60} if rng.random() < 0.05 else {})} for n in range(self.count)]
@@ -65,7 +74,7 @@ class Oracle(StreamScenario):
         malformed, outage, crash = (
             jobs[EARLY_JOBS + third * index + rng.randrange(third - self.run_length):]
             [:self.run_length] for index in rng.sample(range(3), 3))
-        for job in malformed[:self.ordered_run_length] if is_ordered else malformed:
+        for job in malformed:
             job.update(failsTimes=RETRIES + 1, key="a")
         for job in outage:  # the sink is down for their first attempt
             job.update(failsTimes=1)
@@ -93,12 +102,20 @@ class Oracle(StreamScenario):
             side.worker.open("go")
             side.proxy.is_down = False
 
-    def check_delays(self, blocked):
+    def add_good_jobs(self, sides, jobs):
+        """Without further successes, each bad job after the fifth would take 20 s to die."""
+        added = [{"n": n, "key": f"late{n}", "failsTimes": 0}
+                 for n in range(len(jobs), len(jobs) + 10)]
+        jobs += added
+        for side in sides:
+            side.push(added)
+
+    def check_delays(self, postponed_ticks):
         """Counts the ticks without a call, from a job's end alone to its end in a batch.
 
-        The `blocked` jobs may be behind the run of bad ones, which looks like an outage.
+        A run of bad jobs looks like an outage, so the worker may postpone their last retries.
         """
-        rationed = self.ordered_run_length - FREE_BAD_JOBS
+        most = WAIT_TICKS + SPARE_TICKS + postponed_ticks
         ended, waiting, ticks, is_idle = set(), {}, Counter(), False
         for event in self.events.all.copy():
             if event["event"] == "batch":
@@ -112,8 +129,7 @@ class Oracle(StreamScenario):
                 ticks[event["pid"]] += 1
                 for n in waiting if is_idle and ticks[event["pid"]] > LEASE_TICKS else ():
                     waiting[n] += 1
-                    spare = SPARE_TICKS + (n in blocked) * rationed * BAD_JOB_TICKS
-                    self.assertLessEqual(waiting[n], WAIT_TICKS + spare, f"job {n} is late")
+                    self.assertLessEqual(waiting[n], most, f"job {n} is late")
                 is_idle = True
 
     def check_calls(self, jobs):
@@ -123,7 +139,7 @@ class Oracle(StreamScenario):
             numbers, parts = {n for n, *_ in call}, set()
             for later in calls[index + 1:]:
                 if later < call:
-                    parts.add(frozenset(later))  # a probe may be repeated
+                    parts.add(frozenset(later))  # a spared call is repeated
                 elif any(n in numbers or attempt > failed + 1 for n, failed, attempt in later):
                     break  # another delivery, or one for which the worker releases all others
             self.assertLessEqual(1 + len(parts), 2 * len(call))
@@ -132,10 +148,9 @@ class Oracle(StreamScenario):
 
     def check_mode(self, mode):
         rng = random.Random(f"{self.seed} {mode}")
-        jobs = self.draw(rng, is_ordered := mode != "unordered")
+        jobs, is_ordered = self.draw(rng), mode != "unordered"
         if mode == "cumulative":
             self.leave_a_delivery_for_the_crash(jobs)
-        blocked = {job["n"] for job in jobs if is_ordered and job["key"] == "a"}
         limits = {"size": rng.choice([16, 24, 50]), "waitMs": WAIT_TICKS * TICK_MS}
         alone, batch = sides = Side(self, "alone", mode), Side(self, "batch", mode, batch=limits)
         self.cut_off_the_broker(sides, jobs[:EARLY_JOBS])
@@ -145,15 +160,19 @@ class Oracle(StreamScenario):
         asks_the_broker = itertools.cycle([False] * 5 + [True])  # which is expensive
 
         def have_finished():
-            self.check_delays(blocked)
+            self.check_delays(batch.postponed_ticks(is_ordered))
             for side in sides:
                 side.keep_running()
-            return next(asks_the_broker) and batch.has_finished() and alone.has_finished()
+            if not next(asks_the_broker):
+                return False
+            if not batch.has_finished() and batch.has_only_postponed_jobs():
+                self.add_good_jobs(sides, jobs)
+            return batch.has_finished() and alone.has_finished()
 
         eventually(have_finished, costly=True)
         self.assertEqual(batch.dead() - alone.dead(), set(), "these died only in batches")
         good = {job["n"] for job in jobs if job["failsTimes"] <= RETRIES and "crash" not in job}
-        self.assertEqual(batch.dead(), set(range(self.count)) - good)
+        self.assertEqual(batch.dead(), set(range(len(jobs))) - good)
         self.events.until(lambda: set(self.events.numbers("end", by="batch")) == good)
         self.check_calls(jobs)
 
@@ -171,66 +190,3 @@ class Oracle(StreamScenario):
 @slow
 class LongOracle(Oracle):
     seed, count, run_length = Oracle.seed + 1, 150, 30
-    ordered_run_length = 10
-
-
-@slow
-class LongOutages(StreamScenario):
-    """The library of 0.4.0, which pauses a failing handler altogether, sets the bounds."""
-
-    CASES = {"cumulative": ("cumulative", {}), "individual": ("individual", {}),
-             "unordered": ("unordered", {}), "no retries": ("unordered", {"retries": 0})}
-    RELEASES = ("0.4.0", None)
-
-    def queue_of(self, case, release):
-        return f"{self.queue} {case} {release}"
-
-    def start(self, release, sizes):
-        for case, (mode, _) in self.CASES.items():
-            self.broker.configure(self.queue_of(case, release),
-                                  **{"ordering": "none", **MODES[mode]})
-        return self.driver(released=release, work={"concurrency": 10}, consumers=[
-            {"queue": self.queue_of(case, release), "group": "g", **options,
-             "batch": {"size": sizes[case], "waitMs": 200}}
-            for case, (_, options) in self.CASES.items()])
-
-    def push(self, partitions):
-        """A job's name is that of its queue."""
-        self.broker.call("push", {"items": [
-            {"queue": queue, "partition": f"p{key}", "payload": {"n": queue, "failUntil": "up"}}
-            for queue in self.queues for key in partitions]})
-
-    def feed(self, rng, seconds):
-        """Returns the number of calls for each queue meanwhile."""
-        before = len(self.events.find("batch"))
-        for _ in range(seconds):
-            self.push([rng.randrange(100) for _ in range(rng.randrange(3, 8))])
-            time.sleep(1)  # the outage must last as long as back-offs do
-        return Counter(each["ns"][0] for each in self.events.find("batch")[before:])
-
-    def losses(self, queue):
-        return self.broker.call(f"dlq?queue={quote(queue, safe='')}&limit=1")["total"]
-
-    def test_an_outage_of_minutes_and_a_relapse(self):
-        rng = random.Random(Oracle.seed)
-        self.queues = [self.queue_of(case, each) for case in self.CASES for each in self.RELEASES]
-        sizes = {case: rng.choice([50, 100, 500]) for case in self.CASES}
-        workers = [self.start(release, sizes) for release in self.RELEASES]
-        self.push([0])
-        self.events.until(lambda: len({each["ns"][0] for each in self.events.find("batch")})
-                          == len(self.queues))
-        failing = Counter()
-        for seconds in (rng.randrange(120, 140), rng.randrange(15, 25)):
-            for worker in workers:
-                worker.shut("up")
-            failing += self.feed(rng, seconds)
-            for worker in workers:
-                worker.open("up")
-            self.feed(rng, 7)
-        for queue in self.queues:
-            self.wait_for_group(queue=queue)
-        for case in self.CASES:
-            released, current = (self.queue_of(case, release) for release in self.RELEASES)
-            with self.subTest(case):
-                self.assertLessEqual(self.losses(current), self.losses(released))
-                self.assertLessEqual(failing[current], 2 * failing[released])

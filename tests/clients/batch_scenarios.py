@@ -304,24 +304,6 @@ class Failures(BatchScenario):
             calls = self.events.wait("batch", 3, pid=worker.pid)
             self.assertEqual([each["attempts"] for each in calls], [[1], [2], [3]])
 
-    def test_an_outage_does_not_cause_a_call_for_each_job(self):
-        self.create_queue()
-        self.broker.push(self.queue, steps(range(256), failUntil="up"))
-        worker = self.consume(batch={"size": 128}, backoffMs=[2000, 2000])
-        # The first retry comes long after a worker without a pause has made its 510 calls.
-        self.events.until(lambda: len(self.calls()) > 500 or any(
-            1 in each["failures"] for each in self.events.find("batch")))
-        self.assertLess(len(self.calls()), 150)
-        worker.open("up")
-        self.wait_for_group()
-        self.assertEqual(self.dead(), {})
-
-    def test_a_run_of_bad_jobs_does_not_keep_the_untried_ones_waiting(self):
-        self.create_queue()
-        self.broker.push(self.queue, steps(range(16), failsTimes=1) + steps(range(16, 32)))
-        self.consume(batch={"size": 32}, retries=0)
-        self.assertTrue(any(min(each) >= 16 for each in self.calls(8)[:8]), self.calls())
-
     def test_the_emits_of_a_rejected_lease_are_dropped_together(self):
         proxy = self.proxy()
         self.broker.call("push", {"items": [

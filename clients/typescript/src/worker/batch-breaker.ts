@@ -1,225 +1,155 @@
-// Keeps an outage of a batch handler's sink from using up retries and slots.
+// The rule for the failing calls of a batch handler. The Python library has the same one.
 //
-// A worker cannot tell an outage from a run of bad jobs. While every call fails, the handler therefore gets only
-// probes, which are calls of one job, and most of their failures use no retry. Jobs that have not failed use theirs
-// first, so that the others keep their remaining retries for longest.
-import { now } from '../base/time.js';
+// A worker cannot tell an outage of the handler's sink from a run of bad jobs. It therefore halves and retries as
+// always, which finds the good jobs, and holds back only two things. While calls keep failing, the handler gets at most
+// half of the slots. While many jobs are failing, a failed last retry only postpones its job, which is then called
+// *spared*.
+import type { Attempt } from '../jobs/attempt.js';
 import type { Outcome } from '../jobs/outcome.js';
-import type { Delivery } from './keeper/client.js';
 
 // All constants are guesses.
-const CALLS_BEFORE_PROBE = 3;
-const PROBES_BEFORE_OPENING = 2;
-/** How many jobs use their first retry before there are gaps. */
-const FREE_RETRIES = 5;
-/** Between the further ones. The last is repeated. */
-const GAPS_MS = [2000, 2000, 4000, 5000];
-const SHORTEST_GAP_MS = 100;
-/** A drain must end, so with more batches its gaps are shorter. */
-const BATCHES_PER_GAP = 2.5;
-/** Between two probes. */
-const LONGEST_PAUSE_MS = 2500;
-const PAUSE_GROWTH = 1.5;
-/** How many have a shorter pause. */
-const QUICK_PROBES = 12;
-// If failures go on right after a success, the cause is probably in the jobs, so more are quick.
-const RELAPSE_MS = 1000;
-const ADDED_QUICK_PROBES = 20;
-const MAX_QUICK_PROBES = 100;
-/** How many jobs are remembered. */
-const MAX_TRIED = 10_000;
+/** So many failed calls in a row, or failing jobs, do not look like an outage. */
+const FEW = 5;
+/** After this time, one job fewer counts as failing. */
+const MEMORY_MS = 20_000;
+/** The time between two spared calls, and for which calls must fail before slots are held back. */
+const PAUSE_MS = 1000;
+/** The longest delay of a postponed job. */
+const LONGEST_DELAY_MS = 10_000;
+/** How many failing jobs are remembered. */
+const MAX_SEEN = 10_000;
 
-export interface Probe {
-  readonly delivery: Delivery;
-  /** Whether its failure uses no retry. The job then stays in its batch. */
-  readonly isSpared: boolean;
+/** Returns the milliseconds on a monotonic clock. */
+type Clock = () => number;
+
+/** Counts the jobs that have failed alone. Time and successes lower the count. */
+class FailingJobs {
+  readonly #clock: Clock;
+  /** When the count will be 0, unless another job fails or completes. */
+  #zeroAt = 0;
+  readonly #seen = new Set<string>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get count(): number {
+    return Math.max(this.#zeroAt - this.#clock(), 0) / MEMORY_MS;
+  }
+
+  /** A job counts once, however often it fails. */
+  add({ offset, partition }: Attempt): void {
+    const key = `${offset} ${partition}`;
+    if (this.#seen.has(key)) return;
+    if (this.#seen.size >= MAX_SEEN) this.#seen.clear();
+    this.#seen.add(key);
+    this.#zeroAt = Math.max(this.#zeroAt, this.#clock()) + MEMORY_MS;
+  }
+
+  subtract(jobs: number): void {
+    this.#zeroAt -= Math.min(jobs, this.count) * MEMORY_MS;
+  }
 }
 
-export interface Slots {
-  readonly concurrency: number;
-  readonly limited: boolean;
-}
-
-/** The calls that have failed since the last success. */
-class Streak {
-  beganAt = Infinity;
-  calls = 0;
-  /** How many probes have been chosen. */
-  turns = 0;
-  /** Of jobs without failures. */
-  failedProbes = 0;
-  firstRetries = 0;
-  /** Of the last call. */
-  durationMs = 0;
-  probesAt = 0;
-  /** Until then, every probe is spared. */
-  countsAt = 0;
-  /** Until then, a job without failures is on its way back. */
-  unfailedUntil = 0;
-}
-
-/** Follows the calls of one handler. While it is open, the handler gets only probes. */
+/** Follows the calls of one handler. Each `startCall` needs an `endCall`. */
 export class Breaker {
-  /** How many jobs have gone back to the broker since the last call. */
-  postponed = 0;
-  readonly #slots: Slots;
-  readonly #running = new Set<Probe>();
-  readonly #tried = new Set<string>();
-  #streak = new Streak();
-  #quickProbes = 0;
-  #closedAt = -Infinity;
-  /** Divides the gaps. */
-  #haste = 1;
+  readonly #drains: boolean;
+  readonly #clock: Clock;
+  readonly #random: () => number;
+  readonly #failing: FailingJobs;
+  #running = 0;
+  #failedInARow = 0;
+  #failingSince = 0;
+  #pausedUntil = 0;
+  /**
+   * In an ordered queue, the one partition whose first job was not spared. Only the job behind that one can show that
+   * the sink works, and that the failing jobs are bad.
+   */
+  #testedPartition?: string;
+  /** Whether a retry has completed since. The failures then came from an outage. */
+  #isTestVoid = false;
 
-  constructor(slots: Slots) {
-    this.#slots = slots;
+  /** `random` returns a number from 0 to 1. */
+  constructor(drains: boolean, clock: Clock, random: () => number) {
+    this.#drains = drains;
+    this.#clock = clock;
+    this.#random = random;
+    this.#failing = new FailingJobs(clock);
   }
 
-  get isOpen(): boolean {
-    return this.#streak.failedProbes >= PROBES_BEFORE_OPENING || this.rationsRetries;
-  }
-
-  get rationsRetries(): boolean {
-    return this.#streak.firstRetries >= FREE_RETRIES;
-  }
-
-  get failingSince(): number {
-    return this.#streak.beganAt;
-  }
-
-  /** Until the breaker opens, other calls go on beside one probe. */
-  get needsProbe(): boolean {
-    return this.isOpen || (this.#streak.calls >= CALLS_BEFORE_PROBE && this.#running.size === 0);
-  }
-
-  /** Probes take at most half of the slots, or one of a limited queue. */
-  get callsAt(): number {
-    if (!this.isOpen) return 0;
-    const most = this.#slots.limited ? 1 : Math.max(Math.floor(this.#slots.concurrency / 2), 1);
-    return this.#running.size < most ? this.#streak.probesAt : Infinity;
-  }
-
-  isUntried(delivery: Delivery): boolean {
-    return !this.#tried.has(attemptOf(delivery));
+  /** Whether calls keep failing, and the handler has all the slots that it then gets. */
+  hasItsShare(slots: number): boolean {
+    const keepsFailing = this.#failedInARow >= FEW && this.#clock() - this.#failingSince > PAUSE_MS;
+    return keepsFailing && this.#running >= Math.max(Math.floor(slots / 2), 1);
   }
 
   /**
-   * Three kinds of job take turns. The newest finds the end of a run of bad jobs, a random one finds good jobs
-   * within the run, and a retry finds errors that pass.
+   * Whether these jobs must be postponed without a call.
+   * A drain leaves the jobs that would be spared in the queue, like others in their back-off.
    */
-  choose(heads: Delivery[]): Probe {
-    const counted = this.#thatMayUseRetry(heads);
-    const turn = ++this.#streak.turns % 4;
-    let choices = preferring(counted.length > 0 ? counted : heads, (each) => this.isUntried(each));
-    choices = preferring(choices, (each) => hasFailed(each) === (turn === 0));
-    const delivery = turn % 2 ? newestOf(choices) : choices[Math.floor(Math.random() * choices.length)];
-    return { delivery: delivery!, isSpared: counted.length === 0 };
+  mustWait(jobs: readonly Attempt[], slots: number): boolean {
+    const isPaused = this.#drains || this.#clock() < this.#pausedUntil;
+    return this.hasItsShare(slots) || (isPaused && heads(jobs).every((job) => this.#maySpare(job)));
   }
 
-  /** The pause also counts from here, so a job that hangs does not stop the probes. */
-  noteStart(probe: Probe): void {
-    this.#running.add(probe);
-    this.#pause(this.#pauseAfter(probe));
+  /**
+   * Returns the time for which to postpone a job. It grows while calls keep failing.
+   *
+   * The delay is random, so that the same bad job does not always return first. A drain ends only after a second
+   * without jobs, so its jobs return together.
+   */
+  delayMs(): number {
+    const time = this.#clock();
+    const longest = Math.min(Math.max(time - this.#failingSince, PAUSE_MS), LONGEST_DELAY_MS);
+    return Math.round(this.#drains ? longest - (time % longest) : (longest * (1 + this.#random())) / 2);
   }
 
-  notePostponed(deliveries: readonly Delivery[], until: number): void {
-    this.postponed += deliveries.length;
-    if (!deliveries.every(hasFailed)) this.#streak.unfailedUntil = Math.max(this.#streak.unfailedUntil, until);
-  }
-
-  /** Takes the number of batches that the waiting jobs of a drain would fill. */
-  noteDrain(batches: number): void {
-    this.#haste = Math.max(this.#haste, batches / BATCHES_PER_GAP);
+  /** Returns whether the call is spared. */
+  startCall(jobs: readonly Attempt[]): boolean {
+    this.#running++;
+    const job = jobs[0]!;
+    if (jobs.length > 1 || !this.#maySpare(job)) return false;
+    if (!job.isOrdered || this.#testedPartition !== undefined) return true;
+    this.#testedPartition = job.partition;
+    return false;
   }
 
   /** Neither a permanent error nor a postponement shows whether the sink works. */
-  noteCall(deliveries: readonly Delivery[], { status }: Outcome, probe: Probe | undefined, durationMs: number): void {
-    this.postponed = 0;
-    if (probe) this.#running.delete(probe);
-    if (status === 'completed') return this.#close();
-    const hasBackoff = status === 'failed' && hasFailed(deliveries[0]!) && !probe?.isSpared;
-    let pauseMs = 0;
-    if (probe && status !== 'dlq' && !hasBackoff) {
-      pauseMs = this.#pauseAfter(probe);
-      this.#quickProbes = Math.max(this.#quickProbes - 1, 0);
+  endCall(jobs: readonly Attempt[], { status }: Outcome, isSpared: boolean): void {
+    this.#running--;
+    if (status === 'completed') this.#noteSuccess(heads(jobs));
+    else if (status === 'failed') this.#noteFailure(jobs, isSpared);
+  }
+
+  /** A job without retries is never spared. */
+  #maySpare(job: Attempt): boolean {
+    return job.lastAttempt && job.failures > 0 && this.#failing.count > FEW;
+  }
+
+  /** Only first attempts lower the count, because retries also complete in a flapping sink. */
+  #noteSuccess(firsts: readonly Attempt[]): void {
+    this.#failedInARow = 0;
+    this.#pausedUntil = 0;
+    this.#failing.subtract(firsts.filter(({ failures }) => failures === 0).length);
+    if (this.#testedPartition !== undefined) {
+      this.#isTestVoid ||= firsts.some(({ failures }) => failures > 0);
+      const hasPassed = firsts.some(({ partition }) => partition === this.#testedPartition);
+      if (hasPassed && !this.#isTestVoid) this.#failing.subtract(this.#failing.count);
     }
-    if (status === 'failed') this.#noteFailure(deliveries, probe, durationMs);
-    // Under a limit, other jobs need time between slow probes.
-    if (probe) this.#pause(Math.max(pauseMs, this.#slots.limited ? Math.min(durationMs, LONGEST_PAUSE_MS) : 0));
+    if (this.#failing.count < 1) [this.#testedPartition, this.#isTestVoid] = [undefined, false];
   }
 
-  #thatMayUseRetry(heads: Delivery[]): Delivery[] {
-    const { countsAt, unfailedUntil, durationMs } = this.#streak;
-    const running = [...this.#running];
-    const isCounting = running.some(({ isSpared, delivery }) => !isSpared && !hasFailed(delivery));
-    if (now() + SHORTEST_GAP_MS < countsAt || isCounting) return [];
-    const unfailed = heads.filter((each) => !hasFailed(each));
-    if (unfailed.length > 0) return unfailed;
-    // Such a job may be in the batch of a running probe, or held up by slow ones under a limit.
-    return running.some(({ isSpared }) => isSpared) || now() < unfailedUntil + 2 * durationMs ? [] : heads;
-  }
-
-  #close(): void {
-    if (this.isOpen) this.#closedAt = now();
-    this.#streak = new Streak();
-  }
-
-  #noteFailure([first, second]: readonly Delivery[], probe: Probe | undefined, durationMs: number): void {
-    const [time, streak, wasOpen] = [now(), this.#streak, this.isOpen];
-    streak.beganAt = Math.min(streak.beganAt, time);
-    streak.calls++;
-    streak.durationMs = durationMs;
-    if (second) return;
-    if (this.#tried.size >= MAX_TRIED) this.#tried.clear();
-    this.#tried.add(attemptOf(first!));
-    if (hasFailed(first!)) return;
-    if (probe) streak.failedProbes++;
-    if (!probe?.isSpared) {
-      const gapMs = GAPS_MS[Math.min(++streak.firstRetries - FREE_RETRIES, GAPS_MS.length - 1)] ?? 0;
-      streak.countsAt = time + durationMs + gapMs / this.#haste;
-    }
-    if (this.isOpen && !wasOpen) {
-      const added = Math.min(this.#quickProbes + ADDED_QUICK_PROBES, MAX_QUICK_PROBES);
-      this.#quickProbes = streak.beganAt - this.#closedAt < RELAPSE_MS ? added : QUICK_PROBES;
-    }
-  }
-
-  /** A repeat shows that every job here has been tried, so haste would find nothing. */
-  #pauseAfter({ delivery }: Probe): number {
-    if (!this.isOpen) return 0;
-    return LONGEST_PAUSE_MS / (this.isUntried(delivery) ? PAUSE_GROWTH ** this.#quickProbes : 1);
-  }
-
-  #pause(pauseMs: number): void {
-    const [time, { countsAt }] = [now(), this.#streak];
-    this.#streak.probesAt = Math.min(time + pauseMs, countsAt > time + SHORTEST_GAP_MS ? countsAt : Infinity);
+  #noteFailure(jobs: readonly Attempt[], isSpared: boolean): void {
+    const time = this.#clock();
+    if (this.#failedInARow === 0) this.#failingSince = time;
+    this.#failedInARow++;
+    if (isSpared) this.#pausedUntil = time + PAUSE_MS;
+    if (jobs.length === 1) this.#failing.add(jobs[0]!);
   }
 }
 
-/** Sorts the oldest first, and a missing job before all others. */
-export function byRecency(a?: Delivery, b?: Delivery): number {
-  if (!a || !b) return Number(!!a) - Number(!!b);
-  const [first, second] = [a.message, b.message];
-  return first.createdAt === second.createdAt
-    ? first.offset - second.offset
-    : first.createdAt < second.createdAt
-      ? -1
-      : 1;
-}
-
-export function newestOf(deliveries: readonly Delivery[]): Delivery | undefined {
-  return deliveries.reduce<Delivery | undefined>((a, b) => (byRecency(a, b) < 0 ? b : a), undefined);
-}
-
-function preferring(deliveries: Delivery[], isPreferred: (delivery: Delivery) => boolean): Delivery[] {
-  const preferred = deliveries.filter(isPreferred);
-  return preferred.length > 0 ? preferred : deliveries;
-}
-
-export function hasFailed({ message }: Delivery): boolean {
-  return !!message.failures;
-}
-
-function attemptOf({ message: { partitionId, offset, failures = 0 } }: Delivery): string {
-  return `${partitionId} ${offset} ${failures}`;
+/** Returns the first job of each ordered partition or, without ordering, all jobs. */
+export function heads(jobs: readonly Attempt[]): readonly Attempt[] {
+  if (!jobs[0]!.isOrdered) return jobs;
+  return [...new Map([...jobs].reverse().map((job) => [job.partition, job])).values()];
 }

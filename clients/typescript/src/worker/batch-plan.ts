@@ -1,12 +1,8 @@
 // The calls in which the jobs of one batch run: one if it succeeds, and otherwise its halves.
-import { now } from '../base/time.js';
 import type { Attempt } from '../jobs/attempt.js';
-import type { Handler, Subscription } from '../jobs/job.js';
+import type { Handler } from '../jobs/job.js';
 import { RELEASED, type Outcome } from '../jobs/outcome.js';
-import type { Envelope } from '../jobs/task-queue.js';
-import type { Probe } from './batch-breaker.js';
 import type { Admission } from './execution.js';
-import { expiryOf } from './expiry.js';
 import type { Delivery, KeeperClient, Sequence } from './keeper/client.js';
 
 export interface Call {
@@ -25,12 +21,9 @@ export class Plan {
   isIsolated = false;
   /** How many of its deliveries have completed. */
   completed = 0;
-  /** Its next or running call, if a breaker has chosen that. */
-  probe?: Probe;
-  readonly createdAt = now();
+  /** Whether a failure of its running call only postpones that call's job. */
+  isSpared = false;
   readonly #keeper: KeeperClient;
-  readonly #isOrdered: boolean;
-  #mayExpire = true;
 
   /** `tails` are the further jobs of the batch's ordered partitions, which run after it. */
   constructor(
@@ -38,33 +31,9 @@ export class Plan {
     readonly handler: Handler,
     readonly deliveries: Delivery[],
     public tails: Sequence[],
-    isOrdered: boolean,
   ) {
     this.#keeper = keeper;
-    this.#isOrdered = isOrdered;
     this.parts = deliveries.length > 0 ? [deliveries] : [];
-  }
-
-  /** The jobs that may run next. In an ordered partition, only the first may. */
-  get heads(): Delivery[] {
-    const deliveries = this.parts.flat();
-    if (!this.#isOrdered) return deliveries;
-    return [...new Map(deliveries.reverse().map((each) => [each.message.partitionId, each])).values()];
-  }
-
-  /** Whether one of those has been cancelled, or has lost its lease. */
-  get hasRevokedHead(): boolean {
-    return this.heads.some((each) => !this.#keeper.hold(each));
-  }
-
-  /** The jobs count as started, because only a breaker keeps them from their call. */
-  suspendExpiry(subscription: Subscription): void {
-    if (!this.#mayExpire) return;
-    this.#mayExpire = false;
-    for (const { message } of this.parts.flat()) {
-      const envelope = subscription.taskOf ? (message.data as Envelope) : {};
-      if (!expiryOf(message, envelope, this.handler.policy.expiresMs)) message.interrupted = true;
-    }
   }
 
   /** Passes the jobs of the next part that must not run to `refuse`, and returns the others. */
@@ -95,22 +64,6 @@ export class Plan {
     return call;
   }
 
-  /** Makes one of the heads the next call. Without ordering, the half around it follows: good jobs tend to be together. */
-  singleOut(probe: Probe): void {
-    const { delivery } = (this.probe = probe);
-    let { parts } = this;
-    if (!this.#isOrdered) {
-      const part = parts.find((each) => each.includes(delivery))!;
-      const halves = [part.slice(0, part.length >> 1), part.slice(part.length >> 1)];
-      parts = [
-        ...(halves[0]!.includes(delivery) ? halves : halves.reverse()),
-        ...parts.filter((each) => each !== part),
-      ];
-    }
-    const others = parts.map((part) => part.filter((each) => each !== delivery));
-    this.parts = [[delivery], ...others.filter(({ length }) => length > 0)];
-  }
-
   /** Schedules the jobs of a failed call again, in calls of `size`. */
   split(deliveries: readonly Delivery[], size: number): void {
     const renewed = deliveries.map((each) => {
@@ -125,21 +78,9 @@ export class Plan {
   /** Gives up the jobs that are not running, or those of some partitions. */
   release(partitions?: ReadonlySet<string>): void {
     if (partitions?.size === 0) return;
-    this.#keeper.release(this.#remove(({ message }) => partitions?.has(message.partition) === false));
-  }
-
-  /** Releases the jobs without an outcome, except `kept` and those that must follow it. */
-  giveUp(outcomes: ReadonlyMap<Delivery, Outcome>, kept?: Delivery): void {
-    const partitionId = this.#isOrdered ? kept?.message.partitionId : undefined;
-    const removed = this.#remove((each) => each === kept || each.message.partitionId === partitionId);
-    for (const [delivery, outcome] of outcomes) this.#keeper.finish(delivery, outcome, []);
-    this.#keeper.release(removed.filter((each) => !outcomes.has(each)));
-  }
-
-  #remove(isKept: (delivery: Delivery) => boolean): Delivery[] {
-    const removed = [...this.parts, ...this.tails].flat().filter((each) => !isKept(each));
+    const isKept = ({ message }: Delivery) => partitions?.has(message.partition) === false;
+    this.#keeper.release([...this.parts, ...this.tails].flat().filter((each) => !isKept(each)));
     this.parts = this.parts.map((part) => part.filter(isKept)).filter(({ length }) => length > 0);
     this.tails = this.tails.filter(([first]) => isKept(first!));
-    return removed;
   }
 }

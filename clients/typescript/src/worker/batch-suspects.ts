@@ -79,7 +79,7 @@ export class Suspects {
     if (suspects.length === 0) return undefined;
     const first = suspects.reduce((a, b) => (this.losses(b[0]!) < this.losses(a[0]!) ? b : a));
     const [handler, losses] = [this.#handlerOf(first[0]!)!, this.losses(first[0]!)];
-    const plan = new Plan(this.#keeper, handler, [], [], this.#queue.settings.ordering !== 'none');
+    const plan = new Plan(this.#keeper, handler, [], []);
     plan.isIsolated = true;
     const excess = this.excessLosses(first[0]!);
     const hasCrashed = excess >= CRASHED_ALONE;

@@ -3,9 +3,9 @@ import { now } from '../base/time.js';
 import type { BatchLimits, Handler } from '../jobs/job.js';
 import type { Outcome } from '../jobs/outcome.js';
 import type { Envelope } from '../jobs/task-queue.js';
+import { Gate, type Owner } from './batch-gate.js';
 import { Pacing } from './batch-pacing.js';
-import { Plan, type Call } from './batch-plan.js';
-import { PlanQueue, type Owner } from './batch-queue.js';
+import { Plan } from './batch-plan.js';
 import { Suspects } from './batch-suspects.js';
 import { lifetimeMs } from './expiry.js';
 import type { Delivery, KeeperClient, Sequence } from './keeper/client.js';
@@ -51,7 +51,7 @@ class Collector {
   }
 
   /** Follows each change of the sequences. `added` are those that `dueAt` does not cover. */
-  update(added: readonly Sequence[], hasWaited: (delivery: Delivery, handler: Handler) => boolean): void {
+  update(added: readonly Sequence[], hasWaited: (delivery: Delivery) => boolean): void {
     const { sequences, limits } = this;
     const time = now();
     this.fill = sequences.reduce((sum, each) => sum + each.length / this.sizeFor(each), 0);
@@ -61,7 +61,7 @@ class Collector {
     for (const sequence of added) {
       const [first] = sequence;
       const { partition, createdAt } = first!.message;
-      let since = hasWaited(first!, this.handler) ? -Infinity : first!.arrival!.at;
+      let since = hasWaited(first!) ? -Infinity : first!.arrival!.at;
       // It may have waited behind the last batch.
       if (blocked.has(partition)) since = Math.min(since, time - (Date.now() - Date.parse(createdAt)));
       const halfLives = sequence.map((each) => Date.parse(each.message.createdAt) + this.lifetimeMs(each) / 2);
@@ -93,7 +93,9 @@ export class Batches {
   dueAt = Infinity;
   /** Whether the last pop was the first, and would otherwise have had more jobs. */
   isCutShort = false;
-  readonly plans: PlanQueue;
+  /** The batches that are between two calls. */
+  plans: Plan[] = [];
+  readonly gate: Gate;
   readonly suspects: Suspects;
   readonly #keeper: KeeperClient;
   readonly #owner: Owner;
@@ -109,7 +111,7 @@ export class Batches {
   /** `onDue` is called when a batch or a pop can start, and while a batch finds no slot. */
   constructor(keeper: KeeperClient, owner: Owner, onDue: () => void) {
     const limits = owner.subscription.handlers?.map(({ policy }) => policy.batch) ?? [undefined];
-    this.plans = new PlanQueue(owner, (...postponed) => this.noteEnd(...postponed));
+    this.gate = new Gate(keeper, owner, (...postponed) => this.noteEnd(...postponed));
     this.suspects = new Suspects(keeper, owner, (delivery) => this.handlerOf(delivery));
     this.#keeper = keeper;
     this.#owner = owner;
@@ -132,7 +134,7 @@ export class Batches {
 
   /** How many jobs would fill the slots, if they are like those of the last pop. */
   demand(freeSlots: number): number {
-    if (this.isDue || this.#putsPopOff || this.#searchesAt > now()) return 0;
+    if (this.isDue || this.#putsPopOff || this.#wouldPostponeAll) return 0;
     const wanted = Math.min(freeSlots * this.#jobsPerSlot, this.#maxPop ?? FIRST_POP);
     const held = Math.round(
       [...this.#collectors.values()].reduce((sum, { fill }) => sum + fill, 0) * this.#jobsPerSlot,
@@ -183,33 +185,17 @@ export class Batches {
     return others;
   }
 
-  /** Returns a batch that is due, unless a breaker keeps it waiting. `noteStart` must follow if it makes a call. */
+  /** Returns a batch that is due. Those that have begun come first. */
   take(): Plan | undefined {
-    const time = now();
-    const [first] = [...this.#collectors.values()]
-      .filter(({ dueAt }) => dueAt <= time)
-      .sort((a, b) => a.dueAt - b.dueAt);
-    if (first && this.plans.dueAt > time) this.plans.waiting.push(this.#cut(first));
-    const plan = this.plans.take();
+    if (!this.isDue) return undefined;
+    const plan = this.plans.shift() ?? this.#cut([...this.#collectors.values()].sort((a, b) => a.dueAt - b.dueAt)[0]!);
     this.#update();
     return plan;
   }
 
   /** Takes a batch that needs further calls. */
   resume(plan: Plan): void {
-    this.plans.waiting.push(plan);
-    this.#update();
-  }
-
-  noteStart({ plan: { probe, handler }, jobs }: Call): void {
-    if (!probe) return;
-    if (probe.isSpared) jobs[0]!.lastAttempt = false;
-    this.plans.breakerOf(handler).noteStart(probe);
-    this.#update();
-  }
-
-  noteCall({ plan, deliveries }: Call, outcome: Outcome, durationMs: number): void {
-    this.plans.breakerOf(plan.handler).noteCall(deliveries, outcome, plan.probe, durationMs);
+    this.plans.push(plan);
     this.#update();
   }
 
@@ -235,7 +221,8 @@ export class Batches {
   }
 
   release(partition?: string): void {
-    this.plans.release(partition);
+    for (const plan of this.plans) plan.release(partition === undefined ? undefined : new Set([partition]));
+    this.plans = this.plans.filter(({ parts, tails }) => parts.length + tails.length > 0);
     for (const collector of this.#collectors.values()) this.#releaseCollected(collector, partition);
     this.#update();
   }
@@ -259,21 +246,19 @@ export class Batches {
     return !!pacing && pacing.popsAt > now() && [...this.#collectors.values()].every(({ fill }) => fill === 0);
   }
 
-  /** With one handler, only its probes need the jobs behind a failing backlog. */
-  get #searchesAt(): number {
+  /** Whether the subscription has only one handler, and that gets no further slot. */
+  get #wouldPostponeAll(): boolean {
     const [handler] = this.#collectors.keys();
-    const breaker = handler && this.#owner.subscription.handlers?.length === 1 && this.plans.breakerOf(handler);
-    return breaker && breaker.postponed >= MAX_POP ? breaker.callsAt : 0;
+    return !!handler && this.#owner.subscription.handlers?.length === 1 && this.gate.hasItsShare(handler);
   }
 
   /** A job waits for a batch only once, and a backlog does not wait behind the first pop. */
-  readonly #hasWaited = ({ message, arrival }: Delivery, handler: Handler): boolean =>
+  readonly #hasWaited = ({ message, arrival }: Delivery): boolean =>
     message.deliveryAttempt > 1 ||
     !!message.failures ||
     message.offset <= (this.#returned.get(message.partitionId) ?? -1) ||
     (this.isCutShort && this.#owner.settings.ordering !== 'none') ||
-    !!this.#pacing?.hasWaited(arrival!.at) ||
-    (this.#owner.limited && this.plans.breakerOf(handler).isOpen);
+    !!this.#pacing?.hasWaited(arrival!.at);
 
   #noteReturn({ message: { partitionId, offset } }: Delivery): void {
     if (this.#returned.size >= MAX_PARTITIONS) this.#returned.clear();
@@ -308,7 +293,7 @@ export class Batches {
     this.#pacing?.noteBatch(deliveries, Math.min(collector.fill + EPSILON, 1), collector.lifetimeMs(deliveries[0]!));
     collector.dueAt = Infinity;
     collector.update(sequences, this.#hasWaited);
-    return new Plan(this.#keeper, handler, deliveries, tails, this.#owner.settings.ordering !== 'none');
+    return new Plan(this.#keeper, handler, deliveries, tails);
   }
 
   #releaseCollected(collector: Collector, partition?: string): void {
@@ -321,13 +306,13 @@ export class Batches {
   }
 
   #update(): void {
-    this.plans.trim();
     const collected = [...this.#collectors.values()].map(({ dueAt }) => dueAt);
-    this.dueAt = Math.min(...collected, this.plans.dueAt);
+    this.dueAt = this.plans.length > 0 ? 0 : Math.min(...collected);
     clearTimeout(this.#timer);
     const time = now();
-    const popsAt = [this.#pacing?.nextPop ?? 0, this.#searchesAt].filter((each) => each > time);
-    const delayMs = Math.min(this.dueAt > time ? this.dueAt : time + MAX_WAIT_MS, ...popsAt) - time;
+    const dueAt = this.dueAt > time ? this.dueAt : time + MAX_WAIT_MS;
+    const popsAt = this.#pacing && this.#pacing.nextPop > time ? this.#pacing.nextPop : Infinity;
+    const delayMs = Math.min(dueAt, popsAt) - time;
     if (delayMs < Infinity) this.#timer = setTimeout(this.#onDue, Math.ceil(delayMs)).unref();
   }
 }

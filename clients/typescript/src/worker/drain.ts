@@ -32,7 +32,7 @@ export class Drain {
     const { pauses } = pool;
     let idle = mayWait && !pool.hasBacklog && this.#pools.every((each) => each.idle && !each.isolating && !each.paused);
     if (idle) await this.#shared.keeper.channel.call('flush');
-    idle &&= !this.#pools.some(({ batches }) => batches.plans.expectsJobs());
+    idle &&= !this.#pools.some(({ batches }) => batches.gate.expectsJobs());
     const popped = await pop();
     if (this.finished) return popped;
     if (popped) this.#empty = new Set();

@@ -229,7 +229,7 @@ export class Pool {
 
   /** Whether a call of the batch is running, or waits for a slot. */
   isCalling(plan: Plan): boolean {
-    return this.batches.plans.waiting.includes(plan) || [...this.#running].some(({ call }) => call?.plan === plan);
+    return this.batches.plans.includes(plan) || [...this.#running].some(({ call }) => call?.plan === plan);
   }
 
   /** Gives up the jobs that have not started, or those of one partition. */
@@ -373,7 +373,7 @@ export class Pool {
     const { job, handler, outcome } = this.#admit(delivery);
     if (handler?.policy.batch) {
       const tails = sequence.length > 1 ? [sequence.slice(1)] : [];
-      return this.#startCall(new Plan(keeper, handler, [delivery], tails, job.isOrdered), startedAt); // a last delivery
+      return this.#startCall(new Plan(keeper, handler, [delivery], tails), startedAt); // a last delivery
     }
     if (state.stopped || !keeper.take(delivery, handler?.policy)) {
       keeper.release(sequence);
@@ -390,10 +390,9 @@ export class Pool {
     if (this.#shared.state.stopped) return plan.release();
     const call = plan.nextCall(this.#admit.bind(this), this.#refuse.bind(this));
     const { deliveries, jobs, handler } = call;
-    if (!handler) return this.#continueBatch(plan);
+    if (!handler || !this.batches.gate.enter(call)) return this.#continueBatch(plan);
     const { policy } = handler;
     this.#shared.keeper.startCall(deliveries, policy);
-    this.batches.noteStart(call);
     const job = Attempt.ofBatch(jobs);
     this.#run({ delivery: deliveries[0]!, rest: [], job, policy, startedAt, call, stuck: false }, handler);
   }
@@ -455,19 +454,17 @@ export class Pool {
     execution.call = undefined;
     keeper.endCall(execution.delivery);
     const durationMs = Math.round(now() - execution.startedAt);
-    this.batches.noteCall(call, outcome, durationMs);
-    const first = outcome.each?.[0] ?? outcome;
-    if ((jobs.length > 1 && isFailure(outcome)) || (plan.probe?.isSpared && first.status === 'failed')) {
-      this.#failures.failed(execution.job, first);
+    const outcomes = this.batches.gate.leave(call, outcome);
+    if (jobs.length > 1 && isFailure(outcome)) {
+      this.#failures.failed(execution.job, outcome);
       plan.split(deliveries, partSize);
     } else {
       const stopped = new Set<string>();
       jobs.forEach((job, index) => {
-        const own = keepingRetries(outcome.each?.[index] ?? outcome, job, execution.policy, this.settings);
+        const own = keepingRetries(outcomes[index]!, job, execution.policy, this.settings);
         this.batches.noteEnd(plan, deliveries[index]!, own);
-        if (own.status === 'failed' && !job.lastAttempt) this.batches.plans.noteRetry(plan, deliveries[index]!, own);
         keeper.finish(deliveries[index]!, own, [], Math.floor((durationMs + index) / jobs.length));
-        this.#afterAck(job, own);
+        this.#afterAck(job, outcome.each?.[index] ?? outcome); // the error of a spared job is logged too
         if (own.hold || (job.isOrdered && own.status !== 'completed')) stopped.add(job.partition);
       });
       plan.release(stopped);
