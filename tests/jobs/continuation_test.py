@@ -72,6 +72,26 @@ class Records(ContinuationCase):
         self.receive("one")
         self.assertEqual([self.send(str(n))[0] for n in range(1001)], [200] * 1000 + [409])
 
+    def test_ids_are_folded_only_when_several_have_gathered(self):
+        def folded():
+            return broker.sql("select coalesce(sum(cardinality(read_ids)), 0) from queen.mailboxes "
+                              f"where queue_id = {self.queue.id}")
+
+        for n in range(33):
+            self.assertEqual(folded(), "0" if n < 32 else "32")
+            self.send(str(n))
+            self.assertEqual(self.receive("next"), str(n))
+            self.go_on()
+        self.assertEqual([self.send(each)[1]["stored"] for each in ("0", "32")], [False, False])
+
+    def test_a_release_gives_back_only_the_message_of_the_current_run(self):
+        for each in "ab":
+            self.go_on()
+            self.send(each)
+            self.receive("next")
+        broker.step(self.held, "release", name="next")
+        self.assertEqual(column(self.listing()["messages"], "id"), ["b"])
+
     def test_it_renews_the_retries_and_drops_a_priority_that_a_wait_has_raised(self):
         broker.ack(self.held, "failed")
         broker.step(self.queue.take(), "await", waits=[{"name": "nap", "timeoutMs": 200}], suspend=True, priority=4)

@@ -42,6 +42,13 @@ class EntityCase(Case):
         waits = [{"name": "r", "topics": ["t"], "timeoutMs": HOUR}]
         broker.step(self.queue.start(), "await", waits=waits, suspend=True)
 
+    def take_at_the_wake(self):
+        """Schema 12 gave a job its message when it woke, and such jobs may still be stored."""
+        self.queue.await_state("waiting")
+        broker.sql("select queen._finish_waits(run_id, array['r'], now()) from queen.jobs "
+                   f"where queue_id = {self.queue.id}")
+        self.assertEqual(self.unread(), [])
+
     def strand(self):
         self.send("stray", "other")
         broker.ack(self.queue.take())
@@ -68,8 +75,9 @@ class Starts(EntityCase):
     def test_it_wakes_a_job_that_waits_for_its_topic(self):
         self.start_waiting()
         self.assertEqual(self.send("a"), "stored")
-        self.queue.take()
-        self.assertEqual(self.queue.steps(), {"r": ("message", "a")})
+        held = self.queue.take()
+        self.assertEqual(self.queue.steps(), {})
+        self.assertEqual(self.receive(held), "a")
 
     def test_concurrent_senders_start_one_job(self):
         for _ in range(5):
@@ -154,12 +162,23 @@ class Succession(EntityCase):
         self.assertEqual((self.settle(), self.unread()), ("completed", ["a", "b"]))
         self.assertEqual((self.send("c"), self.unread()), ("started", ["a", "b", "c"]))
 
-    def test_a_cancellation_lists_a_message_that_no_worker_has_seen(self):
+    def test_a_cancellation_lists_a_message_that_no_await_has_taken(self):
+        for is_received in False, True:
+            self.setUp()
+            self.start_waiting()
+            self.send("a")
+            held = self.queue.take()
+            if is_received:
+                self.receive(held)
+            self.queue.cancel()
+            self.assertEqual(self.unread(), [] if is_received else ["a"])
+
+    def test_a_cancellation_lists_a_taken_message_that_no_worker_has_seen(self):
         for is_delivered in False, True:
             self.setUp()
             self.start_waiting()
             self.send("a")
-            self.queue.await_state("waiting")
+            self.take_at_the_wake()
             if is_delivered:
                 self.queue.take()
             self.queue.cancel()
@@ -182,6 +201,67 @@ class Succession(EntityCase):
             broker.ack(held)
         entries = broker.get(self.queue.job_path() + "/output")["entries"]
         self.assertEqual([(each["run"], each["value"]) for each in entries], [(0, None), (0, "a"), (1, None), (1, "b")])
+
+    def test_output_stays_open_until_the_successor_starts(self):
+        self.send("a")
+        held = self.queue.take()
+        self.send("b")
+        with broker.session("begin; select pg_advisory_xact_lock(queen._lock_number('job_checks'));"):
+            broker.ack(held)
+            self.assertEqual(self.queue.state(), "completed")
+            self.assertFalse(broker.get(self.queue.job_path() + "/output")["ended"])
+        broker.ack(self.queue.take())
+        self.assertEqual((self.settle(), self.unread()), ("completed", ["a", "b"]))
+        self.assertTrue(broker.get(self.queue.job_path() + "/output")["ended"])
+
+
+class Topics(EntityCase):
+    """The job waits for the topic `t`, and a deploy may have changed that."""
+
+    def setUp(self):
+        super().setUp()
+        self.start_waiting()
+
+    def wait_again(self, *topics, **more):
+        result = broker.step(self.queue.take(), "await", waits=[{"name": "r", "topics": topics}], **more)
+        return column(result["steps"], "value") if result["status"] == "saved" else result["status"]
+
+    def is_asleep(self):
+        return broker.sql(f"select deliver_at > now() from queen.log_timers where queue = '{self.queue.name}'") == "t"
+
+    def test_a_new_topic_is_not_overtaken(self):
+        self.send("first", "new")
+        self.send("second")
+        self.assertEqual(self.wait_again("t", "new"), ["first"])
+
+    def test_an_old_topic_stays(self):
+        self.send("old")
+        self.assertEqual(self.wait_again("renamed"), ["old"])
+
+    def test_only_the_first_unread_message_of_a_topic_wakes_the_job(self):
+        self.send("first", "stray")
+        self.assertEqual(self.wait_again("t", suspend=True), "suspended")
+        self.send("second", "stray")
+        self.assertTrue(self.is_asleep())
+        self.send("third")
+        self.assertEqual(self.wait_again("t"), ["third"])
+
+    def test_a_message_does_not_wake_a_job_that_only_sleeps(self):
+        self.queue = Queue(broker)
+        broker.wait(self.queue.start(), "nap", timeoutMs=HOUR)
+        self.send("a")
+        self.assertTrue(self.is_asleep())
+
+    def test_the_timeout_of_a_receive_yields_to_a_message_of_a_new_topic(self):
+        self.send("early", "new")
+        self.assertEqual(self.wait_again("t", suspend=True), "suspended")
+        self.queue.make_timers_due()
+        self.assertEqual(self.wait_again("t", "new"), ["early"])
+
+    def test_without_any_message_it_times_out_at_the_wake(self):
+        self.queue.make_timers_due()
+        self.queue.take()
+        self.assertEqual(self.queue.steps(), {"r": ("timeout", None)})
 
 
 class Deaths(EntityCase):
@@ -220,6 +300,21 @@ class Deaths(EntityCase):
         self.queue.replay()
         self.assertEqual((self.receive(self.queue.take()), self.send("a")), ("b", "known"))
 
+    def test_the_condition_names_the_command_that_restarts_a_compensated_entity(self):
+        self.send("b")
+        self.assertNotIn("--restart", self.queue.conditions()["messages_unread"]["message"])
+        self.queue = Queue(broker)
+        notices = Queue(broker, broker.post(self.queue.path + "/notices")["queue"])
+        self.send("a")
+        broker.ack(self.queue.take(), "dlq")
+        notice = notices.take()
+        eventually(lambda: broker.step(notice, "hook", name="j", compensates=True)["status"] == "saved")
+        broker.ack(notice)
+        self.assertEqual(self.queue.job()["compensation"], "compensated")
+        command = self.queue.conditions()["messages_unread"]["message"].split("`")[1].split()
+        self.assertEqual(broker.ctl(*command[1:]).returncode, 0)
+        self.assertEqual(self.receive(self.queue.take()), "a")
+
 
 class Removal(EntityCase):
     def test_retention_keeps_a_job_with_unread_messages(self):
@@ -248,7 +343,7 @@ class Removal(EntityCase):
         self.setUp()
         self.start_waiting()
         self.send("a")
-        self.queue.await_state("waiting")
+        self.take_at_the_wake()
 
     def test_a_job_that_is_removed_after_it_has_woken_gives_its_message_back(self):
         for is_noticed in False, True:

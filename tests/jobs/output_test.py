@@ -87,6 +87,29 @@ class Values(OutputCase):
         append(self.queue.take(), values=[2])
         self.assertEqual(sequence(self.queue), ["start None", 1, "start None", 2])
 
+    def test_a_step_that_is_saved_after_its_job_has_died_keeps_its_late_values(self):
+        append(self.held, step="a", values=[1])
+        broker.ack(self.held, "dlq")
+        self.assertEqual(append(self.held, step="a", values=[2]), "stored")
+        broker.save(self.held, "a")
+        broker.post(self.queue.job_path() + "/retry")
+        self.assertEqual(append(self.held, step="a", values=[3]), "lost")
+        broker.ack(self.queue.take())
+        self.assertEqual([(each["value"], each["attempt"]) for each in read(self.queue)], [(None, 1), (1, 1), (2, 1)])
+
+    def test_an_ended_job_takes_values_only_from_the_lease_that_owns_its_output(self):
+        for end in lambda: broker.ack(self.held, "dlq"), lambda: (self.queue.cancel(), broker.ack(self.held, "failed")):
+            self.setUp()
+            append(older := self.held, values=[1])
+            self.deliver_again()
+            append(self.held, values=[2])
+            end()
+            stranger = broker.using(tenant="11111111-1111-1111-1111-111111111111")
+            unstored = stranger.post("/output", items=[{**fence(self.held), "seq": 10**6, "values": [0]}])["unstored"]
+            self.assertEqual(column(unstored, "status"), ["lost"])
+            self.assertEqual([append(older, values=[3]), append(self.held, values=[4])], ["lost", "stored"])
+            self.assertEqual(sequence(self.queue), ["start None", 1, "start None", 2, 4])
+
     def test_only_a_saved_step_keeps_its_values_until_it_is_forgotten(self):
         append(self.held, step="a", values=[1])
         broker.save(self.held, "a")

@@ -60,7 +60,7 @@ BEGIN
     PERFORM queen._review_mailbox(j);
 END $$;
 
--- Ends an entity whose message has gone without an ack, so that it gives back the message that has woken it.
+-- Ends an entity whose message has gone without an ack, so that it gives back a message that no handler has seen.
 CREATE OR REPLACE FUNCTION queen._end_lost_entity(p_uid uuid) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN

@@ -2,7 +2,7 @@
 
 -- Returns a page of rows after each position, and then a row with a `state`, unless the job has nothing new:
 --
---   open     the job may add more
+--   open     the job may add more, or the successor of an entity that is due
 --   more     more is stored already
 --   ended    the job has finished, and no worker holds it
 --   unknown  there is no such job
@@ -33,6 +33,7 @@ BEGIN
         state := CASE
             WHEN v_job.job_id IS NULL THEN 'unknown'
             WHEN queen._is_unfinished(v_status.state) OR queen._run_is_leased(v_status.run, v_now) THEN 'open'
+            WHEN queen._needs_successor(v_job) THEN 'open'
             WHEN queen._is_past_retention(v_job, queen._queue(p_tenant, v_at.queue), v_now - interval '1 minute')
             THEN 'unknown' ELSE 'ended' END;
         FOR v_row IN SELECT * FROM queen.job_output o

@@ -67,6 +67,17 @@ BEGIN
     RETURN NULL;
 END $$;
 
+-- Stands for the run of a dead or cancelled job that has none any more, if the write has values of the lease that owns
+-- its output. A step that ends late is still saved, so it must keep its values. A retry of the job takes no lock of the
+-- cursor, so this locks the job.
+CREATE OR REPLACE FUNCTION queen._late_run(w queen.output_write, OUT o_run queen.log_runs)
+LANGUAGE plpgsql AS $$
+BEGIN
+    SELECT w.lease, j.attempts INTO o_run.lease, o_run.attempts FROM queen.jobs j
+    WHERE j.partition_id = w.partition_id AND j."offset" = w."offset" AND j.outcome IN ('cancelled', 'dead')
+      AND j.started_at IS NOT NULL AND coalesce(j.output_lease, w.lease) = w.lease AND NOT w.is_log FOR UPDATE;
+END $$;
+
 -- Returns the position of each write that is not stored, with the status lost or rejected. Only a job's latest lease
 -- can write, also after it has expired or the job has been cancelled.
 CREATE OR REPLACE FUNCTION queen.write_output_v1(p_tenant uuid, p_writes queen.output_write[])
@@ -93,6 +104,9 @@ BEGIN
         END IF;
         IF (v_run.offsets @> v_write."offset") IS NOT TRUE THEN  -- the jobs of one pop share a run
             SELECT * INTO v_run FROM queen._run_at(v_at.cursor, v_write."offset");
+        END IF;
+        IF v_run.lease IS NULL AND (v_at.cursor).partition_id IS NOT NULL THEN
+            v_run := queen._late_run(v_write);
         END IF;
         IF v_run.lease IS DISTINCT FROM v_write.lease THEN
             RETURN QUERY SELECT n, 'lost', NULL::text;

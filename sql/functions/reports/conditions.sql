@@ -121,13 +121,18 @@ LANGUAGE sql STABLE AS $$
                      WHERE f.backlog > f.processing) END
 $$;
 
--- The id of the entity that has had unread messages for the longest time since it ended.
-CREATE OR REPLACE FUNCTION queen._first_left_entity(p_qid uuid) RETURNS text
+-- Describes the p_count entities of a queue that have ended with unread messages, and names the one that did so first.
+CREATE OR REPLACE FUNCTION queen._describe_left_entities(p_qid uuid, p_count bigint) RETURNS text
 LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    j queen.jobs := (SELECT k FROM queen.jobs k WHERE k.run_id = (
+                         SELECT m.run_id FROM queen.mailboxes m WHERE m.queue_id = p_qid AND m.left_at IS NOT NULL
+                         ORDER BY m.left_at LIMIT 1));
 BEGIN
-    RETURN (SELECT j.job_id FROM queen.jobs j WHERE j.run_id = (
-                SELECT m.run_id FROM queen.mailboxes m WHERE m.queue_id = p_qid AND m.left_at IS NOT NULL
-                ORDER BY m.left_at LIMIT 1));
+    RETURN concat(format(' Their number is %s, and the first has the job id %s.', p_count, j.job_id), (
+        SELECT format(' Its failure hook has undone its steps, so bulk retries skip it. To start it again, run '
+                      '`queenctl jobs retry %s %s --restart`.', queen._shell_word(q.name), queen._shell_word(j.job_id))
+        FROM queen.queues q WHERE q.id = p_qid AND queen._compensation(queen._dead_letter_of(j)) = 'compensated'));
 END $$;
 
 -- progress/levels.sql defines the outcomes. `since` is null where it would cost a lookup, which onsets.sql then makes.
@@ -251,8 +256,7 @@ LANGUAGE sql STABLE AS $$
     WHERE e.queue_id = ANY (p_qids) AND starts_with(e.kind, 'source_') AND e.at > p_now - k.lasts
     UNION ALL
     SELECT m.queue_id, 'messages_unread', NULL, NULL, NULL, NULL, min(m.left_at),
-           format(' Their number is %s, and the first has the job id %s.', count(*),
-                  queen._first_left_entity(m.queue_id)), NULL, NULL
+           queen._describe_left_entities(m.queue_id, count(*)), NULL, NULL
     FROM queen.mailboxes m WHERE m.queue_id = ANY (p_qids) AND m.left_at IS NOT NULL GROUP BY m.queue_id
     UNION ALL
     SELECT q.id, 'crashing', NULL, NULL, m.failed, NULL, NULL, ' The task is ' || m.task || '.', m.task, 'LeaseExpired'

@@ -5,19 +5,21 @@
 CREATE OR REPLACE FUNCTION queen._continuation_wait() RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT '$continue' $$;
 
--- Deletes the records of a run, apart from its progress, unread messages and untaken signals. Its owned children stop,
+-- Deletes the records of a run, apart from its progress, its messages and its untaken signals. Its owned children stop,
 -- unless they have completed. The others go on alone.
 CREATE OR REPLACE FUNCTION queen._forget_run(j queen.jobs) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_won text[];
+    c_fold CONSTANT integer := 32;  -- read messages; each fold rewrites up to 16 kB of ids
+    v_won  text[];
 BEGIN
     PERFORM queen._give_up_child(j.run_id, NULL);
     WITH lists AS (
         UPDATE queen.job_steps s SET ownership = CASE WHEN queen._is_stopping(j.run_id, s.name) THEN 'given_up' END
         WHERE s.run_id = j.run_id AND s.list IS NOT NULL RETURNING s.name, s.started, s.has_won)
     SELECT array_agg(l.name) INTO v_won FROM lists l WHERE l.started IS NOT NULL OR l.has_won;
-    PERFORM queen._remember_read_messages(j);
+    PERFORM queen._remember_read_messages(j) FROM queen.job_steps s WHERE s.run_id = j.run_id AND s.kind = 'read'
+    HAVING count(*) >= c_fold;
     PERFORM queen._delete_steps(j, ARRAY(
         SELECT s.name FROM queen.job_steps s
         WHERE s.run_id = j.run_id AND (queen._is_step_name(s.name) OR s.kind = 'interrupted')

@@ -33,8 +33,8 @@ BEGIN
     RETURN queen._start_entity(q.tenant_id, o);
 END $$;
 
--- For an entity that has just been cancelled or removed. A wait takes its message when the job wakes, so no handler has
--- seen that one unless the job has been delivered since.
+-- Gives back the last message of an entity that has just been cancelled or removed, unless the job has been delivered
+-- since. In schema 12, a wait took its message when the job woke, so no handler may have seen that message.
 CREATE OR REPLACE FUNCTION queen._return_unseen_message(j queen.jobs) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN

@@ -8,6 +8,10 @@ LANGUAGE sql AS $$ SELECT chr(3) || coalesce(p_id, gen_random_uuid()::text) $$;
 CREATE OR REPLACE FUNCTION queen._topic_key(p_topic text) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT chr(4) || p_topic $$;
 
+-- Whether a job is suspended at a receive.
+CREATE OR REPLACE FUNCTION queen._awaits_message(j queen.jobs) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT (strpos(array_to_string(j.awaits, ''), queen._topic_key('')) > 0) IS TRUE $$;
+
 -- The oldest unread message of some topics. It leaves a topic to any pending wait among p_newer that has it too.
 CREATE OR REPLACE FUNCTION queen._next_message(p_uid uuid, p_topics text[], p_newer text[])
 RETURNS SETOF queen.job_steps
@@ -66,15 +70,23 @@ LANGUAGE sql STABLE AS $$
                 ELSE 'a job can have at most 1000 signals and unread messages' END
 $$;
 
+-- Stores a message. The first unread one of any topic wakes a job that is suspended at a receive, because the code that
+-- is deployed now may receive that topic.
 CREATE OR REPLACE FUNCTION queen._add_message(
     j queen.jobs, p_topic text, p_key text, p_value bytea, p_encrypted boolean)
 RETURNS void
 LANGUAGE plpgsql AS $$
+DECLARE
+    v_place    integer;
+    v_is_first boolean;
 BEGIN
+    SELECT coalesce(max(s.place), 0) + 1, bool_or(s.kind = 'unread' AND s.topic = p_topic) IS NOT TRUE
+    INTO v_place, v_is_first FROM queen.job_steps s WHERE s.run_id = j.run_id;
     INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, topic, place)
-    SELECT j.run_id, queen._clock(), p_encrypted, p_key, 'unread', p_value, p_topic, coalesce(max(s.place), 0) + 1
-    FROM queen.job_steps s WHERE s.run_id = j.run_id;
-    PERFORM queen._make_due(j.queue_id, j.timer_key) WHERE queen._is_awaited(j, queen._topic_key(p_topic));
+    VALUES (j.run_id, queen._clock(), p_encrypted, p_key, 'unread', p_value, p_topic, v_place);
+    IF v_is_first AND queen._awaits_message(j) THEN
+        PERFORM queen._make_due(j.queue_id, j.timer_key);
+    END IF;
 END $$;
 
 -- Appends a message, unless the job has one with this id. The result is like that of signal_job_v1.

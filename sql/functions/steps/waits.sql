@@ -1,7 +1,8 @@
 -- Waits, signals and suspension.
 --
 -- A wait is finished only for the holder of its job, or when the job resumes. The numbers of the entries are therefore
--- the order in which the handler sees them.
+-- the order in which the handler sees them. Only the holder takes a message, because only it knows the topics of the
+-- code that is deployed.
 --
 -- A suspended job is a timer that is due at its first deadline, so it holds back neither a cursor nor retention. A
 -- signal, a message or the last child makes that timer due.
@@ -52,6 +53,22 @@ BEGIN
            CASE WHEN w.kind = 'receive' THEN w.signals END, w.kind = 'sleep',
            CASE WHEN w.kind IN ('join', 'stop') THEN queen._children_created(p_uid, w.name) END
     FROM unnest(v_new) w;
+END $$;
+
+-- Adds the current topics to the receives that a job reaches again. Their old topics stay, because the senders of those
+-- may not have changed.
+CREATE OR REPLACE FUNCTION queen._add_topics(p_uid uuid, p_waits queen.step_wait[]) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_wait queen.step_wait;
+BEGIN
+    FOREACH v_wait IN ARRAY p_waits LOOP
+        CONTINUE WHEN v_wait.kind <> 'receive';
+        UPDATE queen.job_steps s
+        SET topics = s.topics || ARRAY(SELECT t FROM unnest(v_wait.signals) t WHERE t <> ALL (s.topics))
+        WHERE s.run_id = p_uid AND s.name = v_wait.name COLLATE "C" AND s.kind = 'wait'
+          AND NOT s.topics @> v_wait.signals;
+    END LOOP;
 END $$;
 
 -- Turns into entries those of the named waits that have their signal, message or children, or whose deadline is not
@@ -166,6 +183,7 @@ BEGIN
     SELECT * INTO o_error, o_name FROM queen._reach_waits(j.run_id, w.waits);
     IF o_error IS NULL THEN
         v_names := ARRAY(SELECT n.name FROM unnest(w.waits) n);
+        PERFORM queen._add_topics(j.run_id, w.waits);
         PERFORM queen._finish_waits(j.run_id, v_names, CASE WHEN w.kind <> 'wait' THEN queen._clock() END);
         PERFORM queen._expire_join(j.run_id, s.name)
         FROM unnest(w.waits) n, LATERAL (SELECT * FROM queen._step(j.run_id, n.name) OFFSET 0) s
@@ -188,11 +206,14 @@ BEGIN
     o_status := 'rejected';
 END $$;
 
--- Finishes the waits of a suspended job whose timer fires.
+-- Finishes the waits of a suspended job whose timer fires. If a message may finish one of them, it leaves all to the
+-- worker, because the handler must see the events in their order.
 CREATE OR REPLACE FUNCTION queen._resume_job(j queen.jobs) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
-    IF j.awaits IS NULL THEN  -- schema 7 has suspended it, and kept the deadline only in the timer
+    IF queen._awaits_message(j) AND queen._has_messages(j.run_id, 'unread') THEN
+        RETURN;
+    ELSIF j.awaits IS NULL THEN  -- schema 7 has suspended it, and kept the deadline only in the timer
         PERFORM queen._reach_waits(j.run_id, ARRAY[ROW(
             j.waits_for, CASE WHEN c.joins THEN 'join' ELSE 'sleep' END, NULL, ARRAY[j.waits_for],
             CASE WHEN NOT c.joins THEN 0 END, NULL)::queen.step_wait])
@@ -201,7 +222,7 @@ BEGIN
     PERFORM queen._finish_waits(j.run_id, coalesce(j.awaits, ARRAY[j.waits_for]), queen._clock());
 END $$;
 
--- Whether a suspended job waits for a name or for the key of a signal or a topic.
+-- Whether a suspended job waits for a name or for the key of a signal.
 CREATE OR REPLACE FUNCTION queen._is_awaited(j queen.jobs, p_key text) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
     SELECT (p_key = ANY (coalesce(j.awaits, ARRAY[j.waits_for, queen._signal_key(j.waits_for)]))) IS TRUE
