@@ -52,7 +52,8 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--output", action="store_true",
                         help="measure stored logs, and the lag of streamed values")
     parser.add_argument("--entity", type=int, nargs="?", const=100_000, metavar="N",
-                        help="only send N messages to one entity (default: %(const)s)")
+                        help="only send N messages to one entity, and then single ones "
+                             "(default: %(const)s)")
     parser.add_argument("--tracked", action="store_true",
                         help="only compare a backlog of tracked jobs with one of untracked jobs")
     parser.add_argument("--what-if", action="store_true",
