@@ -1,9 +1,11 @@
 """Runs the programs of examples/workflows."""
+import json
 import os
 import subprocess
 import sys
 import tempfile
 import unittest
+import uuid
 from pathlib import Path
 
 from harness.broker import shared_broker
@@ -15,7 +17,13 @@ EXAMPLES = ROOT / "examples/workflows"
 WORKERS = {"python": [sys.executable, EXAMPLES / "worker.py"],
            "typescript": ["node", "--frozen-intrinsics", "--no-warnings",
                           WORK / "typescript/tests/workflows/worker.mjs"]}
+SENDERS = {"python": [sys.executable, "-c", """import json, sys, subscription
+for each in json.loads(sys.argv[1]): subscription.tell_subscription(*each)"""],
+           "typescript": ["node", "--input-type=module", "-e", """
+import { tellSubscription } from './subscription.mjs';
+for (const each of JSON.parse(process.argv[1])) await tellSubscription(...each);"""]}
 QUEUE = "workflows"
+NO_RENEWAL = "Your subscription will not renew"
 PAID = ["reservation: book", "payment: book"]
 UNDONE = ["payment undone: book", "reservation undone: book"]
 
@@ -32,20 +40,23 @@ class Examples(unittest.TestCase):
                 stdout=appended))
         cls.addClassCleanup(worker.kill)
 
-    def start(self, task: str, **args: object) -> None:
+    def setUp(self) -> None:
+        self.job_id = self.id()
         self.output.truncate(0)
+
+    def start(self, task: str, **args: object) -> None:
         self.broker.call("push", {"items": [
-            {"queue": QUEUE, "jobId": self.id(), "payload": {"task": task, "args": args}}]})
+            {"queue": QUEUE, "jobId": self.job_id, "payload": {"task": task, "args": args}}]})
 
     def post(self, route: str, **body: object) -> None:
-        self.broker.call(f"jobs/{QUEUE}/{self.id()}/{route}", body or {"value": None})
+        self.broker.call(f"jobs/{QUEUE}/{self.job_id}/{route}", body or {"value": None})
 
     def await_status(self, **fields: object) -> None:
-        eventually(lambda: fields.items() <= self.broker.job(QUEUE, self.id()).items())
+        eventually(lambda: fields.items() <= self.broker.job(QUEUE, self.job_id).items())
 
     def let_time_out(self, wait: str) -> None:
         self.await_status(waitsFor=wait)
-        self.broker.time_out(QUEUE, self.id(), f"name = '{wait}'")
+        self.broker.time_out(QUEUE, self.job_id, f"name = '{wait}'")
 
     def assert_effects(self, *expected: str) -> None:
         def effects() -> list[str]:
@@ -66,7 +77,7 @@ class Examples(unittest.TestCase):
         self.await_status(compensation="compensated")
         self.post("retry", restart=True)
         self.await_status(waitsFor="packed")
-        self.broker.call(f"jobs/{QUEUE}/{self.id()}", method="DELETE")
+        self.broker.call(f"jobs/{QUEUE}/{self.job_id}", method="DELETE")
         self.assert_effects(*PAID, *UNDONE, *PAID, *UNDONE)
 
     def test_the_manual_shows_these_programs(self) -> None:
@@ -93,14 +104,44 @@ class Examples(unittest.TestCase):
         self.await_status(state="completed")
         self.assert_effects("payment: wallet")
 
+    def tell_subscription(self, customer: str, *topics: str) -> None:
+        """Each message has its own request id, as a second click has."""
+        self.job_id = f"subscription-{customer}"
+        calls = json.dumps([[customer, topic, str(uuid.uuid4())] for topic in topics])
+        subprocess.run([*SENDERS[LANGUAGE], calls], cwd=WORKERS[LANGUAGE][-1].parent, check=True,
+                       env={**os.environ, "QUEEN_URL": self.broker.url})
+
+    def await_all_received(self, **fields: object) -> None:
+        eventually(lambda: fields.items() <= (job := self.broker.job(QUEUE, self.job_id)).items()
+                   and not job.get("unreadMessages"))
+
     def test_a_subscription_renews_until_it_is_cancelled(self) -> None:
-        self.start("subscription", customer="c")
-        self.let_time_out("year 1")
-        self.await_status(waitsFor="year 2")
-        self.post("messages/cancel")
+        self.tell_subscription("c", "subscribe")
+        self.await_status(run=1, waitsFor="next")
+        self.let_time_out("next")
+        self.await_status(run=2, waitsFor="next")
+        self.tell_subscription("c", "cancel")
         self.await_status(state="completed")
-        self.assert_effects("payment: year 1", "payment: year 2",
-                            "mail to c: Your subscription will not renew")
+        self.assert_effects("payment: card", "payment: card", "mail to c: " + NO_RENEWAL)
+
+    def test_second_clicks_neither_charge_nor_restart_a_subscription(self) -> None:
+        self.tell_subscription("d", "subscribe", "subscribe", "cancel", "cancel")
+        self.await_all_received(state="completed")
+        self.tell_subscription("d", "cancel")
+        self.await_all_received(state="completed")
+        self.assert_effects("payment: card", "mail to d: " + NO_RENEWAL)
+        self.tell_subscription("d", "subscribe")
+        self.assert_effects("payment: card", "mail to d: " + NO_RENEWAL, "payment: card")
+
+    def test_a_misspelt_topic_starts_no_subscription(self) -> None:
+        self.tell_subscription("e", "cancle")
+        self.await_status(state="completed")
+        self.assert_effects()
+
+    def test_a_declined_card_ends_a_subscription(self) -> None:
+        self.tell_subscription("expired", "subscribe")
+        self.await_status(state="completed")
+        self.assert_effects("mail to expired: Please subscribe with another card")
 
     def test_an_approval_comes_after_a_reminder(self) -> None:
         self.start("approval", approver="a")
