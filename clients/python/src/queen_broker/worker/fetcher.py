@@ -118,6 +118,7 @@ class Fetcher:
         start = self._pool.subscription.start
         if self._lacks_group:
             start = await first_start(self._state.transport, self._state.started_at)
+        sent_at = monotonic()
         with self._pop() as pop:
             if any(each.is_workflow for each in self._pool.subscription.handlers.values()):
                 # A pop that outlasts a lease in an outage would take its job before the save.
@@ -140,7 +141,7 @@ class Fetcher:
         try:
             await self._pool.hookless.update_for((response or {}).get("messages", ()))
         finally:  # a stopping worker must release the jobs
-            self._receive(response or {}, pop, self._responded_at)
+            self._receive(response or {}, pop, sent_at, self._responded_at)
         self._pool.note_backlog(len((response or {}).get("messages", ())) >= pop["batch"])
 
     async def _acknowledge_and_pop(self, send: Send) -> None:
@@ -150,9 +151,10 @@ class Fetcher:
                 and not (self._pool.has_steps_to_save() or self._pool.subscription.has_batches)):
             await send("")
             return
+        sent_at = monotonic()
         with self._pop() as pop:
             response = await send(f',"next":{to_json({**pop, "queue": self._queue})}') or {}
-        self._receive(response.get("next") or {}, pop, monotonic())
+        self._receive(response.get("next") or {}, pop, sent_at, monotonic())
 
     @contextmanager
     def _pop(self) -> Iterator[dict[str, Any]]:
@@ -170,7 +172,9 @@ class Fetcher:
         finally:
             pool.requested -= batch
 
-    def _receive(self, response: dict[str, Any], pop: dict[str, Any], responded_at: float) -> None:
+    def _receive(
+        self, response: dict[str, Any], pop: dict[str, Any], sent_at: float, responded_at: float
+    ) -> None:
         seconds = pop["leaseSeconds"]
         for damage in response.get("errors", []):
             log.error("%s", damage["detail"])
@@ -181,7 +185,7 @@ class Fetcher:
             is_slow = monotonic() - responded_at > seconds / 3
             self._max_batch = (max(len(messages) // 2, 1) if is_slow
                                else min(2 * self._max_batch, MAX_SIZE))
-            self._dispatch(messages, Lease(self._state, response, seconds, responded_at,
+            self._dispatch(messages, Lease(self._state, response, seconds, sent_at, responded_at,
                                            self._pool.on_lease_change), pop["batch"])
 
     def _note_response(self, _headers: object) -> None:

@@ -23,13 +23,16 @@ class Lease:
     """Is renewed after each third of its length until all its messages are acknowledged."""
 
     def __init__(
-        self, state: WorkerState, response: dict[str, Any], seconds: int, granted_at: float,
-        on_change: Callable[["Lease"], None],
+        self, state: WorkerState, response: dict[str, Any], seconds: int, pop_sent_at: float,
+        granted_at: float, on_change: Callable[["Lease"], None],
     ) -> None:
         """`on_change` is called when the lease is lost, and when it has cancelled jobs."""
         self.id: str = response["leaseId"]
         self.seconds = seconds
         self.granted_at = granted_at
+        self.certain_until = pop_sent_at + seconds
+        """The earliest time at which the lease can expire. `live` counts from the pop's response,
+        so it is wrong if that response has waited for a paused worker."""
         self.stale_at = monotonic() + MAX_WAIT
         """After this, a job that has waited for the one before it is released and popped again."""
         self.cancelled: set[tuple[str, int]] = set()

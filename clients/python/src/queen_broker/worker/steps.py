@@ -12,6 +12,7 @@ from time import monotonic
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
+from ..base.arguments import to_json
 from ..base.background import Mailbox
 from ..client.outbox import take
 from ..errors import BrokerError, UnavailableError, is_invalid
@@ -88,7 +89,10 @@ class StepRequests:
         async def send(path: str, body: str | None, expect: str) -> None:
             # After the length of a lease, the job must run again anyway.
             deadline = monotonic() + job.lease.seconds
-            response.set_result(await self._request(path, body, expect, deadline))
+            result = await self._request(path, body, expect, deadline)
+            if kind == "read" and "status" not in result and monotonic() > job.lease.certain_until:
+                result = await self._confirm_read(job, result)
+            response.set_result(result)
 
         if self._closed:
             return
@@ -112,6 +116,21 @@ class StepRequests:
             self.progress.add(job, text, response)
         else:
             self._submit(job, text, response)
+
+    async def _confirm_read(self, job: Delivery, read: Any) -> Any:
+        """Returns the response to a read if the job still has its lease, or else why it must stop.
+
+        A read names only the job's id, so after the lease it may show a later run or job. A write
+        names the lease, and the release of a wait that does not exist changes nothing. A broker
+        that lacks `release` rejects the request, and has no continuations either.
+        """
+        item = f'{{{job.fence},"op":"release","name":{to_json(f"$lease {job.lease.id}")}}}'
+        response = await self._request(
+            "steps", f'{{"items":[{item}]}}', "results", monotonic() + job.lease.seconds)
+        [result] = response.get("results", [response])
+        if result["status"] == "cancelled":
+            return {**read, "holderCancelled": True}
+        return read if result["status"] in ("saved", "rejected") else result
 
     def _submit(self, job: Delivery, text: str, response: Future[Any]) -> None:
         self._add(_Write(job, f"{{{job.fence},{text[1:]}", response, monotonic()))

@@ -30,6 +30,7 @@ const RETRY_MS = 1000;
 
 export interface Pop extends PopResult {
   readonly request: PopRequest;
+  readonly sentAt: number;
   readonly grantedAt: number;
 }
 
@@ -85,6 +86,11 @@ export class Lease {
   readonly cells: Int32Array;
   readonly times: Float64Array;
   readonly receivedAt = now();
+  /**
+   * The earliest time at which the lease can expire. The estimate `#expiresAt` counts from the pop's response, so it is
+   * wrong if that response has waited for a paused worker.
+   */
+  readonly certainUntil: number;
   /** The indexes of the jobs that must not complete. */
   readonly stopped = new Set<number>();
   /** The failures of the jobs whose values are lost, by index. Those must neither save a step nor complete. */
@@ -110,10 +116,11 @@ export class Lease {
   #lostAt = Infinity;
 
   constructor(context: Context, acks: Acks, pop: Pop, summary: Summary) {
-    const { request, text, cells, times, grantedAt } = pop;
+    const { request, text, cells, times, sentAt, grantedAt } = pop;
     this.id = summary.leaseId;
     this.queue = request.queue;
     this.lengthMs = request.leaseSeconds * 1000;
+    this.certainUntil = sentAt + this.lengthMs;
     this.cells = cells;
     this.times = times;
     this.unacknowledged = summary.offsets.length;

@@ -7,7 +7,7 @@ import { isUnknownRoute, tooOldFor } from '../../protocol/compat.js';
 import { objectWith } from '../../protocol/http/shapes.js';
 import { jobPath } from '../../protocol/message.js';
 import { sendHalves, takeBatch } from '../../protocol/request-size.js';
-import { RENEW, type StepRequest, type StepResponse } from '../../protocol/steps.js';
+import { members, RENEW, type StepRequest, type StepResponse } from '../../protocol/steps.js';
 import type { Context, Held, Lease } from './lease.js';
 
 /** How long a write waits for those of a busy host. A guess. */
@@ -45,19 +45,33 @@ export class StepRequests {
 
   /** Never rejects. */
   send(lease: Lease, index: number, ...[kind, text]: StepRequest): Promise<StepResponse> {
-    const { jobId } = lease.messages[index]!;
     if (kind === 'overrun') {
       lease.timeOut(index, text);
       return Promise.resolve({});
     }
     const deadline = now() + lease.lengthMs; // the job must then run again anyway
-    if (kind === 'read')
-      return this.#request(deadline, jobPath(lease.queue, jobId!) + text, text ? 'children' : 'state');
+    if (kind === 'read') return this.#read(lease, index, text, deadline);
     const item = `{${lease.fenceOf(index)},${text}}`;
     if (kind === 'create') return this.#request(deadline, 'steps/children', 'status', item);
     const written = this.#add(lease, index, item);
     if (!text.endsWith(RENEW)) return written; // only the saves of a workflow have that
     return written.then((response) => (mayPass(response) ? this.#resend(lease, index, item, response) : response));
+  }
+
+  /**
+   * A read names only the job's id, so after the lease it may show a later run or job. A late read therefore confirms
+   * the lease with a write: the release of a wait that does not exist, which changes nothing. A broker that lacks
+   * `release` rejects the request, and has no continuations either.
+   */
+  async #read(lease: Lease, index: number, suffix: string, deadline: number): Promise<StepResponse> {
+    const path = jobPath(lease.queue, lease.messages[index]!.jobId!) + suffix;
+    const read = await this.#request(deadline, path, suffix ? 'children' : 'state');
+    if (read.status !== undefined || now() <= lease.certainUntil) return read;
+    const item = `{${lease.fenceOf(index)},${members({ op: 'release', name: `$lease ${lease.id}` })}}`;
+    const response = await this.#request(now() + lease.lengthMs, 'steps', 'results', `{"items":[${item}]}`);
+    const result = response.results?.[0] ?? response;
+    if (result.status === 'cancelled') return { ...read, holderCancelled: true };
+    return result.status === 'saved' || result.status === 'rejected' ? read : result;
   }
 
   /** In the end the value counts as unstorable, so that its step does not run again. */

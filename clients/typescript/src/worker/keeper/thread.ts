@@ -135,6 +135,7 @@ class Keeper implements KeeperApi, Context {
       ...request.start,
       ...(group && { consumerGroup: group }),
     });
+    const sentAt = now();
     let grantedAt = 0;
     const path = `pop/queue/${encodeURIComponent(queue)}?${query.toString()}`;
     const { body, text } = await this.transport.exchange<PopBody | undefined>(path, {
@@ -145,23 +146,24 @@ class Keeper implements KeeperApi, Context {
       onHeaders: () => (grantedAt = now()),
       mustWait: () => this.hasStepsToSave(queue),
     });
-    return text ? this.#receive(request, text, grantedAt, body) : undefined;
+    return text ? this.#receive(request, text, sentAt, grantedAt, body) : undefined;
   }
 
   async finishAndPop(leaseId: string, index: number, outcome: Outcome, request: PopRequest) {
     const lease = this.#leases.get(leaseId);
     if (!lease) return undefined;
+    const sentAt = now();
     const body = await new Promise<PopBody | undefined>((resolve) =>
       lease.finish(index, outcome, { request, resolve }),
     );
-    return body && this.#receive(request, JSON.stringify(body), now(), body);
+    return body && this.#receive(request, JSON.stringify(body), sentAt, now(), body);
   }
 
   describe(description: Description): void {
     this.#reports.describe(description);
   }
 
-  #receive(request: PopRequest, text: string, grantedAt: number, body?: PopBody): PopResult {
+  #receive(request: PopRequest, text: string, sentAt: number, grantedAt: number, body?: PopBody): PopResult {
     const transferMs = now() - grantedAt;
     const count = body?.messages.length ?? request.batch;
     const bytesPerJob = 2 * Float64Array.BYTES_PER_ELEMENT + Int32Array.BYTES_PER_ELEMENT;
@@ -169,7 +171,7 @@ class Keeper implements KeeperApi, Context {
     const times = new Float64Array(memory, 0, 2 * count);
     const cells = new Int32Array(memory, times.byteLength, count);
     const result = { text, times, cells, transferMs };
-    const pop = { ...result, request, grantedAt };
+    const pop = { ...result, request, sentAt, grantedAt };
     this.#ticker ??= setInterval(() => this.#tick(), TICK_MS);
     if (transferMs > TICK_MS) {
       this.#keep(pop).tick(now()); // the lease may have expired on the way
