@@ -66,10 +66,13 @@ interface OutputAccess {
 export function capturedSource(capture: OutputAccess): OutputSource {
   return {
     open: ({ queue, jobId }) => Promise.resolve(!!capture.find(queue, jobId)),
-    async next({ queue, jobId, after }) {
+    async next(position, signal) {
+      const { queue, jobId, after } = position;
       const job = capture.find(queue, jobId);
       if (!job) return { entries: [], ended: true };
       await capture.advance(job);
+      // The successor of an entity has taken over its output.
+      if (capture.find(queue, jobId) !== job) return this.next(position, signal);
       const entries = capture.outputOf(job).entries.filter(({ offset }) => offset > after);
       const ended = capture.isFinished(job);
       if (entries.length === 0 && !ended) throw new QueenError(`job ${jobId} is still ${job.state}`);

@@ -109,6 +109,8 @@ export class CapturedSteps {
   readonly #lists = new Map<string, Item[]>();
   readonly #outcomes = new Map<string, ChildRow[]>();
   #suspendedFor: string[] = [];
+  /** Whether a topic has got its first unread message since the job was suspended. */
+  #hasNewTopic = false;
   #seq = 0;
   #arrivals = 0;
   #restarts = 0;
@@ -155,7 +157,9 @@ export class CapturedSteps {
     if (this.knows(message.id)) return false;
     if (isFinished(this.#job) && !mayBeDead)
       throw new BrokerError(`a job that is ${this.#job.state} cannot get a message`, 409);
-    this.#unread.set(message.id, { ...message, ...this.#admit() });
+    const moment = this.#admit();
+    this.#hasNewTopic ||= [...this.#unread.values()].every(({ topic }) => topic !== message.topic);
+    this.#unread.set(message.id, { ...message, ...moment });
     this.#messageIds.add(message.id);
     this.wasActive = true;
     return true;
@@ -186,11 +190,21 @@ export class CapturedSteps {
     this.startCall = earlier.startCall;
   }
 
-  /** Resumes the job if it is suspended and one of its waits can finish. Returns whether it has. */
+  /**
+   * Resumes the job if it is suspended and one of its waits may finish. Returns whether it has.
+   *
+   * Only the handler's `await` takes a message, because new code may receive other topics. If a message may finish a
+   * wait, all waits are left to that request, which orders their events.
+   */
   wake(): boolean {
-    if (this.#job.state !== 'scheduled' || !this.#finish(this.#suspendedFor)) return false;
-    Object.assign(this.#job, { state: 'waiting', waitsFor: undefined });
-    return true;
+    if (this.#job.state !== 'scheduled') return false;
+    const waits = this.#suspendedFor.flatMap((name) => this.#pending.get(name) ?? []);
+    const resumes =
+      this.hasUnread && waits.some(({ topics }) => topics)
+        ? this.#hasNewTopic || waits.some((wait) => this.#eventsOf(wait, waits).length > 0)
+        : this.#finish(this.#suspendedFor);
+    if (resumes) Object.assign(this.#job, { state: 'waiting', waitsFor: undefined });
+    return resumes;
   }
 
   /** Stops the children that these steps own, unless they have completed. */
@@ -358,9 +372,12 @@ export class CapturedSteps {
     const open = waits.filter(({ name }) => !this.#entries.has(name));
     const records = open.map((wait) => {
       const due = wait.until ? Date.parse(wait.until) - Date.now() : time + (wait.timeoutMs ?? MAX_WAIT_MS);
-      const deadline = wait.stop ? time : (this.#pending.get(wait.name)?.deadline ?? Math.max(due, time));
-      const parent = this.#pending.get(wait.name)?.parent ?? wait.parent;
-      return { ...wait, parent, kind: wait.join ? 'join' : wait.topics ? 'receive' : 'wait', deadline } as const;
+      const stored = this.#pending.get(wait.name);
+      const deadline = wait.stop ? time : (stored?.deadline ?? Math.max(due, time));
+      const kind = wait.join ? 'join' : wait.topics ? 'receive' : 'wait';
+      // The old topics stay, because their senders may not have changed.
+      const topics = wait.topics && [...new Set([...(stored?.topics ?? []), ...wait.topics])];
+      return { ...wait, parent: stored?.parent ?? wait.parent, kind, deadline, topics } as const;
     });
     for (const { name, signals, deadline, stop } of records) {
       if (stop && !this.children.has(name)) return { status: 'rejected', name, error: 'the step has no children' };
@@ -376,6 +393,7 @@ export class CapturedSteps {
     if (steps.length > 0 || !suspend) return { status: 'saved', steps };
     if (this.#around.isOrdered()) return { status: 'rejected', error: 'waiting needs a queue with ordering none' };
     this.#suspendedFor = names;
+    this.#hasNewTopic = false;
     Object.assign(this.#job, { priority: Math.max(this.#job.priority, priority) });
     return { status: 'suspended' };
   }

@@ -312,7 +312,7 @@ class Recorder:
 
     def _wake(self) -> None:
         for job in self._jobs:
-            if job.waits_for and job._steps.finish_waits(job._steps.suspension, self._now):
+            if job.waits_for and job._steps.resume(self._now):
                 job.state, job.waits_for = "waiting", None
 
     def _finish_call(

@@ -211,8 +211,6 @@ class RecordedJob:
 
     def _cancel(self) -> None:
         was_running, self._start = self.state == "running", None
-        if self._is_entity and self.state == "waiting":
-            self._steps.return_unseen_message()
         if self.state in UNFINISHED:
             self.state, self.waits_for = "cancelled", None
             self._stop_owned()

@@ -39,6 +39,8 @@ class StoredSteps:
         self._message_ids: set[str] = set()
         self._unread: dict[str, Any] = {}
         self._read: dict[str, Any] = {}  # by the name of the wait
+        self._has_new_topic = False
+        """Whether a topic has got its first unread message since the job was suspended."""
         self._join = join
         self._stop = stop
         self._seq = itertools.count(1)
@@ -97,7 +99,19 @@ class StoredSteps:
         self.pending[wait["name"]] = {**wait, "kind": kind, "deadline": now + length,
                                       "event": next(_events)}
 
-    def finish_waits(self, names: list[str], now: int) -> bool:
+    def resume(self, now: int) -> bool:
+        """Returns whether a suspended job must run again.
+
+        Only the handler's `await` takes a message, because new code may receive other topics. If a
+        message may finish a wait, all waits are left to that request, which orders their events.
+        """
+        waits = [self.pending[name] for name in self.suspension if name in self.pending]
+        if not (self._unread and any("topics" in wait for wait in waits)):
+            return self._finish_waits(self.suspension, now)
+        return self._has_new_topic or any(
+            self._events(wait, self.suspension, now) for wait in waits)
+
+    def _finish_waits(self, names: list[str], now: int) -> bool:
         """Finishes them in the order of their events. Returns whether any is finished."""
         while events := [event for name in names if name in self.pending
                          for event in self._events(self.pending[name], names, now)]:
@@ -128,6 +142,7 @@ class StoredSteps:
             raise BrokerError("a finished job cannot get a message (status 409)", 409, "conflict")
         self._require_room()
         self._message_ids.add(message["id"])
+        self._has_new_topic |= all(each["topic"] != topic for each in self._unread.values())
         self._unread[message["id"]] = {**message, "topic": topic, "at": (now, next(_events))}
         return True
 
@@ -183,11 +198,6 @@ class StoredSteps:
             created = max(created, entry["event"] if entry.get("join") else -1)
         return names
 
-    def return_unseen_message(self) -> None:
-        """For a job that has woken, and will not run."""
-        if (last := next(reversed(self.entries.values()), None)) and last["kind"] == "message":
-            self._release(last["name"])
-
     def _release(self, name: str) -> Any:
         kind = self.entries.get(name, {}).get("kind")
         if kind == "message":
@@ -216,8 +226,11 @@ class StoredSteps:
                 self.add_wait(wait, now)
             elif wait.get("stop"):
                 self.pending[wait["name"]] |= {"deadline": now, "stop": True}
-        if not self.finish_waits(names, now) and suspend:
-            self.suspension = names
+            elif "topics" in wait and "topics" in (stored := self.pending[wait["name"]]):
+                # The old topics stay, because their senders may not have changed.
+                stored["topics"] = list(dict.fromkeys(stored["topics"] + wait["topics"]))
+        if not self._finish_waits(names, now) and suspend:
+            self.suspension, self._has_new_topic = names, False
             return {"status": "suspended"}
         return {"status": "saved", "pending": self._remaining(names, now),
                 "steps": [each for name, each in self.entries.items() if name in names]}

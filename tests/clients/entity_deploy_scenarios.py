@@ -1,0 +1,158 @@
+"""Jobs that wait at a receive while a deploy changes it, and readers of an entity that closes."""
+from entity_scenarios import EntityScenario
+from harness.flows import FlowScenario, also
+from harness.programs import DAY, attempt, first, nap, receive, step, version, wait
+from harness.scenario import released_libraries
+from support.waiting import eventually
+
+ADDED = [version([receive("r", "add")], [receive("r", ["add", "remove"])]),
+         receive("next", ["add", "remove"])]
+RENAMED = [version([receive("old", "t")], [receive("new", "t")]), receive("next", "t")]
+REPLACED = [version([receive("r", "old")], [receive("r", "new")])]
+
+
+def send(flow, *topics):
+    for n, topic in enumerate(topics):
+        flow.call("send", topic, n)
+
+
+@also(plain=True, captured=True)
+class Deploys(FlowScenario):
+    def deploy(self, *program):
+        """Returns a job that the old code has suspended, and that the new code will resume."""
+        flow = self.submit(*program)
+        flow.suspended()
+        flow.open("deployed")
+        return flow
+
+    def rests_after(self, flow, attempts):
+        flow.wait("ended", attempts)
+        flow.suspended()
+        self.assertEqual(len(flow.find("began")), attempts)
+
+    def test_a_message_of_an_added_topic_is_not_overtaken(self):
+        send(flow := self.deploy(*ADDED), "remove", "add")
+        self.assertEqual(flow.result(), [[["remove", 0]], ["add", 1]])
+
+    def test_a_renamed_receive_gets_the_message_that_wakes_its_job(self):
+        send(flow := self.deploy(*RENAMED), "t", "t")
+        self.assertEqual(flow.result(), [[["t", 0]], ["t", 1]])
+
+    def test_a_receive_has_its_old_and_its_new_topics(self):
+        for topic in ("old", "new"):
+            send(flow := self.deploy(*REPLACED), "stray")
+            self.rests_after(flow, 2)
+            send(flow, topic)
+            self.assertEqual(flow.result(), [[[topic, 0]]])
+
+    def test_only_the_first_unread_message_of_a_topic_wakes_the_job(self):
+        flow = self.deploy(receive("r", "t"))
+        for topic, attempts in (("a", 2), ("a", 2), ("b", 3), ("a", 3)):
+            send(flow, topic)
+            self.rests_after(flow, attempts)
+        send(flow, "t")
+        self.assertEqual((flow.result(), len(flow.find("began"))), ([["t", 0]], 4))
+
+    def test_no_message_wakes_a_job_that_is_not_at_a_receive(self):
+        send(flow := self.deploy(nap()), "t")
+        self.rests_after(flow, 1)
+
+    def test_a_signal_wakes_a_job_that_has_a_stray_message(self):
+        flow = self.deploy(first("race", message=[receive("r", "t")], stop=[wait("stop")]))
+        send(flow, "stray")
+        self.rests_after(flow, 2)
+        flow.signal("stop", 1)
+        self.assertEqual(flow.result(), [["stop", [1]]])
+
+
+@also(captured=True)
+class WithoutWorker(FlowScenario):
+    """The job wakes, and no worker takes it yet."""
+
+    def suspend(self, *program):
+        self.own_app().start()
+        worker = None if self.captured else self.app.work()
+        flow = self.submit(*program)
+        flow.suspended()
+        if worker:
+            worker.stop()
+        return flow
+
+    def pass_time(self, flow, ms):
+        if self.captured:
+            self.app.client.capture("skip", ms=ms)
+        elif ms:
+            self.app.broker.time_out(flow.queue, flow.id, "kind = 'wait'")
+
+    def test_a_message_stays_unread_until_the_handler_takes_it(self):
+        send(flow := self.suspend(receive("r", "t")), "t")
+        self.pass_time(flow, 0)
+        eventually(lambda: flow.status()["state"] == "waiting")
+        self.assertEqual([each["value"] for each in flow.call("unread")], [0])
+
+    def test_a_job_with_an_unread_message_leaves_its_timeout_to_the_worker(self):
+        flow = self.suspend(attempt([version([receive("r", "old", DAY)],
+                                             [receive("r", "new", DAY)])]))
+        flow.open("deployed")
+        send(flow, "new")
+        self.pass_time(flow, DAY)
+        if not self.captured:
+            self.app.work()
+        self.assertEqual(flow.result(), [["ok", [[["new", 0]]]]])
+
+
+class ReleasedHistories(FlowScenario):
+    def setUp(self):
+        released_libraries("0.6.0")
+        self.own_app().start()
+
+    def change_workers(self, before, after):
+        """Each job has received a message and saved a step when the workers and the code change."""
+        worker = self.app.work(released=before)
+        flows = self.app.submit_all([[receive("first", "go"), step("s"), *program]
+                                     for program in (ADDED, RENAMED, REPLACED)])
+        for flow, name in zip(flows, ("r", "old", "r")):
+            send(flow, "go")
+            flow.suspended(name)
+        worker.stop()
+        for flow, topics in zip(flows, (["remove", "add"], ["t", "t"], ["old"])):
+            flow.open("deployed")
+            send(flow, *topics)
+        self.app.work(released=after)
+        self.assertEqual([flow.result() for flow in flows], [
+            [["go", 0], "s#1", [["remove", 0]], ["add", 1]],
+            [["go", 0], "s#1", [["t", 0]], ["t", 1]],
+            [["go", 0], "s#1", [["old", 0]]]])
+
+    def test_the_jobs_that_0_6_0_has_begun_go_on(self):
+        self.change_workers("0.6.0", None)
+
+    def test_0_6_0_finishes_the_jobs_that_this_library_has_begun(self):
+        self.change_workers(None, "0.6.0")
+
+
+class Readers(EntityScenario):
+    def test_in_the_test_mode_the_output_goes_on_with_the_successor(self):
+        self.assertEqual(self.with_tasks(python="""
+            from queen_broker.testing import capture
+            @app.workflow(queue=queue)
+            def echo():
+                job = current_job()
+                text = job.receive("r", "t").value
+                job.step("reply", lambda: job.write(text))
+            with capture(app):
+                chat = app.job(queue, "j")
+                for text in "abc":
+                    chat.send("t", text, start=echo.call())
+                print(*(each.value for each in chat.output() if each.kind == "value"), sep="\\n")
+        """, typescript="""
+            const echo = app.workflow('echo', { queue }, async (_, job) => {
+              const { value } = await job.receive('r', 't');
+              await job.step('reply', () => job.write(value));
+            });
+            (await import('queen-broker/testing')).capture(app);
+            const chat = app.job(queue, 'j');
+            for (const text of 'abc') await chat.send('t', text, { start: echo.call({}) });
+            for await (const { kind, value } of chat.output())
+              if (kind === 'value') console.log(value);
+        """), ["a", "b", "c"])
