@@ -1,18 +1,22 @@
 """Whatever happens, each accepted message is received once and in order, or stays listed.
 
 A step writes each message to a ledger with its idempotency key. It may repeat after a kill, but
-only with the same key. QUEEN_ENTITY_SEED chooses other gaps and faults.
+only with the same key. QUEEN_ENTITY_SEED chooses other gaps and faults. QUEEN_ENTITY_RELEASE runs
+the test of deploys and pauses with the library of that release.
 """
 import os
 import random
+import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
+from string import Template
 
 from harness.modules import ModuleScenario
 from support.waiting import eventually
 
 SEED = int(os.environ.get("QUEEN_ENTITY_SEED", 1))
-ENTITIES, MESSAGES, IDLE = 50, 12, 0.4
+RELEASE = os.environ.get("QUEEN_ENTITY_RELEASE")
+ENTITIES, MESSAGES, IDLE, LEASE = 50, 12, 0.4, 2
 # A message may kill its job once. A failure hook reports what a cancelled job has received.
 TASKS = {"python": f"""
     from queen_broker import PermanentError, StepTimeoutError
@@ -69,12 +73,40 @@ TASKS = {"python": f"""
       }}
     }});
 """}
+# A cart receives three messages in a run, and a chat one. Only a chat's receive can be renamed,
+# because new code must reach each receive whose message a run has handled.
+CHANGING_TASKS = {"python": """
+    @app.workflow(queue=queue)
+    def entity(kind, run):
+        job = current_job()
+        def note(event, name, **fields):
+            key = job.idempotency_key(name)
+            job.step(name, lambda: emit(event, job=job.job_id, run=run, key=key, **fields))
+
+        note("opened", f"open {run}")
+        for turn, name in enumerate([$receive] if kind == "chat" else ["0", "1", "2"]):
+            note("got", f"apply {turn}", n=job.receive(name, $topics).value)
+            for nap in $naps:
+                job.sleep(f"{nap} {turn}", 0.01)
+        job.continue_with(kind=kind, run=run + 1)
+""", "typescript": """
+    app.workflow('entity', { queue }, async ({ kind, run }, job) => {
+      const note = (event, name, fields) => job.step(name, () =>
+        emit(event, { job: job.jobId, run, key: job.idempotencyKey(name), ...fields }));
+      await note('opened', 'open ' + run);
+      for (const [turn, name] of (kind === 'chat' ? [$receive] : ['0', '1', '2']).entries()) {
+        await note('got', 'apply ' + turn, { n: (await job.receive(name, $topics)).value });
+        for (const nap of $naps) await job.sleep(nap + ' ' + turn, '10ms');
+      }
+      return job.continueWith({ kind, run: run + 1 });
+    });
+"""}
 
 
 class Chaos(ModuleScenario):
     def test_kills_deploys_resends_deaths_and_cancellations(self):
         draw, jobs = random.Random(SEED), [f"e{n}" for n in range(ENTITIES)]
-        self.create_queue(retryLimit=50, maxDeliveries=0, retryDelay=0, leaseTime=2)
+        self.create_queue(retryLimit=50, maxDeliveries=0, retryDelay=0, leaseTime=LEASE)
         worker = self.work(**TASKS)
         self.send(jobs[0], 0, False)
         self.events.wait("got")  # the worker has subscribed to the notices
@@ -128,3 +160,117 @@ class Chaos(ModuleScenario):
             (each["n"], each["key"]) for each in self.events.find("got", job=job))
         self.assertEqual([n for n, _ in receptions] + self.unread(job), list(range(MESSAGES)),
                          f"{job}, seed {SEED}")
+
+
+class ChangingCode(ModuleScenario):
+    """Senders use a topic only while all workers receive it. No deploy removes the topic `t`."""
+
+    def setUp(self):
+        super().setUp()
+        self.create_queue(retryLimit=50, maxDeliveries=0, retryDelay=0, leaseTime=LEASE)
+        self.draw = random.Random(SEED)
+        self.code = {"topics": ["t", "renamed", "removed"], "receive": "next", "naps": []}
+        self.sent = {f"{kind}{n}": [] for kind in ("cart", "chat") for n in range(5)}
+        """The topics of each entity's messages."""
+        self.workers, self.release_of = [], {}
+
+    def test_deploys_and_pauses(self):
+        self.releases = [RELEASE]
+        self.go_through([self.pause, self.pause])
+
+    def test_deploys_with_workers_of_0_6_0_beside_the_current_ones(self):
+        self.releases = ["0.6.0", None]
+        self.go_through([])
+        receivers = {self.release_of[each["pid"]] for each in self.events.find("got")}
+        self.assertEqual(receivers, set(self.releases))
+
+    def go_through(self, faults):
+        self.start_workers()
+        self.catch_up()
+        topics = [("add", "added"), ("rename", "renamed"), ("remove", "removed")]
+        changes = [lambda change=change, naps=naps: self.change_code(*change, naps)
+                   for change, naps in zip(self.draw.sample(topics, 3), (["a"], ["b"], []))]
+        for fault in [*faults, self.rename_receive]:
+            changes.insert(self.draw.randint(0, len(changes)), fault)
+        for change in changes:
+            change()
+            self.send_some()
+            self.catch_up()
+        for job in self.sent:
+            self.check(job)
+
+    def change_code(self, change, topic, naps):
+        """Some entities are in the middle of a run, and the others wait with the old topics."""
+        self.send_some(self.draw.sample(list(self.sent), len(self.sent) // 2))
+        if change != "add":
+            self.code["topics"].remove(topic)
+        if change != "remove":
+            self.code["topics"].append(f"{topic}2")
+        self.code["naps"] = naps
+        self.deploy()
+
+    def rename_receive(self):
+        """A message that a receive has taken belongs to its name, so the chats must be waiting."""
+        for job in filter(lambda job: job.startswith("chat"), self.sent):
+            eventually(lambda job=job: self.broker.job(self.queue, job)["waitsFor"] == "next")
+        self.code["receive"] = "following"
+        self.deploy()
+
+    def pause(self):
+        """Another worker takes over the jobs that the paused worker's open pop has received."""
+        paused = list(self.workers)
+        for worker in paused:
+            worker.send_signal(signal.SIGSTOP)
+        self.send_some()
+        self.start_workers()
+        time.sleep(LEASE)
+        for _ in range(4):  # so that each entity continues
+            self.catch_up()
+        for worker in paused:
+            worker.send_signal(signal.SIGCONT)
+
+    def deploy(self):
+        for worker in self.workers:
+            self.draw.choice([worker.kill, worker.terminate])()
+        while self.workers:
+            self.workers.pop().wait()
+        self.start_workers()
+
+    def start_workers(self):
+        code = {name: repr(value) for name, value in self.code.items()}
+        sources = {self.language: Template(CHANGING_TASKS[self.language]).substitute(code)}
+        for release in self.releases:
+            worker = self.work_with_release(release, **sources) if release else self.work(**sources)
+            self.workers.append(worker)
+            self.release_of[worker.pid] = release
+
+    def send_some(self, jobs=None):
+        for job in jobs or self.sent:
+            for _ in range(self.draw.randint(1, 3)):
+                self.send(job, self.draw.choice(self.code["topics"]))
+
+    def send(self, job, topic):
+        start = {"payload": {"task": "entity", "args": {"kind": job[:4], "run": 0}}}
+        self.broker.call(f"{self.job_path(job)}/start/{topic}",
+                         {"value": len(self.sent[job]), "start": start})
+        self.sent[job].append(topic)
+
+    def catch_up(self):
+        """Sends each entity another message, and waits until it has been received."""
+        for job in self.sent:
+            self.send(job, "t")
+        for job, topics in self.sent.items():
+            self.events.wait("got", job=job, n=len(topics) - 1)
+
+    def check(self, job):
+        label = f"{job}, seed {SEED}, topics {self.sent[job]}"
+        listing = self.broker.call(self.job_path(job) + "/steps?version=2&sagas=true")
+        stranded = [each["value"] for each in listing["messages"]
+                    if each["topic"] not in self.code["topics"]]
+        receptions = dict.fromkeys(
+            (each["n"], each["key"]) for each in self.events.find("got", job=job))
+        self.assertEqual([n for n, _ in receptions],
+                         [n for n in range(len(self.sent[job])) if n not in stranded], label)
+        openings = dict.fromkeys(
+            (each["run"], each["key"]) for each in self.events.find("opened", job=job))
+        self.assertEqual([run for run, _ in openings], list(range(len(openings))), label)

@@ -11,7 +11,7 @@ from urllib.parse import quote
 
 from support.waiting import eventually
 
-from .scenario import LANGUAGE, WORK, Scenario
+from .scenario import LANGUAGE, WORK, Scenario, released_libraries
 
 HEADERS = {"python": """
 import asyncio, json, os, time
@@ -52,9 +52,7 @@ class ModuleScenario(Scenario):
     def setUp(self):
         super().setUp()
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        (self.folder / "node_modules/.bin").mkdir(parents=True)
-        (self.folder / "node_modules/queen-broker").symlink_to(WORK / "typescript")
-        (self.folder / "node_modules/.bin/queen-broker").symlink_to("../queen-broker/dist/cli.js")
+        _install(self.folder, WORK / "typescript")
 
     def header(self):
         return HEADERS[self.language]
@@ -68,11 +66,21 @@ class ModuleScenario(Scenario):
         self.write(**sources)
         return self.spawn([*COMMANDS[self.language], *map(str, options)], via)
 
-    def spawn(self, command, via=None, stdout=None, stderr=None):
-        env = {**os.environ, "QUEEN_URL": (via or self.broker).url, "QUEUE": self.queue}
+    def work_with_release(self, version, *options, **sources):
+        """Like `work`, with the library of a release."""
+        libraries = released_libraries(version)
+        folder = Path(tempfile.mkdtemp(dir=self.folder))
+        _install(folder, libraries / "typescript")
+        *command, file = COMMANDS[self.language]
+        (folder / file).write_text(self.header() + dedent(sources[self.language]))
+        return self.spawn([*command, file, *map(str, options)], cwd=folder,
+                          PYTHONPATH=str(libraries / "python/src"))
+
+    def spawn(self, command, via=None, stdout=None, stderr=None, cwd=None, **env):
+        env = {**os.environ, "QUEEN_URL": (via or self.broker).url, "QUEUE": self.queue, **env}
         with (self.folder / "log").open("a") as log:
             process = self.enterContext(subprocess.Popen(
-                command, cwd=self.folder, env=env, stdout=stdout or self.events.writer,
+                command, cwd=cwd or self.folder, env=env, stdout=stdout or self.events.writer,
                 stderr=stderr or log, process_group=0))
         self.addCleanup(_kill_group, process.pid)
         return process
@@ -97,6 +105,12 @@ class ModuleScenario(Scenario):
     def finished(self, job_id):
         return eventually(
             lambda: (job := self.broker.job(self.queue, job_id))["finishedAt"] and job)
+
+
+def _install(folder, package):
+    (folder / "node_modules/.bin").mkdir(parents=True)
+    (folder / "node_modules/queen-broker").symlink_to(package)
+    (folder / "node_modules/.bin/queen-broker").symlink_to("../queen-broker/dist/cli.js")
 
 
 def _kill_group(pid):
