@@ -12,7 +12,7 @@ import { Attempt, INTERRUPT_MS } from '../jobs/attempt.js';
 import type { Handler, Interruption, Policy, Subscription } from '../jobs/job.js';
 import { isFailure, RELEASED, stillRunning, timedOut, withLeastDelay, type Outcome } from '../jobs/outcome.js';
 import type { Features } from '../protocol/compat.js';
-import { IMPLICIT_QUEUE } from '../protocol/queues.js';
+import { IMPLICIT_QUEUE, isCumulative } from '../protocol/queues.js';
 import { takesGroups, type GroupReport } from '../protocol/workers.js';
 import { Plan, type Call } from './batch-plan.js';
 import { keepingRetries } from './batch-suspects.js';
@@ -461,7 +461,9 @@ export class Pool {
     } else {
       const stopped = new Set<string>();
       jobs.forEach((job, index) => {
-        const own = keepingRetries(outcomes[index]!, job, execution.policy, this.settings);
+        // The first postponement ends the lease of a cumulative partition, so a later request could not repeat it.
+        const follows = outcome.status === 'postponed' && isCumulative(this.settings) && stopped.has(job.partition);
+        const own = follows ? RELEASED : keepingRetries(outcomes[index]!, job, execution.policy, this.settings);
         this.batches.noteEnd(plan, deliveries[index]!, own);
         keeper.finish(deliveries[index]!, own, [], Math.floor((durationMs + index) / jobs.length));
         this.#afterAck(job, outcome.each?.[index] ?? outcome); // the error of a spared job is logged too
