@@ -4,6 +4,8 @@ import { App } from 'queen-broker';
 const app = new App({ strict: true });
 app.queue('orders', { maxDeliveries: 10 });
 const db = new pg.Pool({ connectionString: process.env.DATABASE_URL });
+// Without a listener, node-postgres ends the process when the database closes an idle connection.
+db.on('error', (error) => console.warn(`lost a database connection: ${error.message}`));
 await db.query(
   'CREATE TABLE IF NOT EXISTS order_events (partition text, id text, event text, PRIMARY KEY (partition, id))',
 );
