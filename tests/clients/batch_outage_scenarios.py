@@ -1,9 +1,13 @@
 """Batch handlers whose calls all fail, with a real broker. batch_model has the other cases."""
+import os
 import time
 
 from batch_scenarios import BatchScenario
-from harness.scenario import steps
+from harness.manual import printed
+from harness.modules import ModuleScenario
+from harness.scenario import LANGUAGE, WORK, steps
 from harness.streams import MODES
+from support.broker import reserve_port
 from support.waiting import eventually
 
 ONE_RETRY = {"retries": 1, "backoffMs": [2000, 2000]}
@@ -65,7 +69,8 @@ class Outages(BatchScenario):
         return worker
 
     def hanging_calls(self):
-        return [each for each in self.calls() if max(each) >= 100]
+        """A call that begins with one of the earlier jobs fails at once."""
+        return [each for each in self.calls() if each[0] >= 100]
 
     def test_calls_that_hang_leave_half_of_the_slots_to_other_tasks(self):
         self.hang_half_of_the_slots(self.proxy())
@@ -83,6 +88,18 @@ class Outages(BatchScenario):
         worker.open("up")
         self.wait_until_finished()
         self.assertEqual(self.dead(), {})
+
+    def test_a_sole_handler_that_has_its_share_of_the_slots_keeps_popping(self):
+        """Jobs that stay in the broker could expire there."""
+        proxy = self.proxy()
+        self.create_queue()
+        self.push_spread(16, partitions=1, failUntil="up")
+        self.consume(4, proxy, batch={"size": 8}, **ONE_RETRY)
+        self.wait_for_postponement(proxy)
+        self.broker.push(self.queue, steps(range(100, 132), gate="up"), "p0")
+        self.events.until(lambda: len(self.hanging_calls()) >= 2)
+        self.broker.push(self.queue, steps([200]), "p0")
+        eventually(lambda: any(ack["offset"] == 48 for ack in self.acks(proxy, "postponed")))
 
     def test_failing_jobs_leave_a_limit_to_other_tasks(self):
         self.create_queue(maxRunning=5, retryDelay=3_600_000)
@@ -133,3 +150,66 @@ class KnownErrors(BatchScenario):
 
     def test_nor_does_one_with_cumulative_acks(self):
         self.check_consumer("cumulative")
+
+    def test_no_ack_is_rejected_after_the_first_has_ended_a_cumulative_lease(self):
+        self.create_queue(**MODES["cumulative"])
+        for first in range(0, 300, 100):
+            self.broker.push(self.queue, steps(range(first, first + 100), **self.THROTTLED),
+                             f"p{first}")
+        worker = self.consume(batch={"size": 100})
+        self.calls(30)
+        worker.open("up")
+        self.wait_for_group()
+        self.assertCountEqual([each["n"] for each in self.events.wait("end", 300)], range(300))
+        self.assertFalse([each for each in self.events.find("log") if "rejected" in each["text"]])
+
+
+class Guide(ModuleScenario):
+    """Runs the guide's handler for outages with a real driver, and without retries."""
+
+    # The first connection is refused, and PostgreSQL ends the second.
+    INSERT = {"python": """
+import psycopg
+from queen_broker import Batch, Job, PermanentError, Throttled
+urls = [CLOSED, DATABASE]
+def insert(rows):
+    is_down = bool(urls)
+    with psycopg.connect(urls.pop(0) if urls else DATABASE) as db:
+        if is_down:
+            db.execute("select pg_terminate_backend(pg_backend_pid())")
+        db.cursor().executemany("insert into guide_rows values (%s)", [[row] for row in rows])
+""", "typescript": """
+import { PermanentError, Throttled } from 'queen-broker';
+const { default: pg } = await import(PG);
+const urls = [CLOSED, DATABASE];
+async function insert(rows) {
+  const isDown = urls.length > 0;
+  const db = new pg.Pool({ connectionString: urls.shift() ?? DATABASE }).on('error', () => {});
+  if (isDown) await db.query('select pg_terminate_backend(pg_backend_pid())');
+  await db.query('insert into guide_rows select unnest($1::text[])', [rows]);
+}
+"""}
+    CHANGES = {"python": {"(batch=": "(queue=queue, retries=0, batch=", "(5,": "(0.05,"},
+               "typescript": {"{ batch:": "{ queue, retries: 0, batch:", "(5000,": "(50,"}}
+
+    def test_an_outage_is_postponed_and_a_bad_row_is_permanent(self):
+        port = self.enterContext(reserve_port()).getsockname()[1]
+        database = f"postgresql://queen@/queen?host={self.broker.database['host']}"
+        values = {"CLOSED": repr(f"postgresql://queen@127.0.0.1:{port}/queen"),
+                  "DATABASE": repr(database),
+                  "PG": repr(str(WORK / "typescript/node_modules/pg/lib/index.js"))}
+        source = self.INSERT[LANGUAGE] + printed("docs/workers/batches.md", "Throttled")
+        for old, new in (values | self.CHANGES[LANGUAGE]).items():
+            source = source.replace(old, new)
+        self.broker.sql("create table guide_rows (value text primary key check (value <> 'bad'))")
+        self.addCleanup(self.broker.sql, "drop table guide_rows")
+        self.create_queue()
+        self.enqueue("store", "good", row="good")
+        self.work(**{LANGUAGE: source})
+        self.assertEqual(self.finished("good")["state"], "completed", self.log())
+        for name, row in {"invalid": "\0", "conflicting": "good", "rejected": "bad",
+                          "too large": os.urandom(4000).hex()}.items():
+            self.enqueue("store", name, row=row)
+        self.wait_until_finished()
+        errors = [each["errorMessage"] for each in self.broker.dead_letters(self.queue)]
+        self.assertEqual(["PermanentError" in each for each in errors], [True] * 4, errors)

@@ -77,19 +77,10 @@ export class Breaker {
     this.#failing = new FailingJobs(clock);
   }
 
-  /** Whether calls keep failing, and the handler has all the slots that it then gets. */
-  hasItsShare(slots: number): boolean {
-    const keepsFailing = this.#failedInARow >= FEW && this.#clock() - this.#failingSince > PAUSE_MS;
-    return keepsFailing && this.#running >= Math.max(Math.floor(slots / 2), 1);
-  }
-
-  /**
-   * Whether these jobs must be postponed without a call.
-   * A drain leaves the jobs that would be spared in the queue, like others in their back-off.
-   */
+  /** Whether these jobs must be postponed without a call. */
   mustWait(jobs: readonly Attempt[], slots: number): boolean {
-    const isPaused = this.#drains || this.#clock() < this.#pausedUntil;
-    return this.hasItsShare(slots) || (isPaused && heads(jobs).every((job) => this.#maySpare(job)));
+    const isPaused = this.#clock() < this.#pausedUntil;
+    return this.#hasItsShare(slots) || (isPaused && heads(jobs).every((job) => this.#maySpare(job)));
   }
 
   /**
@@ -121,6 +112,12 @@ export class Breaker {
     else if (status === 'failed') this.#noteFailure(jobs, isSpared);
   }
 
+  /** Whether calls keep failing, and the handler has all the slots that it then gets. */
+  #hasItsShare(slots: number): boolean {
+    const keepsFailing = this.#failedInARow >= FEW && this.#clock() - this.#failingSince > PAUSE_MS;
+    return keepsFailing && this.#running >= Math.max(Math.floor(slots / 2), 1);
+  }
+
   /** A job without retries is never spared. */
   #maySpare(job: Attempt): boolean {
     return job.lastAttempt && job.failures > 0 && this.#failing.count > FEW;
@@ -143,7 +140,8 @@ export class Breaker {
     const time = this.#clock();
     if (this.#failedInARow === 0) this.#failingSince = time;
     this.#failedInARow++;
-    if (isSpared) this.#pausedUntil = time + PAUSE_MS;
+    // A drain leaves such jobs in the queue, like others in their back-off.
+    if (isSpared) this.#pausedUntil = this.#drains ? Infinity : time + PAUSE_MS;
     if (jobs.length === 1) this.#failing.add(jobs[0]!);
   }
 }

@@ -32,10 +32,6 @@ export class Gate {
     this.#onPostponed = onPostponed;
   }
 
-  hasItsShare(handler: Handler): boolean {
-    return this.#breakerOf(handler).hasItsShare(this.#owner.concurrency);
-  }
-
   /**
    * Returns whether the call may start, and otherwise postpones its jobs.
    * The search for a job that crashes its worker never waits, and nor does a last delivery.

@@ -134,7 +134,7 @@ export class Batches {
 
   /** How many jobs would fill the slots, if they are like those of the last pop. */
   demand(freeSlots: number): number {
-    if (this.isDue || this.#putsPopOff || this.#wouldPostponeAll) return 0;
+    if (this.isDue || this.#putsPopOff) return 0;
     const wanted = Math.min(freeSlots * this.#jobsPerSlot, this.#maxPop ?? FIRST_POP);
     const held = Math.round(
       [...this.#collectors.values()].reduce((sum, { fill }) => sum + fill, 0) * this.#jobsPerSlot,
@@ -244,12 +244,6 @@ export class Batches {
   get #putsPopOff(): boolean {
     const pacing = this.#pacing;
     return !!pacing && pacing.popsAt > now() && [...this.#collectors.values()].every(({ fill }) => fill === 0);
-  }
-
-  /** Whether the subscription has only one handler, and that gets no further slot. */
-  get #wouldPostponeAll(): boolean {
-    const [handler] = this.#collectors.keys();
-    return !!handler && this.#owner.subscription.handlers?.length === 1 && this.gate.hasItsShare(handler);
   }
 
   /** A job waits for a batch only once, and a backlog does not wait behind the first pop. */

@@ -25,9 +25,6 @@ class Gate:
         self._longest_delay = 0.0  # since the last call of `expects_jobs`
         self._expected_until = 0.0
 
-    def has_its_share(self, handler: Handler) -> bool:
-        return self._breakers[handler].has_its_share(self._slots())
-
     def enter(self, plan: Plan, jobs: list[Delivery]) -> bool:
         """Returns whether the call may start, and otherwise postpones its jobs.
 
