@@ -98,8 +98,8 @@ pop:
   backoff_max: 1s
   # Time within which the broker serves a partition that its source skips; 0s: never. [0s to 1h]
   starvation_limit: 1m
-  # How often a broker without a mesh checks for other brokers' messages while pops wait. 0 turns
-  # this off. [0s to 1h]
+  # How often a broker checks for other brokers' messages while pops wait, also with a mesh. 0
+  # turns this off. [0s to 1h]
   peer_poll_interval: 1s
   # Longest time for which a source may withhold a partition on purpose. [0s to 1d]
   withhold_limit: 10m

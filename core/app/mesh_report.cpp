@@ -40,11 +40,15 @@ struct Totals {
     double handshake_failures = 0, alive = 0, dead = 0;
 };
 
-void write_peer(json::Writer& writer, std::string_view mesh, const KeptPeer& kept) {
+void write_peer(json::Writer& writer, std::string_view mesh, const KeptPeer& kept,
+                std::string_view own_id) {
     const auto& peer = kept.peer;
     writer.begin_object().key("mesh").string(mesh).key("address").string(kept.address);
     writer.key("server_id").string(kept.server_id);
     writer.key("connected").boolean(peer.connected).key("alive").boolean(peer.alive);
+    if (!peer.connected && kept.server_id == own_id) {
+        writer.key("this_broker").boolean(true);
+    }
     writer.key("silent_ms");
     if (peer.silent == Nanoseconds::max()) {
         writer.null();
@@ -82,7 +86,7 @@ void write_hints(json::Writer& writer, const broker::Meshes& meshes,
 
 } // namespace
 
-void write_mesh(json::Writer& writer, const broker::Meshes& meshes,
+void write_mesh(json::Writer& writer, std::string_view server_id, const broker::Meshes& meshes,
                 const broker::PeerHints::Stats& hints, std::size_t waiting, bool resync_pending,
                 const std::vector<pluginhost::PluginStatus>& plugins) {
     struct Asked {
@@ -120,7 +124,7 @@ void write_mesh(json::Writer& writer, const broker::Meshes& meshes,
     writer.key("peers").begin_array();
     for (const auto& mesh : asked) {
         for (const auto& peer : mesh.peers.all) {
-            write_peer(writer, mesh.entry->name, peer);
+            write_peer(writer, mesh.entry->name, peer, server_id);
         }
     }
     writer.end_array().key("hints");

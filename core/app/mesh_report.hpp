@@ -17,10 +17,11 @@ namespace queen::app {
 /// The message counts are mesh frames, summed over the peers. The handshake and server counts come
 /// from each mesh's handshake_failures_total, servers_alive and servers_dead metrics. For a mesh
 /// without them, failures count as 0 and the servers are counted from its peer list.
+/// @param server_id of this broker. Its own address among the peers gets `this_broker`.
 /// @param waiting the number of hints that are waiting for a worker
 /// @param resync_pending whether the broker has yet to poll for hints that it may have missed
 /// @thread any except the network thread, because it calls every mesh plugin
-void write_mesh(json::Writer& writer, const broker::Meshes& meshes,
+void write_mesh(json::Writer& writer, std::string_view server_id, const broker::Meshes& meshes,
                 const broker::PeerHints::Stats& hints, std::size_t waiting, bool resync_pending,
                 const std::vector<pluginhost::PluginStatus>& plugins);
 

@@ -178,8 +178,8 @@ void BrokerApp::Parts::make_routes() {
             },
         .mesh =
             [this](json::Writer& writer) {
-                write_mesh(writer, *meshes, peer_hints->stats(), peer_hints->waiting(),
-                           missed_hints->pending(), plugins->status());
+                write_mesh(writer, settings.server_id, *meshes, peer_hints->stats(),
+                           peer_hints->waiting(), missed_hints->pending(), plugins->status());
             },
         .timers_fired = [this] { return timer_driver->get() && switches->timers_fire(); },
         .metrics = [this](json::Writer& writer) { metrics->write_json(writer); },

@@ -345,8 +345,8 @@ constexpr std::array kOptions{
            0,
            kHour,
            "",
-           "How often a broker without a mesh checks for other brokers' messages while pops wait. "
-           "0 turns this off.",
+           "How often a broker checks for other brokers' messages while pops wait, also with a "
+           "mesh. 0 turns this off.",
            {},
            [](Settings& s, Value v) { s.pop.peer_poll_interval = milliseconds(v.number); }},
     Option{"pop.withhold_limit",

@@ -206,6 +206,7 @@ bool Outgoing::challenged(std::string_view json, SteadyTime now) {
     }
     switch (kin_of(reading, options)) {
     case Kin::ourselves:
+        context_.roster.learnt(index_, reading.server_id());
         leave_alone(reading.instance().empty(), now);
         return false;
     case Kin::namesake:

@@ -95,8 +95,9 @@ std::string Cluster::config(std::size_t index) const {
     std::string ring = "{name: hotlist, path: hotlist.so";
     std::string scan = "{name: sqlscan, path: sqlscan.so";
     if (options_.patient) {
-        text += "pop: {backoff_initial: 60s, backoff_max: 60s}\n"
-                "groups: {repair_interval: 1h}\nswitches: {refresh: 1h}\n";
+        text += "pop: {backoff_initial: 60s, backoff_max: 60s";
+        text += options_.mesh ? ", peer_poll_interval: 0s}\n" : "}\n"; // only a hint may wake a pop
+        text += "groups: {repair_interval: 1h}\nswitches: {refresh: 1h}\n";
         ring += ", options: {reseed: 1h, unserved_trim: 0s, idle_sweep: 0s, lease_recheck: " +
                 options_.lease_recheck + "}";
         scan += ", options: {scan_every: 60s}";

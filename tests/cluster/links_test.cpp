@@ -28,10 +28,21 @@ void hinted(Cluster& cluster, std::size_t from, std::size_t to, const std::strin
     cause.was_a_hint("stored");
 }
 
+TEST(Links, ALinkInOneDirectionIsNoSlowerThanNone) {
+    Cluster cluster(
+        {.patient = false,
+         .more = "pop: {backoff_initial: 60s, backoff_max: 60s, peer_poll_interval: 50ms}\n"});
+    cluster.link(kA, kB).cut();
+    cluster.await_at_most(kA, kConnected, 0);
+    auto parked = cluster.park(kB, "q", kPop);
+    ASSERT_EQ(cluster[kA].api->push_ids("q", "p", {"m"}).status, 201);
+    EXPECT_THAT(Api::read_pop(parked.read()).ids(), ElementsAre("m"));
+}
+
 // K34: the fallback that docs/semantics.md states.
 TEST(Links, K34_WithoutALinkAPushIsSeenByTheFloor) {
     for (const bool pinned : {true, false}) {
-        // A broker without a link polls for its peers' writes, which could wake the pop first.
+        // A broker polls for its peers' writes, which could wake the pop first.
         Cluster cluster(
             {.patient = false, .more = pinned ? "pop: {peer_poll_interval: 0s}\n" : ""});
         cluster.each_link(&TcpProxy::cut);

@@ -9,6 +9,9 @@ namespace queen::ctl {
 namespace {
 
 std::string peer_state(json::Value peer) {
+    if (peer["this_broker"].boolean() == true) {
+        return "this broker";
+    }
     const bool alive = peer["alive"].boolean() == true;
     if (peer["connected"].boolean() == true) {
         return alive ? "connected" : "connected, silent";
@@ -18,6 +21,18 @@ std::string peer_state(json::Value peer) {
 
 std::string silence_of(json::Value peer) {
     return peer["silent_ms"].is(json::Kind::number) ? to_plain(peer["silent_ms"]) + " ms" : "never";
+}
+
+/// A peer that accepts a connection and sends nothing usually lacks this broker in its own list.
+void print_silent_peers(std::ostream& out, json::Value peers) {
+    for (std::size_t i = 0; i < peers.size(); ++i) {
+        const json::Value peer = peers.at(i);
+        if (peer["connected"].boolean() == true && peer["alive"].boolean() != true) {
+            out << "Nothing is heard from " << printable(to_plain(peer["address"]))
+                << ". Check that its list of peers has this broker. Until then, this broker "
+                   "finds its messages by polling the database.\n";
+        }
+    }
 }
 
 void print_hints(std::ostream& out, json::Value hints) {
@@ -86,6 +101,7 @@ Result<Exit> mesh(Session& session) {
     } else {
         table.print(out);
     }
+    print_silent_peers(out, peers);
     out << "\n";
     print_hints(out, root["hints"]);
     if (to_plain(root["handshake_failures"]) != "0") {

@@ -82,10 +82,12 @@ interface Peer extends Record<'sent' | 'received' | 'dropped' | 'queued', number
   server_id: string;
   connected: boolean;
   alive: boolean;
+  this_broker?: true;
   silent_ms: number | null;
 }
 
-function peerState({ connected, alive }: Peer) {
+function peerState({ connected, alive, this_broker }: Peer) {
+  if (this_broker) return <Badge>This broker</Badge>;
   if (!connected) return <Badge tone="bad">Disconnected</Badge>;
   return alive ? <Badge tone="good">Connected</Badge> : <Badge tone="warn">Silent</Badge>;
 }

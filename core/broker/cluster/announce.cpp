@@ -111,7 +111,6 @@ void Announcer::freed(std::string_view tenant, std::string_view queue, std::stri
                     .tenant = tenant,
                     .queue = queue,
                     .partition = partition});
-        return;
     }
     const std::lock_guard lock(mutex_);
     if (unannounced_.size() < kMaxUnannounced) {

@@ -57,7 +57,7 @@ public:
     /// A worker has reported that it has stopped.
     void consumer_stopped(std::string_view tenant, std::string_view queue,
                           std::string_view consumer);
-    /// The tenant, queue and name of the partitions that freed() had no mesh for.
+    /// The tenant, queue and name of the freed partitions, for brokers that no mesh reaches.
     using Unannounced = std::set<std::array<std::string, 3>>;
     Unannounced take_unannounced();
     FullQueues& full_queues() noexcept { return full_queues_; }

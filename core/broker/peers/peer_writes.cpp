@@ -80,16 +80,11 @@ Task<SteadyTime> PeerWrites::run_round(std::stop_token stop) {
     if (interval_.count() == 0) {
         co_return now + kHeartbeatInterval;
     }
-    const bool has_mesh = with_.has_mesh();
-    std::erase_if(watches_,
-                  [&](const auto& entry) { return has_mesh || entry.second.until < now; });
-    if (!has_mesh) {
-        with_.consumers.visit_active(std::exchange(last_round_, now),
-                                     [&](std::string_view tenant, const Consumer& consumer) {
-                                         watches_[queue_key(tenant, consumer.queue)].until =
-                                             now + kWatchTime;
-                                     });
-    }
+    std::erase_if(watches_, [&](const auto& entry) { return entry.second.until < now; });
+    with_.consumers.visit_active(
+        std::exchange(last_round_, now), [&](std::string_view tenant, const Consumer& consumer) {
+            watches_[queue_key(tenant, consumer.queue)].until = now + kWatchTime;
+        });
     const bool has_peers = with_.probe.may_have(WorkProbe::kPeers);
     others_running_ = false;
     if (has_peers && !watches_.empty()) {

@@ -12,9 +12,9 @@
 
 namespace queen::broker {
 
-/// Finds the messages that other brokers have stored, when no mesh reports them. One statement for
-/// each interval lists the recently written partitions of all queues that have consumers. Another
-/// exchanges the partitions that acks have freed.
+/// Finds the messages that other brokers have stored. One statement for each interval lists the
+/// recently written partitions of all queues that have consumers. Another exchanges the partitions
+/// that acks have freed. It also runs beside a mesh, which may not link every pair of brokers.
 /// @thread run() on a worker
 class PeerWrites {
 public:
@@ -26,7 +26,6 @@ public:
         Ticker& ticker;
         Workers& workers;
         const Clock& clock;
-        std::function<bool()> has_mesh; ///< with a peer
         std::function<void()> cursors_changed;
     };
 

@@ -12,7 +12,7 @@ std::string report(const broker::Meshes& meshes, const broker::PeerHints::Stats&
                    const std::vector<pluginhost::PluginStatus>& plugins) {
     std::string text;
     json::Writer writer(text);
-    write_mesh(writer, meshes, hints, 3, true, plugins);
+    write_mesh(writer, "a", meshes, hints, 3, true, plugins);
     return text;
 }
 

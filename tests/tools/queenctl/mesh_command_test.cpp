@@ -42,6 +42,16 @@ TEST(MeshCommand, ShowsPeersAndWhatWasToldAndHeard) {
     EXPECT_EQ(server.seen().at(0).target, "/internal/api/inter-instance/stats");
 }
 
+TEST(MeshCommand, NamesThisBrokerAndAPeerFromWhichNothingIsHeard) {
+    const std::string stats =
+        R"({"peers":[{"address":"a:1","this_broker":true},{"address":"b:1","connected":true}],)"
+        R"("hints":{},"meshes":[{"name":"m"}]})";
+    ScriptedServer server(in_order({{200, stats, {}, false}}));
+    const std::string out = at(server, {"mesh"}).out;
+    EXPECT_THAT(out, ::testing::ContainsRegex("a:1 +this broker"));
+    EXPECT_THAT(out, HasSubstr("Nothing is heard from b:1."));
+}
+
 TEST(MeshCommand, PrintsTheAnswerAsItIsWithJson) {
     ScriptedServer server(in_order({{200, std::string(kStats), {}, false}}));
     EXPECT_EQ(at(server, {"mesh", "--json"}).out, std::string(kStats) + "\n");
