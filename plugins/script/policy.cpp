@@ -139,12 +139,12 @@ std::optional<std::string> read_worker(lua_State* lua) {
 
 Policy::Policy(const std::string& name, std::string_view text, const Clock& clock, Warn warn)
     : name_(name.substr(0, LUA_IDSIZE - 1)), clock_(clock), warn_(std::move(warn)),
-      loaded_at_(clock.now()), unix_time_at_load_(unix_time().count()),
-      may_read_running_(text.find("running") != std::string_view::npos) {
+      loaded_at_(clock.now()), unix_time_at_load_(unix_time().count()) {
     if (text.starts_with("#!")) {
         text.remove_prefix(std::min(text.find('\n'), text.size()));
     }
     const SourceText source(text);
+    may_read_running_ = source.contains("running");
     std::ptrdiff_t foreign_line = 0;
     const auto failure = sandbox_.run(kLoadBudget, [&](lua_State* lua) {
         foreign_line = first_line_outside_utf8(lua, text);

@@ -33,7 +33,7 @@ public:
     Policy(const std::string& name, std::string_view text, const Clock& clock, Warn warn);
 
     bool defines(Decision decision) const noexcept;
-    /// Whether its text names the field `running`.
+    /// Whether its text names the field `running` outside comments.
     bool may_read_running() const noexcept { return may_read_running_; }
     Outcome<double> rank(const plugin::PendingPartition& key);
     Outcome<SteadyTime> not_before(const plugin::PendingPartition& key);
@@ -60,7 +60,7 @@ private:
     const Warn warn_;
     const SteadyTime loaded_at_;
     const double unix_time_at_load_;
-    const bool may_read_running_;
+    bool may_read_running_ = false;
     std::mutex mutex_;
     Sandbox sandbox_;
     std::array<Function, 4> functions_; ///< by Decision

@@ -64,6 +64,10 @@ bool SourceText::names_once(std::string_view name) const {
     return count_words(without_line_comments_, name) == 1;
 }
 
+bool SourceText::contains(std::string_view part) const {
+    return without_comments_.find(part) != kNone;
+}
+
 bool SourceText::declares_local_function(std::string_view name) const {
     return count_words(without_comments_, "local function " + std::string(name)) > 0;
 }

@@ -12,6 +12,8 @@ public:
     /// Whether a name occurs exactly once. Strings and block comments count, because the first can
     /// name a global, and the second often hold a caller that is switched off for a while.
     bool names_once(std::string_view name) const;
+    /// Whether the text has these characters outside its comments.
+    bool contains(std::string_view part) const;
     bool declares_local_function(std::string_view name) const;
 
 private:

@@ -114,7 +114,7 @@ class Decisions(ScriptCase):
         self.assertAlmostEqual(self.pop_keys(48).count("a"), 12, delta=3)
 
     def test_a_pop_covers_few_keys_unless_the_rank_reads_the_running_jobs(self):
-        for rank, expected in {"0": "aaaa", "key.running": "aabb"}.items():
+        for rank, expected in {"0": "aaaa", "0 --[[ running ]] -- running\n": "aaaa", "key.running": "aabb"}.items():
             with self.subTest(rank):
                 self.serve(f"function rank(key) return {rank} end", {"a": 9, "b": 9})
                 jobs = self.broker.call(f"pop/queue/{self.queue}?batch=4&partitions=4&wait=true")["messages"]
