@@ -75,7 +75,7 @@ std::vector<std::string> findings_on(const Study& study, const Alternative& alte
     std::vector<std::string> lines;
     if (&alternative != &study.present()) {
         const Comparison comparison = compare(study, alternative);
-        lines = {comparison.effects, "Verdict: " + comparison.verdict + "."};
+        lines = {"Verdict: " + comparison.verdict + ".", comparison.effects};
         std::erase(lines, "");
     }
     if (alternative.fewest) {

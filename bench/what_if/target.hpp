@@ -1,20 +1,14 @@
 // The waits that customers should get, and how a set-up compares with them.
 #pragma once
+#include "settings/wait_targets.hpp"
 #include "what_if/prediction.hpp"
 
 namespace queen::bench::what_if {
 
-struct WaitTarget {
-    /// Reads "p95=30s" or "gold/*:p95=5s". @throws std::invalid_argument
-    explicit WaitTarget(const std::string& given);
-
-    std::string text;
-    std::string pattern = "*"; ///< see matches_key()
-    double quantile = 0, milliseconds = 0;
+struct WaitTarget : settings::WaitTarget {
     std::vector<bool> keys; ///< by the recording's partitions: whether it applies
 };
 
-/// Of the targets for one percentile, a key gets that with its name or else its longest prefix.
 /// @throws std::invalid_argument
 std::vector<WaitTarget> read_targets(const std::vector<std::string>& given,
                                      std::span<const std::string> keys);

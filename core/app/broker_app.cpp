@@ -12,6 +12,7 @@
 #include "broker/ack/ack_registry.hpp"
 #include "broker/analytics/recorder.hpp"
 #include "broker/candidates/cluster_shares.hpp"
+#include "broker/candidates/experiment_guard.hpp"
 #include "broker/candidates/sources.hpp"
 #include "broker/claims/consumer_batches.hpp"
 #include "broker/cluster/announce.hpp"
@@ -103,6 +104,7 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     make_metrics();
     make_routes();
     read_switches();
+    guard_experiments();
     if (auto started = queen::start(spool->start()).get(); !started) {
         return started;
     }
@@ -198,6 +200,7 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
     parts.event_job.stop();
     parts.checks_job.stop();
     parts.cluster_shares_job.stop();
+    parts.experiment_guard_job.stop();
     parts.peer_writes_job.stop();
     parts.relay_job.stop(std::min(grace, kLastCalls)); // its last batch is announced to the peers
     if (parts.peer_hints) {

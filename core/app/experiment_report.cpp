@@ -1,6 +1,7 @@
 #include "app/experiment_report.hpp"
 
 #include "base/text/text.hpp"
+#include "broker/candidates/experiment_guard.hpp"
 #include "broker/candidates/experiment_verdict.hpp"
 
 namespace queen::app {
@@ -59,6 +60,39 @@ void write_customers(json::Writer& writer, const Experiment::Customers& customer
     writer.end_array();
 }
 
+void write_worse(json::Writer& writer, std::span<const broker::MissedTarget> worse) {
+    writer.begin_array();
+    for (const broker::MissedTarget& missed : worse) {
+        writer.begin_object().key("customer").string(missed.customer);
+        writer.key("target").string(missed.target).key("arm").string(kArms.at(missed.arm));
+        for (const std::size_t arm : {0U, 1U}) {
+            writer.key(kArms[arm]).begin_object().key("jobs").integer(missed.totals.at(arm).jobs);
+            writer.key("late").integer(missed.totals.at(arm).late);
+            writer.key("lostPairs").integer(missed.lost.at(arm)).end_object();
+        }
+        writer.end_object();
+    }
+    writer.end_array();
+}
+
+/// A stop decides the verdict, because other brokers, and this one before a restart, have found it.
+void write_stop(json::Writer& writer, const broker::ExperimentStop& stop) {
+    using Outcome = broker::ExperimentVerdict::Outcome;
+    write_verdict(writer, {stop.mixed ? Outcome::mixed : Outcome::a, broker::describe(stop)});
+    writer.key("stopped").begin_object().key("at").string(format_micros(stop.at));
+    writer.key("tenant").string(stop.tenant).key("queue").string(stop.queue);
+    writer.key("reason").string(stop.reason).end_object();
+}
+
+void write_targets(json::Writer& writer, const Experiment::Results& results) {
+    writer.key("targets").begin_array();
+    for (const settings::WaitTarget& target : results.criterion.targets) {
+        writer.string(target.text);
+    }
+    writer.end_array().key("guard").boolean(results.criterion.guard);
+    writer.key("customersTruncated").boolean(results.customers_truncated);
+}
+
 void write_group(json::Writer& writer, const Experiment::GroupSamples& group,
                  const broker::GroupAnalysis& analysis) {
     writer.begin_object().key("tenant").string(group.tenant);
@@ -70,6 +104,8 @@ void write_group(json::Writer& writer, const Experiment::GroupSamples& group,
         write_metric(writer, Experiment::kMetrics[i], group.samples[i], analysis.differences[i]);
     }
     write_customers(writer.end_object().key("prefixes"), group.customers);
+    writer.key("judgedCustomers").integer(static_cast<std::int64_t>(group.judged));
+    write_worse(writer.key("worseFor"), group.worse);
     writer.end_object();
 }
 
@@ -83,7 +119,13 @@ void write_experiment(json::Writer& writer, Experiment& experiment,
     writer.key("periodSeconds").number(Seconds(experiment.period()).count());
     writer.key("discardedSeconds").number(Seconds(experiment.discarded()).count());
     writer.key("serving").string(kArms[experiment.arm_at(now)]);
-    write_verdict(writer, analysis.verdict);
+    if (const broker::ExperimentStop* stop = experiment.stop()) {
+        write_stop(writer, *stop);
+    } else {
+        write_verdict(writer, analysis.verdict);
+        writer.key("stopped").null();
+    }
+    write_targets(writer, results);
     writer.key("truncated").boolean(results.truncated).key("groups").begin_array();
     for (std::size_t i = 0; i < results.groups.size(); ++i) {
         write_group(writer, results.groups[i], analysis.groups[i]);

@@ -2,6 +2,7 @@
 #include "app/broker_parts.hpp"
 #include "app/plugin_services.hpp"
 #include "base/await.hpp"
+#include "broker/candidates/experiment_guard.hpp"
 #include "broker/candidates/sources.hpp"
 #include "broker/cluster/announce.hpp"
 #include "broker/cluster/meshes.hpp"
@@ -49,6 +50,16 @@ void BrokerApp::Parts::read_switches() {
     switches_job.start(switches->run(switches_job.token()));
 }
 
+void BrokerApp::Parts::guard_experiments() {
+    const auto stopped = [this](const std::string& line) {
+        Poco::Logger::get("queend").warning(line);
+        parking->wake_each_scope(); // arm b may have parked pops for a long time
+    };
+    experiment_guard = std::make_unique<broker::ExperimentGuard>(*database, *sources, stopped);
+    experiment_guard_job.start(
+        experiment_guard->run(*ticker, *executor, clock, experiment_guard_job.token()));
+}
+
 /// Runs before a mesh can receive hints.
 void BrokerApp::Parts::make_peer_hints() {
     const auto read_repairs = [this] { cursor_watcher->poll_soon(); };
@@ -71,9 +82,8 @@ void BrokerApp::Parts::make_peer_hints() {
         broker::PeerHints::Options{.tenants = settings.tenancy.header || settings.auth.enabled});
     plugin_services->hear(*peer_hints);
     peer_writes = std::make_unique<broker::PeerWrites>(
-        broker::PeerWrites::Dependencies{
-            *database, pop->consumers(), *announcer, *work_probe, *ticker, *executor, clock,
-            [this] { return meshes && meshes->listened(); }, read_repairs},
+        broker::PeerWrites::Dependencies{*database, pop->consumers(), *announcer, *work_probe,
+                                         *ticker, *executor, clock, read_repairs},
         settings.pop.peer_poll_interval);
 }
 

@@ -10,11 +10,13 @@ queen_library(broker
     candidates/cluster_shares.cpp
     candidates/counted_source.cpp
     candidates/experiment.cpp
+    candidates/experiment_guard.cpp
     candidates/experiment_verdict.cpp
     candidates/reseed.cpp
     candidates/reseed_pages.cpp
     candidates/selection.cpp
     candidates/sources.cpp
+    candidates/target_tally.cpp
     claims/claim_rows.cpp
     claims/claimed_segments.cpp
     claims/claims.cpp

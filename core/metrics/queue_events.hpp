@@ -22,14 +22,15 @@ struct QueueEvent {
         weights_ignored,
         source_paused,
         source_error,
-        source_crashed
+        source_crashed,
+        experiment_stopped
     };
 
     std::string tenant, queue;
     Kind kind;
     std::string group{}; ///< or the unknown task or the source; empty: the whole queue
-    /// The source's error, or its name if it has throttled the group. Events that differ only in
-    /// it count as one.
+    /// The source's error, its name if it has throttled the group, or the reason for a stop.
+    /// Events that differ only in it count as one.
     std::string error{};
 
     friend bool operator<(const QueueEvent& a, const QueueEvent& b) {

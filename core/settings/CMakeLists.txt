@@ -28,6 +28,7 @@ queen_library(settings
     table.cpp
     timer_options.cpp
     values.cpp
+    wait_targets.cpp
     yaml.cpp
     "${CMAKE_CURRENT_BINARY_DIR}/builtin.cpp"
   DEPENDS queen::model

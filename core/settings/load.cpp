@@ -238,7 +238,7 @@ tl::expected<Loaded, Problems> finish(Layers& layers, const Environment& env) {
     resolve_spool(layers, env);
     resolve_server_id(layers, env);
     resolve_folders(layers);
-    resolve_keyed_source(layers);
+    resolve_candidate_sources(layers);
     if (!layers.problems().empty()) {
         return tl::unexpected(std::move(layers.problems()));
     }

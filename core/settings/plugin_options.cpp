@@ -44,7 +44,7 @@ constexpr std::array kPlugins{
            .meaning = "Candidate sources by queue name. The first match wins. An entry has a queue "
                       "pattern, optionally a tenant, and either source: NAME or "
                       "split: {a: NAME, b: NAME} with period: TIME for an experiment or percent: "
-                      "SHARE_OF_B for a canary.",
+                      "SHARE_OF_B for a canary. An experiment may have targets and a guard.",
            .put = [](Settings& s, Value v) { s.routes = std::move(v.routes); }},
     Option{.name = "plugin_folders",
            .type = Type::texts,
@@ -123,6 +123,15 @@ std::optional<std::string> add_fairshare(Layers& layers) {
     return name;
 }
 
+/// Like require_plugin(), but fairshare need not be listed.
+void require_source(Layers& layers, std::string_view option, const Place& place,
+                    const std::string& name) {
+    if (name == "fairshare" && plugin_named(layers, name) == nullptr) {
+        add_fairshare(layers);
+    }
+    require_plugin(layers, option, place, name);
+}
+
 } // namespace
 
 std::span<const Option> plugin_options() {
@@ -144,14 +153,17 @@ void resolve_plugins(Layers& layers) {
         require_plugin(layers, "candidates.default", source.built_in ? listed.place : source.place,
                        source.value.text);
     }
-    for (const RouteSettings& route : layers.held("candidates.routes").value.routes) {
-        for (const std::string& name : route.sources) {
-            require_plugin(layers, "candidates.routes", route.place, name);
-        }
-    }
 }
 
-void resolve_keyed_source(Layers& layers) {
+void resolve_candidate_sources(Layers& layers) {
+    if (layers.faulty("plugins") || layers.faulty("extra_plugins")) {
+        return;
+    }
+    for (const RouteSettings& route : layers.held("candidates.routes").value.routes) {
+        for (const std::string& name : route.sources) {
+            require_source(layers, "candidates.routes", route.place, name);
+        }
+    }
     if (!layers.problems().empty()) {
         return;
     }
@@ -160,10 +172,8 @@ void resolve_keyed_source(Layers& layers) {
     if (keyed.value.text == "auto") {
         keyed.value.text =
             fallback == "hotlist" ? add_fairshare(layers).value_or(fallback) : fallback;
-    } else if (keyed.value.text == "fairshare" && plugin_named(layers, "fairshare") == nullptr) {
-        add_fairshare(layers);
     }
-    require_plugin(layers, "candidates.keyed", keyed.place, keyed.value.text);
+    require_source(layers, "candidates.keyed", keyed.place, keyed.value.text);
 }
 
 } // namespace queen::settings

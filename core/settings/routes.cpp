@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 
 namespace queen::settings {
 namespace {
@@ -15,6 +16,73 @@ using yaml::Node;
 constexpr std::string_view kOption = "candidates.routes";
 constexpr std::chrono::milliseconds kShortestPeriod{100};
 constexpr std::chrono::hours kLongestPeriod{24};
+constexpr std::size_t kMaxTargets = 100; ///< each delivered job is matched against all of them
+
+std::vector<WaitTarget> read_targets(const Fields& split, const Node& node) {
+    std::vector<WaitTarget> targets;
+    for (const Node& item : node.items.empty() ? std::span(&node, 1) : std::span(node.items)) {
+        const auto parsed = parse_wait_targets(item.text);
+        if (!parsed) {
+            split.reject("targets", "each of targets must be " + std::string(kWaitTargetSyntax));
+            return {};
+        }
+        targets.insert(targets.end(), parsed->begin(), parsed->end());
+    }
+    return targets;
+}
+
+/// A job counts only if its period has left it the time to be late, so a target must be short.
+void check_targets(const Fields& split, const RouteSettings& route) {
+    if (split.find("period") == nullptr || split.find("keys") != nullptr ||
+        split.find("decide") != nullptr) {
+        split.reject("targets", "targets needs a period, and excludes keys and decide");
+        return;
+    }
+    if (route.targets.size() > kMaxTargets) {
+        split.reject("targets", "a split has at most " + std::to_string(kMaxTargets) + " targets");
+        return;
+    }
+    for (const WaitTarget& target : route.targets) {
+        const std::chrono::duration<double, std::milli> needed(std::ceil(3 * target.milliseconds));
+        if (target.pattern.empty() || target.pattern.find('*') < target.pattern.size() - 1) {
+            split.reject("targets", shown(target.text) + " must name a key, or a prefix that ends "
+                                                         "with *, such as \"gold/*\"");
+        } else if (needed > kLongestPeriod) {
+            split.reject("targets", shown(target.text) +
+                                        " is above a third of the longest period, " +
+                                        format_duration(kLongestPeriod));
+        } else if (route.period.count() > 0 && needed > route.period) {
+            split.reject(
+                "targets",
+                shown(target.text) + " is above a third of the period; it needs period: " +
+                    format_duration(std::chrono::round<std::chrono::milliseconds>(needed)));
+        }
+    }
+}
+
+void read_protection(const Fields& split, RouteSettings& route) {
+    if (const Node* node = split.find("targets")) {
+        route.targets = read_targets(split, *node);
+        check_targets(split, route);
+    }
+    if (const Node* node = split.find("guard")) {
+        const auto guard = parse_yaml_boolean(node->text);
+        route.guard = guard.value_or(false);
+        if (!guard) {
+            split.reject("guard", "guard must be true or false");
+        } else if (route.guard && split.find("targets") == nullptr) {
+            split.reject("guard", "guard needs targets, such as targets: [\"p95=5s\"]");
+        }
+    }
+}
+
+std::string format_protection(const RouteSettings& route) {
+    std::string text;
+    for (const WaitTarget& target : route.targets) {
+        text += (text.empty() ? ", targets: [" : ", ") + json::quoted(target.text);
+    }
+    return text.empty() ? "" : text + (route.guard ? "], guard: true" : "]");
+}
 
 void read_split(const Fields& split, RouteSettings& route) {
     route.sources = {split.name("a"), split.name("b")};
@@ -59,6 +127,7 @@ void read_split(const Fields& split, RouteSettings& route) {
                                        format_duration(kLongestPeriod) + ", such as 30s");
         }
     }
+    read_protection(split, route);
 }
 
 RouteSettings read_route(Layers& layers, const Node& entry) {
@@ -69,9 +138,9 @@ RouteSettings read_route(Layers& layers, const Node& entry) {
     if ((split == nullptr) == (fields.find("source") == nullptr)) {
         fields.reject("split", "a route needs exactly one of source and split");
     } else if (split != nullptr) {
-        read_split(
-            Fields(layers, kOption, *split, {"a", "b", "percent", "period", "decide", "keys"}),
-            route);
+        read_split(Fields(layers, kOption, *split,
+                          {"a", "b", "percent", "period", "decide", "keys", "targets", "guard"}),
+                   route);
     } else {
         route.sources = {fields.name("source")};
     }
@@ -97,6 +166,8 @@ constinit const std::string_view kRouteSchema =
     R"("period":{"type":"string","pattern":"^[0-9]+(ns|us|ms|s|m|h|d)$"},)"
     R"("decide":{"enum":["throughput","wait","lag","claimTime","calls","finish"]},)"
     R"("keys":{"type":"string"},)"
+    R"("targets":{"type":["array","string"],"items":{"type":"string"},"minItems":1},)"
+    R"("guard":{"type":"boolean","default":false},)"
     R"("percent":{"type":"integer","minimum":0,"maximum":100,"default":50}}}}})";
 
 std::vector<RouteSettings> read_routes(Layers& layers, const Node& list) {
@@ -132,7 +203,8 @@ std::string format_route(const RouteSettings& route) {
            (route.period.count() > 0 ? ", period: " + format_duration(route.period)
                                      : ", percent: " + std::to_string(route.percent)) +
            (route.decide.empty() ? "" : ", decide: " + route.decide) +
-           (route.keys.empty() ? "" : ", keys: " + json::quoted(route.keys)) + "}}";
+           (route.keys.empty() ? "" : ", keys: " + json::quoted(route.keys)) +
+           format_protection(route) + "}}";
 }
 
 bool matches_pattern(std::string_view pattern, std::string_view name) noexcept {

@@ -1,6 +1,7 @@
 #pragma once
 #include "base/result.hpp"
 #include "model/subscription.hpp"
+#include "settings/wait_targets.hpp"
 
 #include <chrono>
 #include <cstdint>
@@ -174,6 +175,8 @@ struct RouteSettings {
     std::string decide{};         ///< the metric that alone decides an experiment; may be empty
     std::string keys{};           ///< a key or a prefix with `*`, whose wait decides; may be empty
     std::string crashed_source{}; ///< the arm b that the broker has left out; see app::Canaries
+    std::vector<WaitTarget> targets{}; ///< by which an experiment judges each customer
+    bool guard = false;                ///< an experiment stops arm b if it is clearly worse
 };
 
 /// An entry of sqs.keys.

@@ -1,6 +1,8 @@
 queen_test(routing_test WHOLE LABELS unit
-  SOURCES canary_history_test.cpp experiment_test.cpp routing_test.cpp
+  SOURCES canary_history_test.cpp experiment_test.cpp routing_test.cpp targets_test.cpp
   DEPENDS queen::broker queen::settings)
+add_test(NAME routing_test.false_stops COMMAND routing_test --gtest_filter=Guard.RarelyStopsEqualArms)
+set_tests_properties(routing_test.false_stops PROPERTIES LABELS slow TIMEOUT 900 ENVIRONMENT QUEEN_GUARD_RUNS=150)
 
 queen_suite(reload_test PROGRAM crash_test LABELS plugin SOURCES reload_test.cpp SLOW *.TheMeshIsSwapped*)
 queen_suite(reload_test.hundred_swaps PROGRAM crash_test LABELS slow TIMEOUT 900 SOURCES reload_test.cpp

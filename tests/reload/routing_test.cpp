@@ -67,6 +67,20 @@ TEST(RouteSyntax, EachMistakeGivesOneError) {
         {"{queue: a, split: {a: hotlist, b: sqlscan, period: 1s, keys: a*b}}", "ends with *"},
         {"{queue: a, split: {a: hotlist, b: sqlscan, period: 1s, keys: a, decide: lag}}",
          "no other metric"},
+        {"{queue: a, split: {a: hotlist, b: sqlscan, targets: [p95=1s]}}", "needs a period"},
+        {"{queue: a, split: {a: hotlist, b: sqlscan, period: 9s, targets: [p95=1s], keys: a}}",
+         "excludes keys and decide"},
+        {"{queue: a, split: {a: hotlist, b: sqlscan, period: 9s, targets: [p95=5s]}}",
+         "it needs period: 15s"},
+        {"{queue: a, split: {a: hotlist, b: sqlscan, period: 9s, targets: [p95=9h]}}",
+         "the longest period"},
+        {"{queue: a, split: {a: hotlist, b: sqlscan, period: 9s, targets: [fast]}}", "percentile"},
+        {"{queue: a, split: {a: hotlist, b: sqlscan, period: 9s, targets: []}}", "percentile"},
+        {"{queue: a, split: {a: hotlist, b: sqlscan, period: 9s, targets: ['*/a:p95=1s']}}",
+         "ends with *"},
+        {"{queue: a, split: {a: hotlist, b: sqlscan, period: 9s, guard: true}}", "needs targets"},
+        {"{queue: a, split: {a: hotlist, b: sqlscan, period: 9s, targets: p50=1s, guard: 2}}",
+         "true or false"},
         {"{queue: a, split: {a: hotlist, b: sqlscan, period: 1s, percent: 5}}", "not both"}};
     for (const auto& [entry, message] : cases) {
         const auto loaded = load(routes(entry));
@@ -80,6 +94,21 @@ TEST(RouteSyntax, AnUnreachableRouteGivesAWarning) {
     const std::string narrow = "{queue: ab*, source: sqlscan},";
     EXPECT_THAT(load(routes(wide + narrow)).value().warnings, ElementsAre(HasSubstr("never used")));
     EXPECT_THAT(load(routes(narrow + wide)).value().warnings, IsEmpty());
+}
+
+// A stop is stored under this text, so a change would start stopped experiments again.
+TEST(RouteSyntax, TheTextOfAGuardedRouteStaysTheSame) {
+    const auto loaded = load(routes("{split: {guard: true, targets: 'gold/*:p95=5s,p50=1s', "
+                                    "period: 30000ms, b: sqlscan, a: hotlist}, queue: exports}"));
+    EXPECT_EQ(settings::format_route(loaded.value().settings.routes.at(0)),
+              R"({queue: "exports", split: {a: hotlist, b: sqlscan, period: 30s, )"
+              R"(targets: ["gold/*:p95=5s", "p50=1s"], guard: true}})");
+}
+
+TEST(RouteSyntax, ARouteMayNameFairshareWithoutListingIt) {
+    const auto loaded =
+        load("candidates: {default: sqlscan, routes: [{queue: a, source: fairshare}]}");
+    EXPECT_EQ(loaded.value().settings.plugins.back().path, "fairshare.so");
 }
 
 TEST(RouteSyntax, DisablingTheHotListOverridesTheRoutes) {

@@ -139,6 +139,14 @@ class WhatIf(unittest.TestCase):
             self.assertEqual("warning: the recording has hashed names" in errors, is_hashed)
             self.assertIn("warning: policy.lua:2: this line is not UTF-8", errors)
 
+    def test_a_source_that_ignores_the_weights_gets_a_warning(self):
+        (self.folder / "policy.lua").write_text("function share(key) return key.name, 1 end")
+        self.write(FLOOD)
+        for source, is_ignored in {"policy.lua": True, "fairshare": False}.items():
+            errors = subprocess.run([BENCH, "what-if", self.file, "--try", f"source={source},weight.a=3"],
+                                    cwd=self.folder, capture_output=True, text=True, check=True).stderr
+            self.assertEqual("has weights, and the source" in errors, is_ignored)
+
     def test_a_model_that_contradicts_the_recording_names_no_winner(self):
         for seconds, start, outcome in [(1, "The model agrees", "better"), (2, "The model does not", "undecided")]:
             self.write([job for n in range(30) for job in jobs("a", 10, seconds, wait=n * SECOND)],

@@ -59,6 +59,15 @@ bool SimulatedBroker::chose_workers() const {
     return metric.found;
 }
 
+std::string SimulatedBroker::warnings() const {
+    const QueueRules& rules = queue_.rules();
+    const bool weighted = !rules.weights.empty() || !rules.operator_weights.empty();
+    return (weighted && ignored_weights_ ? "the queue has weights, and the source " +
+                                               target_.library.path + " ignores them\n"
+                                         : "") +
+           host_->warnings();
+}
+
 SteadyTime SimulatedBroker::next_event() const {
     if (queue_.waiting() == 0) {
         return SteadyTime::max(); // the ticks of an idle source run late, with the next push
@@ -233,6 +242,7 @@ std::vector<SimulatedBroker::Job> SimulatedBroker::pop_offered(std::string_view 
         offers_.list.clear();
         offers_.counted = false;
         plugin::Selection selection = source_->take(take, offers_);
+        ignored_weights_ |= !selection.uses_weights && !selection.paused && !offers_.list.empty();
         offers_.by_priority = !(selection.overrides_priorities && offers_.counted);
         const bool must_settle = selection.cookie || !offers_.list.empty();
         const bool scans = selection.pick == Pick::scan || (selection.loading && reseeds_.empty());

@@ -39,7 +39,8 @@ public:
     bool chose_workers() const;
     /// Describes the source's contract violations; empty for none.
     std::string violations() const { return violations_of(host_); }
-    std::string warnings() const { return host_->warnings(); }
+    /// A line for each.
+    std::string warnings() const;
 
 private:
     using Timed = std::pair<SteadyTime, std::uint32_t>;
@@ -69,6 +70,7 @@ private:
     std::deque<std::pair<plugin::Ticket, Nanoseconds>> reseeds_;
     std::priority_queue<Timed, std::vector<Timed>, std::greater<>> hidden_;
     Offers offers_; ///< kept for its memory
+    bool ignored_weights_ = false;
 
     SteadyTime audit_at_, audited_at_{}, delivered_at_{};
     SteadyTime next_release_{}; ///< of withheld keys

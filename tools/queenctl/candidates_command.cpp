@@ -121,6 +121,9 @@ std::string describe_split(json::Value route) {
     const json::Value a = route["split"].at(0);
     const json::Value b = route["split"].at(1);
     if (const json::Value experiment = route["experiment"]; experiment.is(json::Kind::object)) {
+        if (experiment["stopped"].is(json::Kind::object)) {
+            return to_plain(a["source"]) + " (the guard has stopped " + to_plain(b["source"]) + ")";
+        }
         return to_plain(a["source"]) + ", " + to_plain(b["source"]) + " in turns of " +
                format_number(number(experiment["periodSeconds"])) + " s (experiment)";
     }
@@ -242,6 +245,25 @@ void print_prefixes(std::ostream& out, json::Value prefixes) {
     table.print(out << "\n");
 }
 
+void print_worse(std::ostream& out, json::Value arms, json::Value worse) {
+    if (worse.size() == 0) {
+        return;
+    }
+    TextTable table(
+        {{"CLEARLY WORSE FOR"}, {"TARGET"}, {"WORSE ARM"}, {"LATE A", true}, {"LATE B", true}});
+    for (std::size_t i = 0; i < worse.size(); ++i) {
+        const json::Value row = worse.at(i);
+        const auto late = [&](const char* arm) {
+            return to_plain(row[arm]["late"]) + " of " + to_plain(row[arm]["jobs"]);
+        };
+        const bool is_a = row["arm"].string() == "a";
+        table.add({to_plain(row["customer"]), to_plain(row["target"]),
+                   (is_a ? "A: " : "B: ") + to_plain(arms.at(is_a ? 0 : 1)["source"]), late("a"),
+                   late("b")});
+    }
+    table.print(out << "\n");
+}
+
 void print_experiment(std::ostream& out, json::Value route) {
     const auto text = [](json::Value value) { return printable(to_plain(value)); };
     const json::Value experiment = route["experiment"];
@@ -250,6 +272,13 @@ void print_experiment(std::ostream& out, json::Value route) {
         << "\n";
     if (experiment["truncated"].boolean() == true) {
         out << "Some groups are not measured, because the experiment has too many.\n";
+    }
+    if (experiment["customersTruncated"].boolean() == true) {
+        out << "Some customers are not judged, because the experiment has too many.\n";
+    }
+    if (experiment["stopped"].is(json::Kind::object)) {
+        out << "Arm A has served alone since " << text(experiment["stopped"]["at"])
+            << ". To try again, load the mended plugin under another name.\n";
     }
     bool several_tenants = false;
     for (std::size_t i = 1; i < groups.size(); ++i) {
@@ -262,6 +291,7 @@ void print_experiment(std::ostream& out, json::Value route) {
             << ", after " << text(group["pairs"]) << " pairs of periods: " << text(group["verdict"])
             << "\n";
         print_ratios(out, route["split"], group["metrics"]);
+        print_worse(out, route["split"], group["worseFor"]);
         print_prefixes(out, group["prefixes"]);
     }
 }

@@ -1,4 +1,4 @@
-import { compact, groupName, NONE, plural, seconds, time } from '../lib/format';
+import { compact, count, groupName, NONE, plural, seconds, time } from '../lib/format';
 import { Badge, Card, Empty, type Tone } from '../ui/layout';
 import { Table, type Column } from '../ui/table';
 import type { Arm } from './split';
@@ -17,12 +17,25 @@ interface Metric extends Record<Side, number | null> {
   better: Side | null;
 }
 
+interface Counts {
+  jobs: number;
+  late: number;
+}
+
+/** A customer for whom an arm is clearly worse. */
+interface Missed extends Record<Side, Counts> {
+  customer: string;
+  target: string;
+  arm: Side;
+}
+
 interface Group extends Verdict {
   tenant: string;
   queue: string;
   group: string;
   pairs: number;
   metrics: Record<string, Metric>;
+  worseFor: Missed[];
 }
 
 export interface Results extends Verdict {
@@ -30,7 +43,11 @@ export interface Results extends Verdict {
   periodSeconds: number;
   discardedSeconds: number;
   serving: Side;
+  targets: string[];
+  guard: boolean;
+  stopped: { at: string } | null;
   truncated: boolean;
+  customersTruncated: boolean;
   groups: Group[];
 }
 
@@ -57,9 +74,27 @@ function Outcome({ of: { outcome, verdict } }: { of: Verdict }) {
 const interval = ({ ratio }: Metric) =>
   ratio ? `${compact(ratio.value)} [${compact(ratio.low)} to ${compact(ratio.high)}]` : NONE;
 
+const late = (counts: Counts) => `${count(counts.late)} of ${count(counts.jobs)}`;
+
+function Schedule({ results, serving }: { results: Results; serving: string }) {
+  const { stopped, targets, guard, periodSeconds, discardedSeconds } = results;
+  return (
+    <p class="muted">
+      {stopped
+        ? `${serving} has served alone since ${time(stopped.at)}. To try again, load the mended plugin under another name.`
+        : `The arms alternate in periods of ${seconds(periodSeconds)} in random order, and the first ` +
+          `${seconds(discardedSeconds)} of each period are discarded. Now serving: ${serving}.`}
+      {targets.length > 0 && ` Targets: ${targets.join(', ')}.`}
+      {guard && !stopped && ' The guard stops B if it is clearly worse.'}
+      {results.truncated && ' Some groups are not measured, because the experiment has too many.'}
+      {results.customersTruncated && ' Some customers are not judged, because the experiment has too many.'}
+    </p>
+  );
+}
+
 /** The results of a split in which the arms take turns. */
 export function Experiment({ queue, arms, results }: { queue: string; arms: Arm[]; results: Results }) {
-  const { groups, periodSeconds, discardedSeconds } = results;
+  const { groups, stopped } = results;
   const label = (side: Side) => `${side.toUpperCase()}: ${arms.find(({ arm }) => arm === side)?.source}`;
   const severalTenants = groups.some(({ tenant }) => tenant !== groups[0]?.tenant);
   const columns: Column<Metric>[] = [
@@ -69,19 +104,22 @@ export function Experiment({ queue, arms, results }: { queue: string; arms: Arm[
     { title: 'B / A [95% interval]', kind: 'number', cell: interval },
     { title: 'Better', cell: ({ better }) => (better ? label(better) : NONE) },
   ];
+  const missedColumns: Column<Missed>[] = [
+    { title: 'Clearly worse for', cell: ({ customer }) => customer },
+    { title: 'Target', cell: ({ target }) => target },
+    { title: 'Worse arm', cell: ({ arm }) => label(arm) },
+    { title: 'Late jobs of A', kind: 'number', cell: ({ a }) => late(a) },
+    { title: 'Late jobs of B', kind: 'number', cell: ({ b }) => late(b) },
+  ];
   return (
     <Card title={`Experiment on ${queue}`} note={`Since ${time(results.startedAt)}, on this broker`}>
       <div class="explanation">
         <p>
           <strong>
-            <Outcome of={results} />
+            {stopped && <Badge tone="warn">Stopped</Badge>} <Outcome of={results} />
           </strong>
         </p>
-        <p class="muted">
-          The arms alternate in periods of {seconds(periodSeconds)} in random order, and the first{' '}
-          {seconds(discardedSeconds)} of each period are discarded. Now serving: {label(results.serving)}.
-          {results.truncated && ' Some groups are not measured, because the experiment has too many.'}
-        </p>
+        <Schedule results={results} serving={label(results.serving)} />
       </div>
       {groups.map((group) => (
         <details
@@ -95,10 +133,11 @@ export function Experiment({ queue, arms, results }: { queue: string; arms: Arm[
             <span class="muted">({plural(group.pairs, 'pair')} of periods)</span>{' '}
             {groups.length > 1 && <Outcome of={group} />}
           </summary>
+          {group.worseFor.length > 0 && <Table rows={group.worseFor} columns={missedColumns} empty="" />}
           <Table rows={Object.values(group.metrics)} columns={columns} empty="" />
         </details>
       ))}
-      {groups.length === 0 && <Empty>A group appears here after its first message.</Empty>}
+      {groups.length === 0 && !stopped && <Empty>A group appears here after its first message.</Empty>}
     </Card>
   );
 }

@@ -3,6 +3,7 @@
 #include "base/splitmix.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace queen::broker {
 namespace {
@@ -26,14 +27,30 @@ typename Map::mapped_type& entry_of_customer(Map& customers, const std::string& 
 
 Experiment::Experiment(std::string_view route, Nanoseconds period, WallTime start,
                        Criterion criterion)
-    : seed_(seed_of(route)), period_(period), start_(start), criterion_(std::move(criterion)),
-      pair_(pair_at(start)) {}
+    : route_(route), seed_(seed_of(route)), period_(period), start_(start),
+      criterion_(std::move(criterion)),
+      state_(criterion_.guard ? State::unchecked : State::running), pair_(pair_at(start)) {}
+
+void Experiment::resume() noexcept {
+    State expected = State::unchecked;
+    state_.compare_exchange_strong(expected, State::running);
+}
+
+void Experiment::halt(ExperimentStop stop) {
+    if (state_ != State::halted) {
+        stop_ = std::move(stop);
+        state_ = State::halted;
+    }
+}
 
 std::int64_t Experiment::pair_at(WallTime time) const noexcept {
     return time.time_since_epoch() / (2 * period_);
 }
 
 std::size_t Experiment::arm_at(WallTime time) const noexcept {
+    if (!is_running()) {
+        return 0;
+    }
     const auto number = static_cast<std::uint64_t>(time.time_since_epoch() / period_);
     return (splitmix(seed_ + number / 2) ^ number) & 1U;
 }
@@ -44,6 +61,9 @@ bool Experiment::is_measured(WallTime time) const noexcept {
 
 void Experiment::record(const plugin::Scope& scope, std::size_t arm, const Work& work,
                         WallTime time, const Deliveries& deliveries) {
+    if (!is_running()) {
+        return;
+    }
     const bool measured = is_measured(time) && arm_at(time) == arm;
     const std::int64_t pair = pair_at(time);
     const KeyView key(scope.queue.tenant, scope.queue.name, scope.group);
@@ -75,6 +95,7 @@ void Experiment::record(const plugin::Scope& scope, std::size_t arm, const Work&
         if (group.names.add(part.partition, deliveries.keyed, deliveries.unordered)) {
             group.customers.clear();
             group.waits.clear();
+            group.tally = {};
         }
     }
     for (const Deliveries::Part& part : deliveries.parts) {
@@ -88,6 +109,7 @@ void Experiment::record(const plugin::Scope& scope, std::size_t arm, const Work&
         }
         if (!part.redelivered && part.stored_at >= start_ && is_measured(part.stored_at)) {
             add_wait(group, customer, part, time);
+            count_for_targets(group, customer, part, time);
         }
     }
 }
@@ -105,6 +127,36 @@ void Experiment::add_wait(Group& group, const std::string& customer, const Deliv
     }
 }
 
+/// A job counts for the period in which it was stored, if that period left it the time to be late.
+void Experiment::count_for_targets(Group& group, const std::string& customer,
+                                   const Deliveries::Part& part, WallTime now) {
+    const std::int64_t pair = pair_at(part.stored_at);
+    if (pair != pair_ && pair != pair_ - 1) {
+        return;
+    }
+    const Nanoseconds left = period_ - part.stored_at.time_since_epoch() % period_;
+    for (const settings::WaitTarget& target : criterion_.targets) {
+        const std::chrono::duration<double, std::milli> allowed(target.milliseconds);
+        if (left >= allowed && settings::applies(target, part.partition, criterion_.targets) &&
+            admits(group, customer)) {
+            group.tally.add(customer, target, pair, arm_at(part.stored_at),
+                            {part.messages, now - part.stored_at > allowed ? part.messages : 0});
+        }
+    }
+}
+
+bool Experiment::admits(const Group& group, const std::string& customer) {
+    if (group.tally.contains(customer)) {
+        return true;
+    }
+    std::size_t judged = 0;
+    for (const auto& [key, other] : groups_) {
+        judged += other.tally.customers();
+    }
+    customers_truncated_ |= judged >= kMaxJudgedCustomers;
+    return judged < kMaxJudgedCustomers;
+}
+
 void Experiment::add_wait_samples(Group& group) const {
     while (!group.waits.empty() && group.waits.begin()->first < pair_ - 1) {
         const auto& [a, b] = group.waits.begin()->second;
@@ -119,7 +171,7 @@ void Experiment::advance(std::int64_t pair) {
     if (pair <= pair_) {
         return;
     }
-    pair_ = pair;
+    const std::int64_t ended = std::exchange(pair_, pair);
     const bool full = groups_.size() == kMaxGroups;
     for (auto entry = groups_.begin(); entry != groups_.end();) {
         Group& group = entry->second;
@@ -128,6 +180,10 @@ void Experiment::advance(std::int64_t pair) {
             add_samples(group);
         }
         add_wait_samples(group);
+        group.tally.close(ended - 1);
+        if (ended < pair - 1) {
+            group.tally.close(ended);
+        }
         group.whole_pair = true;
         group.arms = {};
         // Short-lived groups must not take the place of those that stay.
@@ -160,12 +216,22 @@ void Experiment::add_samples(Group& group) const {
 
 Experiment::Results Experiment::results(WallTime now) {
     const std::lock_guard lock(mutex_);
-    advance(pair_at(now));
-    Results results{.groups = {}, .truncated = truncated_, .criterion = criterion_};
+    if (is_running()) {
+        advance(pair_at(now));
+    }
+    Results results{.groups = {},
+                    .truncated = truncated_,
+                    .criterion = criterion_,
+                    .customers_truncated = customers_truncated_};
+    std::size_t tests = 0;
+    for (const auto& [key, group] : groups_) {
+        tests += group.tally.tests();
+    }
     for (const auto& [key, group] : groups_) {
         const auto& [tenant, queue, name] = key;
-        results.groups.push_back(
-            {tenant, queue, name, group.samples, group.customers, group.backlogged});
+        results.groups.push_back({tenant, queue, name, group.samples, group.customers,
+                                  group.backlogged, group.tally.customers(),
+                                  group.tally.clearly_worse(tests)});
     }
     return results;
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <set>
 
 namespace queen::broker {
 namespace {
@@ -76,6 +77,82 @@ ExperimentVerdict verdict_of(std::span<const Difference> differences, std::size_
                 format_number(std::max(std::ceil(100 * (missed - 1)), 1.0)) + "%"};
 }
 
+/// Names the customer for whom an arm is worst. @return "" if it is clearly worse for none
+std::string describe_misses(std::span<const MissedTarget> worse, std::size_t arm,
+                            const Labels& labels) {
+    const auto worst = std::ranges::find(worse, arm, &MissedTarget::arm);
+    if (worst == worse.end()) {
+        return {};
+    }
+    std::set<std::string_view> customers;
+    for (const MissedTarget& missed : worse) {
+        if (missed.arm == arm) {
+            customers.insert(missed.customer);
+        }
+    }
+    const auto late = [&](std::size_t side) {
+        return format_number(100 * worst->totals.at(side).late_share()) + "%";
+    };
+    const std::size_t others = customers.size() - 1;
+    return labels.at(arm) + " misses " + worst->target + " for " + worst->customer + " (" +
+           late(arm) + " of its jobs are late, against " + late(1 - arm) + ")" +
+           (others == 0   ? ""
+            : others == 1 ? ", and is worse for 1 more customer"
+                          : ", and is worse for " + std::to_string(others) + " more customers");
+}
+
+/// @return nothing if neither arm is clearly worse for a customer
+std::optional<ExperimentVerdict> verdict_by_targets(std::span<const MissedTarget> worse,
+                                                    const Difference& throughput,
+                                                    const Labels& labels) {
+    const std::array misses{describe_misses(worse, 0, labels), describe_misses(worse, 1, labels)};
+    if (misses[0].empty() && misses[1].empty()) {
+        return std::nullopt;
+    }
+    if (!misses[0].empty() && !misses[1].empty()) {
+        return ExperimentVerdict{Outcome::mixed, "a trade-off: " + misses[0] + "; " + misses[1]};
+    }
+    const std::size_t loser = misses[0].empty() ? 1 : 0;
+    if (throughput.better() == loser) {
+        return ExperimentVerdict{Outcome::mixed, "a trade-off: " + misses.at(loser) + ", but has " +
+                                                     describe_win(throughput, {})};
+    }
+    return ExperimentVerdict{loser == 0 ? Outcome::b : Outcome::a,
+                             labels.at(1 - loser) + " is better: " + misses.at(loser)};
+}
+
+std::string describe_harm(std::span<const MissedTarget> worse, const Difference& throughput,
+                          const Labels& labels) {
+    const std::string misses = describe_misses(worse, 1, labels);
+    return misses.empty() && throughput.better() == 0U
+               ? labels[0] + " has " + describe_win(throughput, {})
+               : misses;
+}
+
+/// What a reader needs to know about the data behind a group's verdict.
+std::string caveats(const Experiment::GroupSamples& group, const Criterion& criterion,
+                    bool backlogged, const Deciding& deciding) {
+    const std::size_t pairs = group.samples.front().size();
+    const std::string& keys = criterion.keys;
+    std::string text;
+    if (backlogged) {
+        text += "; lag is not compared, because a backlog has outlasted the periods";
+    }
+    if (deciding[Experiment::kFinish] && pairs > 0 &&
+        group.samples[Experiment::kFinish].size() == 0) {
+        text += "; finish needs acks with waitMs and durationMs";
+    }
+    if (!keys.empty() && pairs >= kMinExperimentPairs &&
+        2 * group.samples[Experiment::kWait].size() < pairs) {
+        text += "; most pairs have no wait of " + keys + " in one of their arms" +
+                (keys.ends_with('*') ? "" : "; a prefix must end with *");
+    }
+    if (!criterion.targets.empty() && pairs > 1 && group.judged == 0) {
+        text += "; no job has counted for a target";
+    }
+    return text;
+}
+
 ExperimentVerdict overall_verdict(const std::vector<GroupAnalysis>& groups, const Labels& labels) {
     if (groups.empty()) {
         return {Outcome::not_enough_data, "not enough data: no group has received a message"};
@@ -128,7 +205,8 @@ ExperimentAnalysis analyze(const Experiment::Results& results, Labels sources) {
         sources[0] += " (A)";
         sources[1] += " (B)";
     }
-    const auto& [only_metric, keys] = results.criterion;
+    const std::string& only_metric = results.criterion.metric;
+    const std::string& keys = results.criterion.keys;
     ExperimentAnalysis analysis;
     std::size_t intervals = 0;
     for (const Experiment::GroupSamples& group : results.groups) {
@@ -155,21 +233,14 @@ ExperimentAnalysis analyze(const Experiment::Results& results, Labels sources) {
                                        ? samples.sequential_ratio(risk)
                                        : std::nullopt});
         }
+        deciding[Experiment::kWait] &= results.criterion.targets.empty();
+        const Difference throughput = differences[Experiment::kThroughput];
         ExperimentVerdict verdict =
-            verdict_of(differences, group.samples.front().size(), sources, deciding);
-        if (backlogged) {
-            verdict.text += "; lag is not compared, because a backlog has outlasted the periods";
-        }
-        if (deciding[Experiment::kFinish] && group.samples.front().size() > 0 &&
-            group.samples[Experiment::kFinish].size() == 0) {
-            verdict.text += "; finish needs acks with waitMs and durationMs";
-        }
-        if (!keys.empty() && group.samples.front().size() >= kMinExperimentPairs &&
-            2 * group.samples[Experiment::kWait].size() < group.samples.front().size()) {
-            verdict.text += "; most pairs have no wait of " + keys + " in one of their arms" +
-                            (keys.ends_with('*') ? "" : "; a prefix must end with *");
-        }
-        analysis.groups.push_back({std::move(differences), std::move(verdict)});
+            verdict_by_targets(group.worse, throughput, sources)
+                .value_or(verdict_of(differences, group.samples.front().size(), sources, deciding));
+        verdict.text += caveats(group, results.criterion, backlogged, deciding);
+        analysis.groups.push_back({std::move(differences), std::move(verdict),
+                                   describe_harm(group.worse, throughput, sources)});
     }
     analysis.verdict = overall_verdict(analysis.groups, sources);
     return analysis;

@@ -55,7 +55,8 @@ Sources::Route make_route(const settings::RouteSettings& route, const Sources::T
         return {route.queue, route.tenant, a, nullptr, 0};
     }
     const auto& b = named(table, route.sources.back());
-    const Criterion criterion{route.keys.empty() ? route.decide : "wait", route.keys};
+    const Criterion criterion{route.keys.empty() ? route.decide : "wait", route.keys, route.targets,
+                              route.guard};
     for (const auto& split : old.routes) {
         if (split.b && split.queue == route.queue && split.tenant == route.tenant &&
             split.percent == route.percent && period_of(split) == route.period &&
@@ -64,10 +65,13 @@ Sources::Route make_route(const settings::RouteSettings& route, const Sources::T
             return split;
         }
     }
+    // While a reload rolls out, brokers with different texts then disagree about the order at
+    // random, so that neither arm is blamed for the work of another source.
+    const std::string identity =
+        route.targets.empty() ? route.tenant + "/" + route.queue : settings::format_route(route);
     const auto experiment =
         route.period > Nanoseconds{0}
-            ? std::make_shared<Experiment>(route.tenant + "/" + route.queue, route.period,
-                                           SystemClock::wall(), criterion)
+            ? std::make_shared<Experiment>(identity, route.period, SystemClock::wall(), criterion)
             : nullptr;
     return {route.queue, route.tenant, make_arm(*a, experiment, 0), make_arm(*b, experiment, 1),
             route.percent};
@@ -80,6 +84,10 @@ Serving::Serving(std::string plugin_name, const std::shared_ptr<CountedSource>& 
                  std::shared_ptr<CanaryHistory> canary)
     : name(std::move(plugin_name)), source(counted_source), counted(*counted_source),
       experiment(std::move(part_of)), arm(arm_index), history(std::move(canary)) {}
+
+bool Serving::is_compared() const noexcept {
+    return history || (experiment && experiment->stop() == nullptr);
+}
 
 void Serving::count_probe(const plugin::Scope& scope) const {
     cost.probes.add();

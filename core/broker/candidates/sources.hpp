@@ -42,6 +42,8 @@ struct Serving {
             std::shared_ptr<Experiment> part_of = nullptr, std::size_t arm_index = 0,
             std::shared_ptr<CanaryHistory> canary = nullptr);
 
+    /// Whether it is an arm of a canary, or of an experiment that has not been stopped.
+    bool is_compared() const noexcept;
     void count_probe(const plugin::Scope& scope) const;
     /// @param pick Pick::scan if the database chose the partitions
     void count_claim(const plugin::Scope& scope, plugin::Pick pick, const ClaimResult& result,

@@ -1,6 +1,7 @@
 // Polls a whole queue: asks its CandidateSource for partitions, claims among them, and reports the
 // verdicts to the source.
 #include "broker/candidates/counted_source.hpp"
+#include "broker/candidates/experiment.hpp"
 #include "broker/candidates/selection.hpp"
 #include "broker/pop/gathering_poll.hpp"
 
@@ -35,7 +36,7 @@ public:
         }
         const auto registered = context.seeded.conflates(pop.key, request.group);
         conflates_ = registered.value_or(request.conflation.value_or(false));
-        if (!registered && !known_pending_) {
+        if (!registered) {
             QUEEN_TRY(const ClaimResult joined, register_group());
             if (joined.traits &&
                 std::exchange(traits_, *joined.traits).keyed != joined.traits->keyed) {
@@ -104,7 +105,7 @@ private:
 
     /// A hold would leave a part of a limit unused. In a split, it would count against one arm.
     bool may_gather(const plugin::Readiness& ready) const {
-        return !traits_.limited && !withholds_ && !serving_->experiment && !serving_->history &&
+        return !traits_.limited && !withholds_ && !serving_->is_compared() &&
                std::cmp_less_equal(ready.partitions, size.partitions);
     }
 
@@ -117,14 +118,29 @@ private:
                                           metrics::QueueEvent::Kind::source_crashed,
                                           serving_->crashed_source});
         }
+        if (const auto* stop = serving_->experiment ? serving_->experiment->stop() : nullptr) {
+            const bool concerned = stop->tenant == request.tenant && stop->queue == request.queue;
+            context.activity->events.add({request.tenant, request.queue,
+                                          metrics::QueueEvent::Kind::experiment_stopped,
+                                          stop->source, concerned ? stop->reason : ""});
+        }
     }
 
-    /// The group's cursors must exist before the source reads its backlog.
+    ClaimTerms scan_terms() const {
+        ClaimTerms wanted = terms();
+        if (known_pending_) { // a queue or group that was deleted meanwhile stays deleted
+            wanted.subscription_mode = "none";
+        }
+        return wanted;
+    }
+
+    /// The group's cursors must exist before the source reads its backlog. The result also has the
+    /// queue's traits, on which the choice of the source depends.
     Task<Result<ClaimResult>> register_group() {
         context.activity->pop.first_contacts.add();
         source_is_new_ = true;
         choose_size({}, conflates_);
-        QUEEN_TRY(auto result, claim_by_scan(terms(), Scan::queues));
+        QUEEN_TRY(auto result, claim_by_scan(scan_terms(), Scan::queues));
         record(result, Pick::scan);
         co_return result;
     }
@@ -203,12 +219,7 @@ private:
 
     /// Lets the database find the candidates.
     Polled scan(Scan extent) {
-        ClaimTerms wanted = terms();
-        if (known_pending_) {
-            wanted.subscription_mode =
-                "none"; // a queue or group that was deleted meanwhile stays deleted
-        }
-        QUEEN_TRY(auto result, claim_by_scan(std::move(wanted), extent));
+        QUEEN_TRY(auto result, claim_by_scan(scan_terms(), extent));
         const bool source_asked = selection_.has_value();
         record(result, Pick::scan);
         if (result.partitions.empty()) {

@@ -19,7 +19,7 @@ struct EventText {
     std::string_view kind, warning{};
 };
 /// By QueueEvent::Kind.
-constexpr std::array<EventText, 11> kEventTexts{{
+constexpr std::array<EventText, 12> kEventTexts{{
     {"polled"},
     {"throttled"},
     {"rejected", "pushes were rejected because the queue has reached maxPending"},
@@ -31,6 +31,7 @@ constexpr std::array<EventText, 11> kEventTexts{{
     {"source_paused"},
     {"source_error"},
     {"source_crashed"},
+    {"experiment_stopped"},
 }};
 
 struct EventArgument {

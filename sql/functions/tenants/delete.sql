@@ -33,6 +33,7 @@ DECLARE
     v_tables text[] := ARRAY(SELECT t FROM queen._tenant_tables() t WHERE t >= p_table ORDER BY t);
     v_rows   tid[];
 BEGIN
+    PERFORM queen._forget_reasons_of_stops(p_tenant);
     EXECUTE format('SELECT ARRAY(SELECT ctid FROM queen.%I WHERE tenant_id = $1 LIMIT $2 FOR UPDATE)',
                    v_tables[1]) INTO v_rows USING p_tenant, p_batch;
     EXECUTE format('DELETE FROM queen.%I WHERE ctid = ANY ($1)', v_tables[1]) USING v_rows;

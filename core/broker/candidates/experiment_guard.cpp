@@ -1,0 +1,108 @@
+#include "broker/candidates/experiment_guard.hpp"
+
+#include "base/await.hpp"
+#include "base/repeat.hpp"
+#include "base/text/one_line.hpp"
+#include "broker/candidates/experiment_verdict.hpp"
+#include "broker/candidates/sources.hpp"
+#include "store/database.hpp"
+
+#include <algorithm>
+
+namespace queen::broker {
+namespace {
+
+using namespace store;
+
+struct StoredStop {
+    std::string route, tenant, queue, reason;
+    bool mixed;
+    WallTime at;
+};
+
+// The lane of acks stays free while a harmful arm keeps the other connections busy.
+const Query<void(Text route, Tenant, Text queue, Text reason, bool mixed)> kStopExperiment{
+    "stop_experiment",
+    "select queen.stop_experiment_v1($1, $2, $3, $4, $5)",
+    {.lane = Lane::ack, .repeat = Repeat::once}};
+const Query<std::vector<StoredStop>(std::vector<std::string> routes)> kExperimentStops{
+    "experiment_stops",
+    "select * from queen.experiment_stops_v1($1)",
+    {.lane = Lane::ack, .repeat = Repeat::once}};
+
+std::vector<Sources::Route> routes_to_guard(const Sources& sources) {
+    std::vector<Sources::Route> routes = sources.table()->routes;
+    std::erase_if(routes, [](const Sources::Route& route) {
+        const auto& experiment = route.a->experiment;
+        return !experiment || !experiment->criterion().guard || experiment->stop() != nullptr;
+    });
+    return routes;
+}
+
+} // namespace
+
+std::optional<ExperimentStop> find_harm(const Experiment::Results& results,
+                                        const std::array<std::string, 2>& sources) {
+    const ExperimentAnalysis analysis = analyze(results, sources);
+    for (std::size_t i = 0; i < results.groups.size(); ++i) {
+        if (const std::string& harm = analysis.groups[i].harm; !harm.empty()) {
+            return ExperimentStop{.source = sources[1],
+                                  .tenant = results.groups[i].tenant,
+                                  .queue = results.groups[i].queue,
+                                  .reason = harm,
+                                  .mixed = analysis.verdict.outcome ==
+                                           ExperimentVerdict::Outcome::mixed};
+        }
+    }
+    return std::nullopt;
+}
+
+std::string describe(const ExperimentStop& stop) {
+    return "the guard has stopped " + stop.source +
+           (stop.reason.empty() ? "" : " because of the queue " + stop.queue + ": " + stop.reason);
+}
+
+Task<> ExperimentGuard::run(Ticker& ticker, Workers& workers, const Clock& clock,
+                            std::stop_token stop) {
+    const auto round = [](ExperimentGuard* self, const Clock* time) -> Task<SteadyTime> {
+        QUEEN_RUN(self->check()); // the next round makes up for one that fails
+        co_return time->now() + kInterval;
+    };
+    return repeat_until_stopped(
+        ticker, workers, clock,
+        {std::bind_front(round, this, &clock), [](const auto&) {}, kInterval}, std::move(stop));
+}
+
+Task<Result<void>> ExperimentGuard::check() {
+    const std::vector<Sources::Route> routes = routes_to_guard(sources_);
+    if (routes.empty()) {
+        co_return {};
+    }
+    std::vector<std::string> texts;
+    for (const Sources::Route& route : routes) {
+        Experiment& experiment = *route.a->experiment;
+        texts.push_back(experiment.route());
+        const std::array names{route.a->name, route.b->name};
+        if (const auto harm = find_harm(experiment.results(SystemClock::wall()), names)) {
+            QUEEN_CHECK(database_.run(kStopExperiment(experiment.route(), harm->tenant, harm->queue,
+                                                      harm->reason, harm->mixed)));
+        }
+    }
+    QUEEN_TRY(const auto stops, database_.run(kExperimentStops(texts)));
+    for (const Sources::Route& route : routes) {
+        Experiment& experiment = *route.a->experiment;
+        const auto stored = std::ranges::find(stops, experiment.route(), &StoredStop::route);
+        if (stored == stops.end()) {
+            experiment.resume();
+            continue;
+        }
+        const ExperimentStop stop{route.b->name,  stored->tenant, stored->queue,
+                                  stored->reason, stored->mixed,  stored->at};
+        experiment.halt(stop);
+        halted_(one_line(describe(stop) + "; " + route.a->name + " serves the route " +
+                         route.queue + " alone"));
+    }
+    co_return {};
+}
+
+} // namespace queen::broker
