@@ -37,6 +37,7 @@ const std::vector<Flag> kScenarioFlags{
      "length of each phase (parked 35, churn 360, mesh 1, timers 8, vacuum 90, enqueue 15)"},
     {"rounds", "N", "mesh: rounds per transport (12)"},
     {"connections", "N", "mesh, timers: producer connections (2)"},
+    {"spread", "N", "mesh: partitions that each connection pushes to (8)"},
     {"wakes", "N", "mesh: wake-ups to time, both when idle and under load (100)"},
     {"timers", "N", "timers: timers per lateness measurement (500)"},
     {"alone", "N", "timers: timers scheduled one at a time on each broker (15)"},
@@ -130,10 +131,11 @@ int meshed(const Arguments& arguments) {
     const auto seconds = arguments.whole("seconds", meshed.seconds, 1, 40);
     const auto connections = arguments.whole("connections", meshed.connections, 1, 64);
     const auto wakes = arguments.whole("wakes", meshed.wakes, 1, 1'000);
-    if (const auto* error = queen::ctl::first_error(rounds, seconds, connections, wakes)) {
+    const auto spread = arguments.whole("spread", meshed.spread, 1, 100'000);
+    if (const auto* error = queen::ctl::first_error(rounds, seconds, connections, wakes, spread)) {
         return usage_error(*error);
     }
-    meshed = {*rounds, *seconds, *connections, *wakes};
+    meshed = {*rounds, *seconds, *connections, *wakes, *spread};
     run(meshed, std::cout);
     return 0;
 }

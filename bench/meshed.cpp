@@ -1,9 +1,8 @@
 // What hints between brokers cost, and what they bring: two brokers over one database, pushes on
 // one, pops that wait at the other. Without a mesh, over TCP, and over LISTEN/NOTIFY of the
 // database. Each kind has brokers and a PostgreSQL of its own, all run from the beginning, and the
-// kinds take short turns, so that a machine whose speed drifts favours none. Without a mesh a pop
-// that waits is woken by the walk of the hot-list (30 s): that is measured once, and not again
-// under load.
+// kinds take short turns, so that a machine whose speed drifts favours none. Without a mesh, the
+// poll for other brokers' writes wakes a waiting pop. That is measured once, and not under load.
 #include "base/clock.hpp"
 #include "cluster.hpp"
 #include "harness/api.hpp"
@@ -143,6 +142,24 @@ private:
 
 using Pairs = std::vector<std::unique_ptr<Pair>>;
 
+void create_partitions(test::Api& api, const Meshed& meshed) {
+    constexpr std::int64_t kPerPush = 500;
+    for (std::int64_t connection = 0; connection < meshed.connections; ++connection) {
+        for (std::int64_t first = 0; first < meshed.spread; first += kPerPush) {
+            std::string items;
+            for (std::int64_t i = first; i < std::min(first + kPerPush, meshed.spread); ++i) {
+                items += std::string(i > first ? "," : "") + R"({"queue":")" + kLoad +
+                         R"(","partition":")" + Producers::partition_name(connection, i) +
+                         R"(","payload":1})";
+            }
+            if (const auto answer = api.http.post("/api/v1/push", R"({"items":[)" + items + "]}");
+                answer.status != 201) {
+                throw std::runtime_error("push: " + answer.body);
+            }
+        }
+    }
+}
+
 /// Queues, partitions and groups are there, and the other broker follows all of them.
 void prepare(Pair& pair, const Meshed& meshed) {
     test::Api pushes(pair.pushes()), pops(pair.pops());
@@ -150,8 +167,9 @@ void prepare(Pair& pair, const Meshed& meshed) {
         pushes.push_ids(wake_queue(i), "p", {"first"});
         pops.pop(wake_queue(i), "autoAck=true&consumerGroup=g");
     }
+    create_partitions(pushes, meshed);
     {
-        const Producers warm(pair.pushes(), kLoad, meshed.connections);
+        const Producers warm(pair.pushes(), kLoad, meshed.connections, meshed.spread);
         pause(500ms);
     }
     pops.pop(kLoad, "autoAck=true&consumerGroup=g");
@@ -181,7 +199,7 @@ void at_rest(Pairs& pairs, const Meshed& meshed) {
 
 /// Pushes as fast as they are answered, and what they cost.
 void stretch(Pair& pair, const Meshed& meshed) {
-    const Producers producers(pair.pushes(), kLoad, meshed.connections);
+    const Producers producers(pair.pushes(), kLoad, meshed.connections, meshed.spread);
     const auto before = pair.cluster.used();
     const auto pushed = producers.pushed();
     pause(std::chrono::seconds(meshed.seconds));
@@ -191,7 +209,7 @@ void stretch(Pair& pair, const Meshed& meshed) {
 
 /// The same pushes, and those that wake beside them.
 void under_load(Pair& pair, const Meshed& meshed) {
-    const Producers producers(pair.pushes(), kLoad, meshed.connections);
+    const Producers producers(pair.pushes(), kLoad, meshed.connections, meshed.spread);
     Wakes wakes(pair, meshed.wakes);
     pause(kLongParked);
     wakes.collect();

@@ -6,7 +6,9 @@
 
 namespace queen::bench {
 
-Producers::Producers(std::uint16_t port, const std::string& queue, std::int64_t connections) {
+Producers::Producers(std::uint16_t port, const std::string& queue, std::int64_t connections,
+                     std::int64_t partitions_each)
+    : partitions_each_(partitions_each) {
     for (std::int64_t i = 0; i < connections; ++i) {
         threads_.emplace_back([this, port, queue, i] {
             try {
@@ -34,12 +36,14 @@ std::int64_t Producers::pushed() const {
     return pushed_;
 }
 
+std::string Producers::partition_name(std::int64_t connection, std::int64_t number) {
+    return "p" + std::to_string(connection) + "-" + std::to_string(number);
+}
+
 void Producers::produce(std::uint16_t port, const std::string& queue, std::int64_t number) {
-    constexpr std::int64_t kPartitions = 8;
     test::Api api(port);
     for (std::int64_t sent = 0; !stop_; ++sent) {
-        const auto partition =
-            "p" + std::to_string(number) + "-" + std::to_string(sent % kPartitions);
+        const auto partition = partition_name(number, sent % partitions_each_);
         const auto answer = api.http.post(
             "/api/v1/push", R"({"items":[{"queue":")" + queue + R"(","partition":")" + partition +
                                 R"(","payload":{"order":1234567,"state":"paid"}}]})");

@@ -51,6 +51,7 @@ struct Meshed {
     std::int64_t seconds = 1;     ///< of pushes in a turn
     std::int64_t connections = 2; ///< that push
     std::int64_t wakes = 100;     ///< pops woken, at rest and again under load
+    std::int64_t spread = 8;      ///< partitions of each connection
 };
 void run(const Meshed& meshed, std::ostream& out);
 
