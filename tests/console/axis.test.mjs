@@ -7,6 +7,11 @@ const stdin = { contents: "export * from './axis'; export * from './format';", r
 const [bundle] = buildSync({ stdin, bundle: true, write: false, format: 'esm' }).outputFiles;
 const { axisTicks, ...formats } = await import(`data:text/javascript,${encodeURIComponent(bundle.text)}`);
 
+it('writes a long duration in two whole units', () => {
+  const values = [2.5, 59.7, 398, 3599.6, 5430, 90_000];
+  assert.deepEqual(values.map(formats.seconds), ['2.5 s', '1 min', '6 min 38 s', '1 h', '1 h 30 min', '1 d 1 h']);
+});
+
 for (const [name, max, labels] of [
   ['seconds', 0.068, '0 s, 20 ms, 40 ms, 60 ms, 80 ms'],
   ['seconds', 400, '0 s, 2 min, 4 min, 6 min, 8 min'],

@@ -50,6 +50,7 @@ export class Tab {
   tile = (name) => this.page.locator(`.tiles dt:text-is("${name}") + dd`);
   fact = (name) => this.page.locator(`.facts dt:text-is("${name}") + dd`);
   button = (name, within = this.page) => within.getByRole('button', { name, exact: true });
+  select = (name) => this.page.getByRole('tab', { name, exact: true }).click();
   follow = (name) => this.page.getByRole('link', { name, exact: true }).first().click();
 
   /** The row of a queue on Overview. */

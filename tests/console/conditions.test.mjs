@@ -67,7 +67,7 @@ describe('conditions in the console', () => {
     await tab.open('overview');
     await tab.sees('No queue needs action.');
     await tab.sees('1', tab.tile('Workers'));
-    await tab.sees(/^20(\.\d+)? min/, tab.tile('Oldest waiting'));
+    await tab.sees(/^20 min/, tab.tile('Oldest waiting'));
     await tab.sees('Connected');
     assert.equal(await page.locator('main :is(.bad, .warn, .needs-action, .error)').count(), 0);
     const metrics = await (await fetch(`${api.broker.url}/metrics/prometheus`)).text();
@@ -79,7 +79,7 @@ describe('conditions in the console', () => {
     await tab.sees('Limited');
 
     await fromOverview(link('Workers'));
-    await tab.sees(/^encode, 20(\.\d)? min$/);
+    await tab.sees(/^encode, 20 min( \d+ s)?$/);
     await tab.sees('3 of 4');
     await tab.follow('encode-0');
     await tab.sees('shop on steady, pid 4242', tab.fact('Worker'));
@@ -160,7 +160,7 @@ describe('conditions in the console', () => {
     await api.unordered('crm', { keyed: true });
     await enqueue('crm', 'upload', 12, { partition: 'acme' });
     await api.work('crm', () => ({ status: 'postponed', delayMs: HOUR_MS, hold: 'partition' }), { batch: 1 });
-    await fromOverview(link('Queues').first(), link('crm'));
+    await fromOverview(link('Queues').first(), link('crm'), page.getByRole('tab', { name: 'Keys and partitions' }));
     const held = tab.card('Limits').getByRole('row', { name: 'acme' });
     await tab.sees('Throttled by a job', held);
     await tab.sees('No action is needed');

@@ -29,7 +29,7 @@ describe('controls in the console', () => {
     const queue = 'layers';
     await api.post('declarations', { queue, defaults: { ordering: 'none' }, options: { maxRunning: 20 } });
     await api.post('configure', { queue, mode: 'merge', options: { maxRunning: 1 } });
-    await tab.open('queue', { queue });
+    await tab.open('queue', { queue, tab: 'settings' });
     const card = tab.card('Where values come from');
     await tab.sees(/^1 Operator/, card);
     await tab.act('Reset', {}, card);
@@ -45,7 +45,7 @@ describe('controls in the console', () => {
     for (const text of ['shop', 'Every 1 d', 'digest', '0']) await tab.sees(text, row);
     await tab.act('Run now');
     assert.equal((await api.pop(queue))[0].jobId, 'daily');
-    await tab.sees(/^\d{4}-/, row.locator('[data-label="Last run"]'));
+    await tab.sees(/^\d{4}-/, row.locator('[data-label="Last enqueued"]'));
     await tab.act('Run now');
     await tab.sees(/previous job has not finished/, tab.dialog);
     await tab.button('Cancel').click();
@@ -56,22 +56,25 @@ describe('controls in the console', () => {
 
   it('shows the last outcome of each schedule', async () => {
     const queue = 'backups';
-    const at = '2026-01-31T12:00:00Z';
+    const [lastAt, at] = ['2026-01-31T12:00:20Z', '2026-01-31T12:00:25Z'];
     const outcomes = {
       broken: { state: 'dead', at },
-      healthy: { state: 'completed', at },
+      healthy: { state: 'completed', at: '2026-01-31T12:00:00Z' },
+      running: { state: 'completed', at: '2026-01-31T11:00:25Z' },
       new: null,
       unreported: undefined,
     };
     await api.unordered(queue);
     for (const name of Object.keys(outcomes)) await declareSchedule(queue, name);
     const list = await api.get(`schedules?queue=${queue}`);
-    for (const each of list.schedules) each.lastOutcome = outcomes[each.timerKey.replace('schedule:', '')];
+    for (const each of list.schedules)
+      Object.assign(each, { lastAt, lastOutcome: outcomes[each.timerKey.replace('schedule:', '')] });
     await page.route(`**/schedules?queue=${queue}*`, (route) => route.fulfill({ json: list }));
     await tab.open('schedules', { queue });
     const outcome = (name) => tab.row(name).locator('[data-label="Last outcome"]');
-    await tab.sees(/^Dead2026-0/, outcome('broken'));
-    await tab.sees('Completed', outcome('healthy'));
+    await tab.sees(/^Dead Ended 2026-0.*:25$/, outcome('broken'));
+    await tab.sees(/^Completed Ended in the minute 2026-\S+ \d+:\d+$/, outcome('healthy'));
+    await tab.sees('an earlier run', outcome('running'));
     for (const name of ['new', 'unreported']) await tab.sees('–', outcome(name));
   });
 
@@ -142,7 +145,7 @@ describe('controls in the console', () => {
     const queue = 'customers';
     await api.unordered(queue, { keyed: true });
     await api.push(queue, range(6), { partition: MARKUP });
-    await tab.open('queue', { queue });
+    await tab.open('queue', { queue, tab: 'partitions' });
     await tab.sees('No limit', tab.fact('Each key'));
     await tab.act('Change limits', { 'Rate of the queue': 'often' });
     await tab.dialog.getByRole('alert').waitFor();

@@ -26,7 +26,7 @@ describe('entities in the console', () => {
     );
     await api.post('steps', { items: [{ partitionId, offset, leaseId, op: 'continue', value: 2 }] });
     await tab.open('job', { queue, jobId: 'ann' });
-    await tab.sees('Unread messages', tab.card('Properties'));
-    assert.match(await tab.card('Properties').innerText(), /Run\s+1\s+Unread messages\s+2/);
+    await tab.sees('Unread messages', tab.card('Summary'));
+    assert.match(await tab.card('Summary').innerText(), /Run\s+1\s+Unread messages\s+2/);
   });
 });

@@ -199,8 +199,19 @@ describe('incidents with real workers', () => {
     });
 
     it(`${language}: counts the wait behind hung jobs, despite their limit`, async () => {
-      await tab.open('queue', { queue: queue('sync') });
-      await tab.sees(/^[789][\d.]* min$/, tab.card('Consumer groups'));
+      await tab.open('queue', { queue: queue('sync'), tab: 'consumers' });
+      await tab.sees(/^[789] min( \d+ s)?$/, tab.card('Consumer groups'));
+    });
+
+    it(`${language}: has room for the charts below the evidence of a stall`, async () => {
+      for (const name of ['pdf', 'sync']) {
+        await tab.open('queue', { queue: queue(name) });
+        await tab.sees(queue(name), page.locator('h1'));
+        await tab.sees('Stalled');
+        await page.getByRole('figure', { name: 'Throughput' }).waitFor();
+        const { y, height } = await tab.card('Traffic').boundingBox();
+        assert.ok(y + height <= 900, `the charts of ${name} end at ${y + height} px`);
+      }
     });
 
     it(`${language}: shows the dead letter`, async () => {
@@ -227,19 +238,19 @@ describe('incidents with real workers', () => {
     it(`${language}: lists a workflow that has only waited`, async () => {
       await tab.open('tasks', { queue: queue('orders') });
       await link('order', tab.card('Most failures first')).waitFor();
-      assert.match((await numbers(tab.row('payment'))).join(), /^8 jobs,[\d.]+ min$/);
+      assert.match((await numbers(tab.row('payment'))).join(), /^8 jobs,\d+ min( \d+ s)?$/);
       await tab.sees('4 jobs', tab.row('reminder'));
       assert.match(shell(`queenctl task-stats ${queue('orders')}`), /order +8 +signal +payment/);
     });
 
     it(`${language}: shows the throttled customer`, async () => {
-      await tab.open('queue', { queue: queue('crm') });
+      await tab.open('queue', { queue: queue('crm'), tab: 'partitions' });
       await tab.sees('No action is needed');
       await tab.sees('Throttled by a job');
       for (const title of ['Busiest keys', 'Longest-waiting keys']) {
         const row = tab.card(title).getByRole('row', { name: 'gold-acme' });
         await row.waitFor();
-        assert.match((await numbers(row)).join(), /^19,[\d.]+ min,4,0$/);
+        assert.match((await numbers(row)).join(), /^19,\d+ min( \d+ s)?,4,0$/);
       }
     });
 

@@ -80,14 +80,15 @@ describe('jobs in the console', () => {
     await tab.button('Cancel').click();
     await tab.act('Find job', { 'Job id': MARKUP });
     await tab.sees('Retrying', tab.fact('State'));
-    await tab.card('Errors').getByText(`ValueError: ${MARKUP}`, { exact: true }).click();
+    await tab.card('Error').getByText(`ValueError: ${MARKUP}`, { exact: true }).click();
     await tab.sees(/in send_invoice/);
     await tab.act('Retry now');
 
     await api.work(queue, () => ({ status: 'dlq', error: node('RangeError: no such month') }));
     await tab.button('Refresh').click();
     await tab.sees('Dead', tab.fact('State'));
-    await tab.sees('RangeError: no such month', tab.card('Errors').getByRole('listitem').first());
+    await tab.sees('RangeError: no such month', tab.card('Error'));
+    await tab.sees(`ValueError: ${MARKUP}`, tab.card('Timeline'));
     await tab.act('Cancel job');
     await tab.sees('Cancelled the job. It stays dead.');
     await tab.sees('Only a retry of this one job runs it again', tab.fact('Cancelled'));
@@ -98,6 +99,7 @@ describe('jobs in the console', () => {
     await tab.button('Refresh').click();
     await tab.sees('Completed', tab.fact('State'));
     await tab.sees(`{ "page": ${JSON.stringify(MARKUP)} }`, tab.card('Result'));
+    await tab.select('Properties');
     await tab.sees(/^\d{4}-/, tab.fact('Finished'));
     assert.ok(await tab.button('Retry now').isDisabled());
     assert.equal(await page.locator('main img').count(), 0);
@@ -148,7 +150,8 @@ describe('jobs in the console', () => {
     await tab.sees('Retried 12 messages.');
     assert.equal((await api.work(queue, () => ({ status: 'completed' }))).length, 12);
     await tab.button('Refresh').click();
-    await tab.sees('No message is waiting for a retry.');
+    await tab.sees('No message is retrying or dead.');
+    await card.waitFor({ state: 'detached' });
   });
 
   it('explains why messages are not delivered', async () => {
@@ -164,7 +167,8 @@ describe('jobs in the console', () => {
     await api.push(queue, range(3));
     await api.pop(queue, { consumerGroup, batch: 1 });
     await tab.button('Refresh').click();
-    await tab.sees('1 message', row('Running'));
+    await row('Running').waitFor();
+    await tab.sees('1', tab.tile('Running'));
     await tab.sees('No action is needed', card);
     assert.deepEqual(await urgent(), []);
 
@@ -182,7 +186,7 @@ describe('jobs in the console', () => {
 
     await tab.act('Resume');
     await row('Paused').waitFor({ state: 'detached' });
-    await tab.sees(/2 messages$/, row('Dead letters'));
+    await tab.sees('2', tab.tile('Dead letters'));
     await row('Dead letters').getByRole('link', { name: 'Show dead letters' }).click();
     await page.getByRole('heading', { name: 'Dead letters', level: 1 }).waitFor();
   });
@@ -219,6 +223,7 @@ describe('jobs in the console', () => {
     const queue = 'limits';
     await api.unordered(queue);
     await tab.open('queue', { queue });
+    await tab.select('Settings');
     await tab.sees('86,400', tab.fact('Keep finished jobs (s)'));
     await tab.act('Change options', {
       'In-flight limit': '3',
@@ -283,7 +288,7 @@ describe('jobs in the console', () => {
       ).length;
     for (const name of ['queue', 'job']) {
       await tab.open(name, { queue, jobId });
-      await tab.sees(/^ValueError: e/, tab.card(name === 'job' ? 'Errors' : 'Retrying'));
+      await tab.sees(/^ValueError: e/, tab.card(name === 'job' ? 'Error' : 'Retrying'));
       if (name === 'job') await page.locator('summary').click();
       for (const width of [390, 1366]) {
         await page.setViewportSize({ width, height: 768 });

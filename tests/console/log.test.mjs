@@ -50,7 +50,7 @@ describe('logs in the console', () => {
     return take(queue, 'first');
   }
 
-  const open = (queue) => tab.open('job', { queue, jobId });
+  const open = (queue) => tab.open('job', { queue, jobId, tab: 'log' });
   const texts = () => panel.locator('p > span').allTextContents();
   const isAtEnd = () => panel.evaluate((box) => box.scrollHeight - box.scrollTop - box.clientHeight < 2);
   // A search by text or role would examine every line of a long log.
@@ -58,8 +58,10 @@ describe('logs in the console', () => {
     page.waitForFunction((end) => document.querySelector('[role=log]')?.lastChild.textContent.endsWith(end), text);
 
   async function seesAttempt(worker, ...cells) {
-    for (const cell of cells) await tab.sees(cell, page.locator('.attempts tr').filter({ hasText: worker }));
+    for (const cell of cells) await tab.sees(cell, tab.row(worker));
   }
+
+  const seesStep = (name, state) => tab.sees(state, tab.row(name));
 
   it('shows a hint until there is a line, and then shows lines as text', async () => {
     const job = await start('texts');
@@ -80,9 +82,11 @@ describe('logs in the console', () => {
     const first = await start('flows');
     await first.log(STARTED, stepStarted('download'));
     await open('flows');
-    await seesAttempt('first', 'Running', 'download');
+    await seesAttempt('first', 'Running');
+    await seesStep('download', 'Running');
     await api.ack(first, { status: 'failed' });
-    await seesAttempt('first', 'No end logged', 'download');
+    await seesAttempt('first', 'No end logged');
+    await seesStep('download', 'Unfinished');
 
     const second = await take('flows', 'second');
     await second.log(STARTED, ended('began to wait', 3));
@@ -90,9 +94,10 @@ describe('logs in the console', () => {
     await api.post(path('jobs', 'flows', jobId, 'signals', 'go'), { value: 1 });
     const third = await take('flows', 'third');
     await third.log(STARTED, ...['parse', 'resize', 'upload'].map(stepStarted), stepEnded('resize'));
-    await seesAttempt('third', '2, resumed', 'Running', 'parse', 'upload');
-    await seesAttempt('second', '2', 'Began to wait', '3 ms');
-    await seesAttempt('first', '1', 'No end logged');
+    await seesAttempt('third', 'Attempt 2, resumed', 'Running');
+    for (const step of ['parse', 'upload']) await seesStep(step, 'Running');
+    await seesAttempt('second', 'Attempt 2', 'Began to wait', '3 ms');
+    await seesAttempt('first', 'Attempt 1', 'No end logged');
     assert.equal(await tab.row('resize').count(), 0);
   });
 
@@ -106,7 +111,7 @@ describe('logs in the console', () => {
     const second = await take('retries', 'second');
     await second.log(STARTED, ended('completed', 7));
     await api.ack(second, { status: 'completed' });
-    await seesAttempt('second', '1', 'Completed', '7 ms');
+    await seesAttempt('second', 'Attempt 1', 'Completed', '7 ms');
     await tab.sees('4 lines');
 
     await (await start('retries')).log({ text: 'another job' });
@@ -156,7 +161,8 @@ describe('logs in the console', () => {
     }
     assert.ok((await texts()).length < 4 * 90);
     assert.ok(await isAtEnd());
-    await seesAttempt('first', 'Running', 'copy');
+    await seesAttempt('first', 'Running');
+    await seesStep('copy', 'Running');
 
     await panel.scrollIntoViewIfNeeded();
     await panel.evaluate((box) => box.scrollBy(0, -100));
@@ -172,7 +178,7 @@ describe('logs in the console', () => {
     const job = await start('full');
     await job.log(STARTED, stepStarted('prepare'));
     await open('full');
-    await seesAttempt('first', 'prepare');
+    await seesStep('prepare', 'Running');
     await page.context().setOffline(true);
     await job.log(stepEnded('prepare'), stepStarted('copy'));
     const lines = range(20_000).map((n) => ({ text: `copied row ${n} of the table orders`, step: 'copy' }));
@@ -188,6 +194,6 @@ describe('logs in the console', () => {
     assert.ok(await isAtEnd());
     await tab.sees(/^The last [\d,]+ lines$/, page.locator('h2'));
     await tab.sees(DROPPED);
-    assert.deepEqual(await page.locator('.attempts .step').allTextContents(), ['copy']);
+    assert.deepEqual(await page.locator('.timeline .depth-1 > span').allTextContents(), ['copy']);
   });
 });

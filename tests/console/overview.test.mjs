@@ -103,13 +103,18 @@ describe('Overview', () => {
     await open();
     assert.ok((await api.get('resources/conditions')).conditions.length >= 23);
     await tab.sees('15 queues: 8 critical, 7 with warnings');
-    await tab.sees(/^1\d(\.\d+)? min/, tab.tile('Oldest waiting')); // in a queue that has no group yet
+    await tab.sees(/^1\d min/, tab.tile('Oldest waiting')); // in a queue that has no group yet
     assert.deepEqual(await names(), [UNSERVED, DYING, PAUSED, FAILING, DEAD_LETTER].flatMap(Object.keys));
     assert.deepEqual(
       await rows().evaluateAll((all) => all.map(({ dataset }) => dataset.level)),
       range(15).map((n) => (n < 8 ? 'critical' : 'warning')),
     );
     for (const text of ['Jobs lost', 'charge', '+2 more']) await tab.sees(text, tab.troubled('billing'));
+    await tab.sees(
+      'ConnectionError · In 15 minutes, 24 of 24 jobs of the task charge have died.',
+      tab.troubled('billing'),
+    );
+    await tab.sees(/^1 message · Read their errors/, tab.troubled('reports'));
     await screenshot('overview');
     await assertFits();
   });

@@ -76,6 +76,7 @@ describe('the console', () => {
   it('creates, configures and deletes a queue', async () => {
     await tab.open('queues');
     await tab.act('Create queue', { Name: 'made' });
+    await tab.select('Settings');
     await tab.act('Change options', { 'Retry limit': '7' });
     await tab.sees('7', tab.card('Options'));
     await tab.sees('Off', page.locator('dt:text("Time to live") + dd'));
@@ -114,7 +115,7 @@ describe('the console', () => {
     await api.post('push', {
       items: [...range(30), 17].map((n) => ({ queue: 'wide', partition: `p${10 + n}`, payload: n })),
     });
-    await tab.open('queue', { queue: 'wide' });
+    await tab.open('queue', { queue: 'wide', tab: 'partitions' });
     await tab.button('Next').click();
     await tab.sees('26–30 of 30');
     await tab.button('Waiting').click();
@@ -212,7 +213,7 @@ describe('the console', () => {
     });
     await api.post('traces', { partitionId, transactionId, data: queue, consumerGroup: group, traceNames: partition });
     const pages = {
-      queue: { queue },
+      queue: { queue, tab: 'partitions' },
       group: { queue, group },
       messages: { queue },
       message: { partitionId, transactionId },
@@ -269,7 +270,8 @@ describe('the console', () => {
     const queue = 'work';
     await api.push(queue, range(3));
     await tab.open('queue', { queue });
-    await tab.sees('hotlist', tab.tile('Strategy'));
+    await tab.sees('hotlist', page.locator('main > header'));
+    await tab.select('Settings');
     await tab.act('Change options', {
       Ordering: { label: 'None' },
       'Retry backoff': '1.5',

@@ -155,7 +155,7 @@ describe('browser security', () => {
     await tab.sees('1', tab.tile('Waiting'));
     assert.ok(await tab.button('Push message').isDisabled());
     assert.ok(await tab.button('Find job').isEnabled());
-    await tab.sees('No message is waiting for a retry.');
+    await tab.sees('No message is retrying or dead.');
     await tab.button('Sign out').click();
     await signIn({ role: 'read-write' });
     await tab.act('Push message', { Payload: '2' });

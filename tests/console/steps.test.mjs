@@ -72,11 +72,15 @@ describe('steps in the console', () => {
     ];
     await api.work('rows', (n) => outcomes[n], { batch: 2 });
     await tab.open('job', { queue: 'parents', jobId: 'parent' });
-    await tab.sees('2 of 30 finished', tab.card(`Children of ${NAME}`));
-    await tab.sees('"fine"', tab.row('row-0'));
-    await tab.sees(MARKUP, tab.row('row-1'));
+    await tab.sees(MARKUP, tab.card('Timeline').getByRole('row', { name: 'row-1' }));
+    await tab.select('Children');
+    const children = tab.card(`Children of ${NAME}`);
+    const child = (name) => children.getByRole('row').filter({ has: page.getByText(name, { exact: true }) });
+    await tab.sees('2 of 30 finished', children);
+    await tab.sees('"fine"', child('row-0'));
+    await tab.sees(MARKUP, child('row-1'));
     await tab.button('Next').click();
-    await tab.sees('Waiting', tab.row('row-25'));
+    await tab.sees('Waiting', child('row-25'));
     assert.equal(await page.locator('td.id').count(), 5);
     await tab.follow('row-29');
     await tab.fact('Parent').getByRole('link', { name: 'parent' }).click();
@@ -85,9 +89,10 @@ describe('steps in the console', () => {
     await tab.sees(/this step waits for children/);
     await tab.button('Cancel').click();
 
+    await tab.select('Children');
     await page.getByLabel('State').selectOption('Dead');
-    await tab.row('row-0').waitFor({ state: 'detached' });
-    await tab.row('row-1').waitFor();
+    await child('row-0').waitFor({ state: 'detached' });
+    await child('row-1').waitFor();
     assert.equal(await page.locator('td.id').count(), 1);
     await api.push('rows', [0], { jobId: 'orphan' });
     await tab.open('jobs', { queue: 'rows', parent: 'parents/parent' });
@@ -143,7 +148,9 @@ describe('steps in the console', () => {
     await tab.sees('2.5 s', tab.row('hotel'));
     await tab.sees('1 dead', tab.card('Timeline'));
     await tab.sees('NoSeats: none left', tab.row('flight'));
-    assert.deepEqual(await tab.card('Timeline').locator('tr:has(.badge.bad) td.name').allTextContents(), ['flight']);
+    assert.deepEqual(await tab.card('Timeline').locator('tr:has(.badge.bad) .depth-1 > span').allTextContents(), [
+      'flight',
+    ]);
     await tab.act('Retry now', { [SHOWN]: true, 'dead children (1)': true });
     await tab.sees('The job forgot 1 step, and is due now.');
     const { steps } = await api.get(`${path('jobs', queue, jobId, 'steps')}?version=2`);

@@ -264,7 +264,7 @@ describe('tasks in the console', () => {
       ['task', { queue, taskName: name }, 'Failures', 'Failures', [name, text]],
       ['queue', { queue }, 'Retrying', 'Why messages are not delivered', [name, text]],
       ['jobs', { queue, taskName: name }, 'Jobs', 'Jobs', [name, text]],
-      ['job', { queue, jobId: `${MARKUP}-0` }, 'Errors', 'Errors', [text]],
+      ['job', { queue, jobId: `${MARKUP}-0` }, 'Error', 'Summary', [text]],
       ['dead-letters', { queue, errorType: name }, 'Newest first', 'Newest first', [name, text]],
     ]) {
       await tab.open(view, params);

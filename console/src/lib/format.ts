@@ -32,17 +32,32 @@ export const bytes = scaled(
   '0 B',
 );
 export const mebibytes = orNone((value: number) => bytes(value * 2 ** 20));
-export const seconds = scaled(
+
+const belowMinute = scaled(
   [
-    [86400, 'd'],
-    [3600, 'h'],
-    [60, 'min'],
     [1, 's'],
     [1e-3, 'ms'],
     [1e-6, 'µs'],
   ],
   '0 s',
 );
+
+/** Each unit of time with the next smaller one, largest first. */
+const UNIT_PAIRS = [
+  [86400, 'd', 3600, 'h'],
+  [3600, 'h', 60, 'min'],
+  [60, 'min', 1, 's'],
+] as const;
+
+/** From a minute on, a duration has two whole units, as in "6 min 38 s". */
+export const seconds = orNone((value: number) => {
+  const units = UNIT_PAIRS.find(([size]) => Math.round(value) >= size);
+  if (!units) return belowMinute(value);
+  const [size, name, minorSize, minorName] = units;
+  const total = Math.round(value);
+  const minor = Math.floor((total % size) / minorSize);
+  return `${count(Math.floor(total / size))} ${name}${minor > 0 ? ` ${minor} ${minorName}` : ''}`;
+});
 export const duration = orNone((milliseconds: number) => seconds(milliseconds / 1000));
 
 /** Local time as "2026-01-31 14:05:09", which is the Swedish format. */

@@ -73,6 +73,6 @@ function createReader() {
 }
 
 /** Polls even after the job's end, because a retry continues the log. The component needs a `key` for each job. */
-export function useLog(queue: string, jobId: string) {
-  return usePoll<Log>(v1`jobs/${queue}/${jobId}/log`, { load: useMemo(createReader, []) });
+export function useLog(queue: string, jobId: string, exists: boolean) {
+  return usePoll<Log>(exists ? v1`jobs/${queue}/${jobId}/log` : null, { load: useMemo(createReader, []) });
 }

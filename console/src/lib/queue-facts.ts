@@ -8,10 +8,10 @@ type Rates = Record<'pushPerSecond' | 'popPerSecond', number | null>;
 
 export const RATE_MINUTES = 5;
 
-/** Looks up the recent rates of a queue on all brokers. With `queue`, only that queue's are requested. */
-export function useRates(queue?: string): (name: string) => Rates {
+/** Looks up the recent rates of a queue on all brokers. */
+export function useRates(): (name: string) => Rates {
   type Workload = History & { rows: (Rates & { queueName: string })[]; truncated: boolean };
-  const { data } = useHistory<Workload>('workload', RATE_MINUTES / 60, { queue });
+  const { data } = useHistory<Workload>('workload', RATE_MINUTES / 60);
   const idle = data && !data.truncated ? 0 : null; // the report omits idle queues
   return (name) => data?.rows.find((row) => row.queueName === name) ?? { pushPerSecond: idle, popPerSecond: idle };
 }

@@ -13,7 +13,7 @@ import { SendSignal } from './job-signal';
 import { StateBadge } from './job-state';
 import type { FanOut } from './step-listing';
 
-interface Child {
+export interface Child {
   /** Null if the queue was deleted. */
   queue: string | null;
   jobId: string;

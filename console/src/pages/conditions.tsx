@@ -1,4 +1,5 @@
 import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
 import { plural, QUEUE_MODE, time } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href } from '../lib/router';
@@ -6,7 +7,7 @@ import { STATES } from '../lib/states';
 import { v1 } from '../lib/url';
 import { Badge, Card, GroupLink, Loaded, TaskLink } from '../ui/layout';
 import { Evidence, type Findings } from './evidence';
-import { SuspendedJobs, type Wait } from './suspended';
+import type { Wait } from './suspended';
 
 export interface Condition {
   reason: string;
@@ -19,6 +20,7 @@ export interface Condition {
   message: string;
   nextStep: string | null;
   taskName?: string;
+  errorType?: string;
   evidence?: Findings;
 }
 
@@ -56,6 +58,7 @@ const LABELS: Record<string, string> = {
   expired: 'Expired',
   dead_letters: 'Dead letters',
   messages_unread: 'Messages unread',
+  tolerated: 'Waiting for a consumer',
   leased: STATES.running.label,
   backing_off: STATES.retrying.label,
   in_flight_limit: 'In-flight limit',
@@ -139,28 +142,44 @@ export function useUrgentConditions() {
   return usePoll<Report>(v1`resources/conditions`, { atLeast: 4000 });
 }
 
-/** Why the messages of a queue are not being delivered. The broker lists those that need action first. */
-export function Conditions({ queue }: { queue: string }) {
+export function useConditions(queue: string) {
   type Report = { conditions: Condition[]; suspended?: Wait[]; backlogs: { message: string }[] };
-  const report = usePoll<Report>(v1`resources/queues/${queue}/conditions`, {
-    atLeast: 10_000,
-  });
+  return usePoll<Report>(v1`resources/queues/${queue}/conditions`, { atLeast: 10_000 });
+}
+
+/** The figures of the queue count the messages of these reasons, and are more recent. */
+const withoutTotals = (condition: Condition) =>
+  ['leased', 'dead_letters'].includes(condition.reason) ? { ...condition, messages: null } : condition;
+
+/** How many conditions leave room for the charts on a laptop's screen. A list of jobs takes the room of another one. */
+const fitting = (conditions: Condition[]) => (conditions.some(({ evidence }) => evidence?.jobs?.length) ? 2 : 3);
+
+/** Why the messages of a queue are not being delivered. The broker lists those that need action first. */
+export function Conditions({ queue, report }: { queue: string; report: ReturnType<typeof useConditions> }) {
+  const [unfolded, setUnfolded] = useState(false);
   if (!report.data && !report.error) return <p class="muted">Checking delivery…</p>;
   return (
     <Loaded from={report}>
-      {({ conditions, suspended, backlogs }) => {
+      {({ conditions, backlogs }) => {
         const forecast = backlogs.map(({ message }) => message).join(' ');
         if (conditions.length === 0) return <p class="muted">{forecast || 'Nothing is holding messages back.'}</p>;
         const urgent = conditions.filter(({ needsAction }) => needsAction).length;
         const note = urgent > 0 ? `${plural(urgent, 'condition')} to act on` : 'No action is needed';
-        return (
+        const rest = conditions.slice(fitting(conditions));
+        const toggle = rest.length > 0 && (
           <>
-            <Card title="Why messages are not delivered" note={note}>
-              <ConditionList queue={queue} conditions={conditions} />
-            </Card>
-            {forecast && <p class="muted">{forecast}</p>}
-            <SuspendedJobs waits={suspended} />
+            {!unfolded && rest.map((condition) => <ReasonBadge {...condition} />)}
+            <button aria-expanded={unfolded} onClick={() => setUnfolded(!unfolded)}>
+              {unfolded ? 'Show fewer' : `Show ${rest.length} more`}
+            </button>
           </>
+        );
+        const shown = unfolded ? conditions : conditions.slice(0, fitting(conditions));
+        return (
+          <Card title="Why messages are not delivered" note={note} actions={toggle}>
+            <ConditionList queue={queue} conditions={shown.map(withoutTotals)} />
+            {forecast && <footer class="muted">{forecast}</footer>}
+          </Card>
         );
       }}
     </Loaded>

@@ -1,5 +1,5 @@
-import { compact, count, groupName, NONE, plural, seconds, time } from '../lib/format';
-import { Badge, Card, Empty, type Tone } from '../ui/layout';
+import { compact, count, duration, groupName, NONE, percent, plural, seconds, time } from '../lib/format';
+import { Badge, Card, Empty, QueueLink, type Tone } from '../ui/layout';
 import { Table, type Column } from '../ui/table';
 import type { Arm } from './split';
 
@@ -29,6 +29,11 @@ interface Missed extends Record<Side, Counts> {
   arm: Side;
 }
 
+/** How the keys with one prefix have fared under each arm. */
+interface Prefix extends Record<Side, Record<'share' | 'waitP95Ms', number | null>> {
+  prefix: string;
+}
+
 interface Group extends Verdict {
   tenant: string;
   queue: string;
@@ -36,6 +41,7 @@ interface Group extends Verdict {
   pairs: number;
   metrics: Record<string, Metric>;
   worseFor: Missed[];
+  prefixes: Prefix[];
 }
 
 export interface Results extends Verdict {
@@ -45,7 +51,7 @@ export interface Results extends Verdict {
   serving: Side;
   targets: string[];
   guard: boolean;
-  stopped: { at: string } | null;
+  stopped: { at: string; queue: string | null; reason: string | null } | null;
   truncated: boolean;
   customersTruncated: boolean;
   groups: Group[];
@@ -76,12 +82,30 @@ const interval = ({ ratio }: Metric) =>
 
 const late = (counts: Counts) => `${count(counts.late)} of ${count(counts.jobs)}`;
 
-function Schedule({ results, serving }: { results: Results; serving: string }) {
+const prefixColumns: Column<Prefix>[] = [
+  { title: 'Key prefix', cell: ({ prefix }) => prefix },
+  { title: 'Share with A', kind: 'number', cell: ({ a }) => percent(a.share && 100 * a.share) },
+  { title: 'Share with B', kind: 'number', cell: ({ b }) => percent(b.share && 100 * b.share) },
+  { title: 'p95 wait with A', kind: 'number', cell: ({ a }) => duration(a.waitP95Ms) },
+  { title: 'p95 wait with B', kind: 'number', cell: ({ b }) => duration(b.waitP95Ms) },
+];
+
+function Stop({ stopped: { queue, reason }, source }: { stopped: NonNullable<Results['stopped']>; source?: string }) {
+  return (
+    <>
+      <Badge tone="warn">Stopped</Badge> The guard has stopped {source}
+      {queue && [' because of the queue ', <QueueLink queue={queue} />]}
+      {reason ? `: ${reason}.` : '.'}
+    </>
+  );
+}
+
+function Schedule({ results, serving }: { results: Results; serving?: string }) {
   const { stopped, targets, guard, periodSeconds, discardedSeconds } = results;
   return (
     <p class="muted">
       {stopped
-        ? `${serving} has served alone since ${time(stopped.at)}. To try again, load the mended plugin under another name.`
+        ? `Only ${serving} has served since ${time(stopped.at)}. To try again, load the corrected plugin under another name, and make that arm B.`
         : `The arms alternate in periods of ${seconds(periodSeconds)} in random order, and the first ` +
           `${seconds(discardedSeconds)} of each period are discarded. Now serving: ${serving}.`}
       {targets.length > 0 && ` Targets: ${targets.join(', ')}.`}
@@ -95,7 +119,8 @@ function Schedule({ results, serving }: { results: Results; serving: string }) {
 /** The results of a split in which the arms take turns. */
 export function Experiment({ queue, arms, results }: { queue: string; arms: Arm[]; results: Results }) {
   const { groups, stopped } = results;
-  const label = (side: Side) => `${side.toUpperCase()}: ${arms.find(({ arm }) => arm === side)?.source}`;
+  const source = (side: Side) => arms.find(({ arm }) => arm === side)?.source;
+  const label = (side: Side) => `${side.toUpperCase()}: ${source(side)}`;
   const severalTenants = groups.some(({ tenant }) => tenant !== groups[0]?.tenant);
   const columns: Column<Metric>[] = [
     { title: 'Metric', cell: ({ name, unit }) => (unit ? `${name} (${unit})` : name) },
@@ -115,11 +140,9 @@ export function Experiment({ queue, arms, results }: { queue: string; arms: Arm[
     <Card title={`Experiment on ${queue}`} note={`Since ${time(results.startedAt)}, on this broker`}>
       <div class="explanation">
         <p>
-          <strong>
-            {stopped && <Badge tone="warn">Stopped</Badge>} <Outcome of={results} />
-          </strong>
+          <strong>{stopped ? <Stop stopped={stopped} source={source('b')} /> : <Outcome of={results} />}</strong>
         </p>
-        <Schedule results={results} serving={label(results.serving)} />
+        <Schedule results={results} serving={source(results.serving)} />
       </div>
       {groups.map((group) => (
         <details
@@ -134,7 +157,12 @@ export function Experiment({ queue, arms, results }: { queue: string; arms: Arm[
             {groups.length > 1 && <Outcome of={group} />}
           </summary>
           {group.worseFor.length > 0 && <Table rows={group.worseFor} columns={missedColumns} empty="" />}
-          <Table rows={Object.values(group.metrics)} columns={columns} empty="" />
+          <Table
+            rows={Object.values(group.metrics).filter(({ a, b }) => a !== null || b !== null)}
+            columns={columns}
+            empty="Nothing has been measured yet."
+          />
+          {group.prefixes.length > 1 && <Table rows={group.prefixes} columns={prefixColumns} empty="" />}
         </details>
       ))}
       {groups.length === 0 && !stopped && <Empty>A group appears here after its first message.</Empty>}

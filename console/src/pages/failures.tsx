@@ -7,7 +7,7 @@ import { STATES } from '../lib/states';
 import { v1 } from '../lib/url';
 import { Action, type Progress } from '../ui/dialog';
 import { ErrorSummary, ErrorText, HookWarning } from '../ui/failure';
-import { Card, Facts, Loaded, TaskLink } from '../ui/layout';
+import { Card, Empty, Facts, Loaded, TaskLink } from '../ui/layout';
 import { Table, type Column } from '../ui/table';
 
 interface Group {
@@ -106,10 +106,11 @@ const columns = (queue: string, oneTask: boolean, atLeast: boolean): Column<Grou
 export const useFailures = (queue: string) =>
   usePoll<{ groups: Group[]; atLeast: boolean }>(v1`resources/queues/${queue}/failures`, { atLeast: 10_000 });
 
-/** The failures of one task, or those of a whole queue if it has any. */
+/** The failures of one task, or those of a whole queue. */
 export function Failures({ queue, taskName }: { queue: string; taskName?: string }) {
   const report = useFailures(queue);
-  if (!taskName && !report.error && !report.data?.groups.length) return null;
+  if (!taskName && !report.error && report.data?.groups.length === 0)
+    return <Empty>No message is retrying or dead.</Empty>;
   return (
     <Card title="Failures" note="Largest group first">
       <Loaded from={report}>

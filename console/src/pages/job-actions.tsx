@@ -7,7 +7,7 @@ import { Action } from '../ui/dialog';
 import { Check, Field, type Values } from '../ui/form';
 import { stateOf, UNFINISHED, type JobDetail } from './job-model';
 import { SendSignal } from './job-signal';
-import { StepsToForget } from './steps';
+import { StepsToForget } from './steps-to-forget';
 
 export function FindJob({ queue }: { queue: string }) {
   async function run({ jobId = '' }: Values) {

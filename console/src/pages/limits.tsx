@@ -35,7 +35,6 @@ interface Report {
   queue: string;
   limit: Limit;
   limitPerKey: Limit;
-  running: number;
   heldBy: HeldKey['reason'] | null;
   heldUntil: string | null;
   overrides: Override[];
@@ -194,7 +193,6 @@ export function Limits({ queue }: { queue: string }) {
                   items={{
                     'Whole queue': describe(report.limit),
                     'Each key': describe(report.limitPerKey),
-                    'Running now': count(report.running),
                     ...(heldBy && {
                       'Queue held by': REASONS[heldBy] + (heldUntil ? `, until ${holdEnd(heldBy, heldUntil)}` : ''),
                     }),

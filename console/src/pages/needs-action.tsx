@@ -28,6 +28,35 @@ function byQueue(conditions: (Condition & { queue: string })[]): Troubled[] {
   return [...queues.values()].sort((a, b) => rank(a) - rank(b) || a.queue.localeCompare(b.queue));
 }
 
+/** The openings of the broker's messages that say no more than the badge. */
+const RESTATEMENTS = [
+  'Work has stalled.',
+  'Jobs are being lost.',
+  'Jobs keep failing.',
+  'The queue is falling behind.',
+  'The queue is paused.',
+  'Messages are dead-lettered. They stay there until they are replayed.',
+];
+
+/** The reasons whose message lacks the number of messages. */
+const UNCOUNTED = ['dead_letters', 'no_consumer', 'no_worker'];
+
+/** The line may be cut off, so it starts with the error. It leaves out what the badge says, and the advice on options. */
+function Gist({ reason, message, messages, nextStep, errorType }: Condition) {
+  const opening = RESTATEMENTS.find((each) => message.startsWith(each)) ?? '';
+  const [rest = ''] = message
+    .slice(opening.length)
+    .replace(`, usually with ${errorType}`, '')
+    .split(' If this is normal,');
+  const lead = UNCOUNTED.includes(reason) && messages ? plural(messages, 'message') : errorType;
+  return (
+    <p onMouseEnter={revealClipped}>
+      {lead && [<b>{lead}</b>, ' · ']}
+      {rest.trim() || nextStep}
+    </p>
+  );
+}
+
 function QueueRow({ queue, worst, others }: Troubled) {
   const [open, setOpen] = useState(false);
   const id = useId();
@@ -41,7 +70,7 @@ function QueueRow({ queue, worst, others }: Troubled) {
           <QueueLink queue={queue} /> {worst.taskName && <TaskLink queue={queue} taskName={worst.taskName} />}
         </span>
         <ReasonBadge {...worst} />
-        <p onMouseEnter={revealClipped}>{worst.message}</p>
+        <Gist {...worst} />
         <small class="others" title={others.map(labelOf).join(', ')}>
           {others.length > 0 && `+${count(others.length)} more`}
         </small>

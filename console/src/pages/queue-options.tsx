@@ -17,6 +17,8 @@ interface Option {
   choices?: Record<string, string>;
   text?: boolean;
   fractional?: boolean;
+  /** An older broker lacks the option, so it is shown only if the broker reports it. */
+  ifReported?: boolean;
 }
 
 const ON_OFF = { true: 'On', false: 'Off' };
@@ -69,6 +71,11 @@ const OPTIONS = Object.entries<Option>({
     label: 'Tolerated wait (s)',
     help: 'A longer wait needs action. With 0, the broker decides from the history.',
   },
+  alertAfterSeconds: {
+    label: 'Alert after (s)',
+    help: 'The queue is stalled and critical whenever an unfinished job is older than this. At least 60; 0 turns it off.',
+    ifReported: true,
+  },
   lossExpected: {
     label: 'Loss expected',
     help: 'Messages that expire or die are a warning, and not critical.',
@@ -106,6 +113,8 @@ const OPTIONS = Object.entries<Option>({
   },
 });
 
+const supported = (options: QueueOptions) => OPTIONS.filter(([name, { ifReported }]) => !ifReported || name in options);
+
 /** Converts the text of a field. Null restores the default. */
 function parse({ choices, text }: Option, value = '') {
   if (choices === ON_OFF) return value === 'true';
@@ -117,7 +126,7 @@ function EditOptions({ queue, options }: { queue: string; options: QueueOptions 
   const current = (name: string) => String(options[name] ?? '');
   async function run(values: Values) {
     // Send only the changes: someone else may be editing other options.
-    const edited = OPTIONS.filter(([name]) => values[name] !== current(name));
+    const edited = supported(options).filter(([name]) => values[name] !== current(name));
     const changed = Object.fromEntries(edited.map(([name, option]) => [name, parse(option, values[name])]));
     // The broker keeps dead letters if either option is on.
     if ('deadLetterQueue' in changed) changed.dlqAfterMaxRetries = changed.deadLetterQueue;
@@ -131,7 +140,7 @@ function EditOptions({ queue, options }: { queue: string; options: QueueOptions 
         are already stored.
       </p>
       <div class="pairs">
-        {OPTIONS.map(([name, { label, help, choices, text, fractional }]) =>
+        {supported(options).map(([name, { label, help, choices, text, fractional }]) =>
           choices ? (
             <Choice label={label} help={help} name={name} options={Object.entries(choices)} initial={current(name)} />
           ) : (
@@ -154,6 +163,7 @@ function show(options: QueueOptions, name: string, { choices }: Option) {
   const value = options[name];
   if (choices) return choices[String(value)];
   if (typeof value !== 'number') return value || 'Off';
+  if (name === 'alertAfterSeconds' && value === 0) return 'Off';
   const needsRetention = name === 'retentionSeconds' || name === 'completedRetentionSeconds';
   return needsRetention && value && !options.retentionEnabled ? `${count(value)} (retention is off)` : count(value);
 }
@@ -226,7 +236,9 @@ export function Options({ queue, reported, unset, sources }: Props) {
       <Card title="Options" actions={<EditOptions queue={queue} options={options} />}>
         <div class="dense">
           <Facts
-            items={Object.fromEntries(OPTIONS.map(([name, option]) => [option.label, show(options, name, option)]))}
+            items={Object.fromEntries(
+              supported(options).map(([name, option]) => [option.label, show(options, name, option)]),
+            )}
             help={Object.fromEntries(OPTIONS.map(([name, { label, help }]) => [label, `${name}: ${help}`]))}
           />
         </div>

@@ -98,6 +98,8 @@ export function Retrying({ queue }: { queue: string }) {
     },
   );
   const any = !!list.data?.messages.length;
+  const isGrowing = limit > FIRST_LIMIT && !list.data;
+  if (!any && !isGrowing && !list.error) return null;
   return (
     <Card title="Retrying" note={any && 'Next due first'} actions={any && <RunRetries queue={queue} />}>
       <Loaded from={list}>

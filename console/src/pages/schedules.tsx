@@ -54,14 +54,22 @@ function Controls({ schedule }: { schedule: Schedule }) {
   );
 }
 
-function Outcome({ lastOutcome }: Schedule) {
+const MINUTE_MS = 60_000;
+
+function Outcome({ lastOutcome, lastAt }: Schedule) {
   if (!lastOutcome) return <span class="muted">{NONE}</span>;
+  // An outcome from the statistics of the task has only its minute, which may have begun before the run.
+  const at = Date.parse(lastOutcome.at);
+  const isExact = at % MINUTE_MS !== 0;
+  const isEarlier = (isExact ? at : at + MINUTE_MS - 1) < Date.parse(lastAt ?? '');
   return (
     <div class="lines">
       <span>
-        <StateBadge job={lastOutcome} />
+        <StateBadge job={lastOutcome} /> {isEarlier && <small>an earlier run</small>}
       </span>
-      <small>{time(lastOutcome.at)}</small>
+      <small class="wrap">
+        {isExact ? `Ended ${time(lastOutcome.at)}` : `Ended in the minute ${time(lastOutcome.at).slice(0, -3)}`}
+      </small>
     </div>
   );
 }
@@ -104,7 +112,7 @@ const columns: Column<Schedule>[] = [
     title: 'Next run',
     cell: (row) => (row.paused ? <Badge tone="warn">Paused</Badge> : <DayAndTime at={row.nextAt} />),
   },
-  { title: 'Last run', cell: (row) => <DayAndTime at={row.lastAt} /> },
+  { title: 'Last enqueued', cell: (row) => <DayAndTime at={row.lastAt} /> },
   { title: 'Last outcome', cell: (row) => <Outcome {...row} /> },
   { title: 'Skipped', kind: 'number', cell: (row) => <Skipped {...row} /> },
   { title: '', kind: 'controls', cell: (row) => <Controls schedule={row} /> },

@@ -2,6 +2,7 @@
 import { parseExact } from '../lib/json';
 import { usePoll } from '../lib/poll';
 import { v1 } from '../lib/url';
+import type { Tone } from '../ui/layout';
 import type { JobName } from './job-model';
 
 export interface FanOut {
@@ -36,6 +37,33 @@ export interface Listing extends Record<'steps' | 'pending' | 'signals', Step[]>
   uncertain?: string[];
 }
 
-/** Steps can have megabytes in total. */
-export const useSteps = ({ queue, jobId }: JobName, atLeast = Infinity) =>
-  usePoll<Listing>(v1`jobs/${queue}/${jobId}/steps?version=2&sagas=true`, { parse: parseExact, atLeast });
+export const KINDS: Record<string, [label: string, tone?: Tone]> = {
+  step: ['Step', 'good'],
+  signal: ['Signal', 'good'],
+  children: ['Children', 'good'],
+  timeout: ['Time elapsed'],
+  failure: ['Caught failure', 'warn'],
+  abandoned: ['Abandoned'],
+  wait: ['Waiting', 'info'],
+  join: ['Waiting for children', 'info'],
+  attempt: ['Retrying', 'warn'],
+  unused: ['Signal not taken'],
+  message: ['Message', 'good'],
+  receive: ['Waiting', 'info'],
+  unread: ['Unread message'],
+  unstorable: ['Value not stored', 'warn'],
+  interrupted: ['Interrupted', 'warn'],
+};
+
+/** The failed step and the interrupted ones, unless they have a record. A failure that ends the attempt is not saved. */
+export function unsaved(records: Step[], failedStep: string | null, uncertain: string[] = []): Step[] {
+  return [...new Set(failedStep ? [failedStep, ...uncertain] : uncertain)]
+    .filter((name) => !records.some((step) => step.name === name))
+    .map((name) => ({ name, kind: name === failedStep ? 'failure' : 'interrupted' }));
+}
+
+/** Steps can have megabytes in total. Without a job, nothing is requested. */
+export function useSteps(job: JobName | null, atLeast = Infinity) {
+  const url = job && v1`jobs/${job.queue}/${job.jobId}/steps?version=2&sagas=true`;
+  return usePoll<Listing>(url, { parse: parseExact, atLeast });
+}

@@ -25,6 +25,7 @@ interface Source {
 }
 
 function target({ source, split = [], experiment }: Route) {
+  if (experiment?.stopped) return `${split[0]?.source} (its experiment was stopped)`;
   if (experiment) return `Experiment: ${split.map((arm) => arm.source).join(' against ')}`;
   return source ?? `Canary: ${split.map(armLabel).join(', ')}`;
 }

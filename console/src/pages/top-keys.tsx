@@ -29,6 +29,7 @@ export function TopKeys({ queue }: { queue: string }) {
   return (
     <Loaded from={usePoll<Report>(v1`resources/queues/${queue}/top-keys`, { atLeast: 10_000 })}>
       {({ busiest, longestWaiting, rankedAt, partial }) => {
+        if (busiest.length === 0 && longestWaiting.length === 0) return null;
         const note = partial ? 'Among the first 2,000' : rankedAt && `Chosen ${since(rankedAt)} ago`;
         return (
           <div class="columns">

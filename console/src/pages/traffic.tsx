@@ -4,9 +4,12 @@ import { perSecond, seconds } from '../lib/format';
 import { bucketTimes, bucketValues, useHistory, type History } from '../lib/history';
 import { rates, usePoll, useSamples } from '../lib/poll';
 import { setParams, useParams } from '../lib/router';
-import { Chart } from '../ui/chart';
+import { Chart, PALETTE } from '../ui/chart';
 import { Card, Loaded } from '../ui/layout';
 import { BacklogHistory } from './backlog';
+
+/** Green and red are kept for outcomes. The live counters have no outcome, so their acks are neither. */
+const COLORS = { Delivered: PALETTE.grey, Acknowledged: PALETTE.purple, Completed: PALETTE.green, Failed: PALETTE.red };
 
 type Counters = Map<string | undefined, number>;
 
@@ -33,6 +36,7 @@ function LiveTraffic({ onForbidden }: { onForbidden: () => void }) {
             title="Throughput"
             times={times}
             format={perSecond}
+            colors={COLORS}
             series={{ Pushed: messages('push'), Delivered: messages('pop'), Acknowledged: messages('ack') }}
           />
           <Chart title="Delivery lag" times={times} format={seconds} series={{ Mean: lag }} />
@@ -43,9 +47,15 @@ function LiveTraffic({ onForbidden }: { onForbidden: () => void }) {
 }
 
 type Metric = 'pushPerSecond' | 'popPerSecond' | 'ackPerSecond' | 'avgLagMs' | 'maxLagMs';
+type Outcome = 'ackSuccess' | 'ackFailed';
+type Point = { timestamp: string } & Record<Metric, number | null> & Record<Outcome, number>;
 interface TrafficHistory extends History {
-  timeSeries: ({ timestamp: string } & Record<Metric, number | null>)[];
+  timeSeries: Point[];
 }
+
+/** The broker reports the rate of all acks, and the number that had each outcome. */
+const ackRate = (outcome: Outcome) => (point: Point) =>
+  point.ackPerSecond && (point.ackPerSecond * point[outcome]) / (point.ackSuccess + point.ackFailed);
 
 function RecordedTraffic({ hours, queue }: { hours: number; queue?: string }) {
   return (
@@ -63,10 +73,12 @@ function RecordedTraffic({ hours, queue }: { hours: number; queue?: string }) {
               title="Throughput"
               times={times}
               format={perSecond}
+              colors={COLORS}
               series={{
                 Pushed: line('pushPerSecond'),
                 Delivered: line('popPerSecond'),
-                Acknowledged: line('ackPerSecond'),
+                Completed: bucketValues(times, history.timeSeries, ackRate('ackSuccess')),
+                Failed: bucketValues(times, history.timeSeries, ackRate('ackFailed')),
               }}
             />
             <Chart
@@ -101,7 +113,7 @@ export function Traffic({ queue, backlog }: { queue?: string; backlog?: number }
         </button>
       ))}
     >
-      <div class="charts">
+      <div class={queue ? 'charts three' : 'charts'}>
         {hours ? (
           <RecordedTraffic key={hours} hours={hours} queue={queue} />
         ) : (

@@ -4,12 +4,11 @@ import { axisTicks } from '../lib/axis';
 import { time } from '../lib/format';
 
 // These colours work on both the light and the dark background.
-const COLORS = ['#4f74f0', '#e08a1e', '#1fa67a', '#d6558f', '#8f63d9', '#2aa5c4'];
+export const PALETTE = { green: '#1fa67a', red: '#e0434f', purple: '#8f63d9', grey: '#9aa3b5' };
+const COLORS = ['#4f74f0', '#e08a1e', PALETTE.green, '#d6558f', PALETTE.purple, '#2aa5c4'];
 const AXIS = { stroke: '#7b8497', font: '11px Arial, sans-serif', gap: 8, ticks: { show: false } };
-const HEIGHT = 180;
+const HEIGHT = 160;
 const MIN_SPAN_SECONDS = 60;
-
-const color = (index: number) => COLORS[index % COLORS.length];
 
 interface Props {
   title: string;
@@ -17,6 +16,8 @@ interface Props {
   times: number[];
   /** One value per time for each label; null leaves a gap. */
   series: Record<string, (number | null)[]>;
+  /** By label. The other lines take their colours in turn. */
+  colors?: Record<string, string>;
   format: (value: number | null | undefined) => string;
 }
 
@@ -32,7 +33,7 @@ function isolatedPoints(plot: uPlot, line: number) {
   return [...values.keys()].filter((i) => values[i] != null && values[i - 1] == null && values[i + 1] == null);
 }
 
-function options(lines: number, format: Props['format'], width: number): uPlot.Options {
+function options(strokes: string[], format: Props['format'], width: number): uPlot.Options {
   let valueTicks = [0, 1];
   return {
     width,
@@ -71,28 +72,37 @@ function options(lines: number, format: Props['format'], width: number): uPlot.O
     ],
     series: [
       {},
-      ...Array.from({ length: lines }, (_, index) => ({
-        stroke: color(index),
-        fill: index === 0 ? `${color(index)}14` : undefined,
+      ...strokes.map((stroke, index) => ({
+        stroke,
+        fill: index === 0 ? `${stroke}14` : undefined,
         width: 2,
-        points: { show: false, filter: isolatedPoints, fill: color(index) },
+        points: { show: false, filter: isolatedPoints, fill: stroke },
       })),
     ],
   };
 }
 
+/** Leaves out a further line that is zero throughout. A red one would suggest failures where there are none. */
+const drawn = (values: (number | null)[], line: number) =>
+  line === 0 || values.some(Boolean) ? values : values.map(() => null);
+
 /** A time series chart. The legend shows the values under the pointer, or else the latest ones. */
-export function Chart({ title, times, series, format }: Props) {
+export function Chart({ title, times, series, colors, format }: Props) {
   const container = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot>();
   const [pointed, setPointed] = useState<number | null>(null);
-  const lines = Object.keys(series).length;
+  const strokes = Object.keys(series).map((label, index) => colors?.[label] ?? COLORS[index % COLORS.length]);
+  const lines = strokes.join(); // a string, so that the plot is rebuilt only if the colours change
 
   useLayoutEffect(() => {
     const element = container.current;
     if (!element) return undefined;
     const hooks = { setCursor: [({ cursor }: uPlot) => setPointed(cursor.idx ?? null)] };
-    const chart = new uPlot({ ...options(lines, format, element.clientWidth), hooks }, [[]], element);
+    const chart = new uPlot(
+      { ...options(lines.match(/#\w+/g) ?? [], format, element.clientWidth), hooks },
+      [[]],
+      element,
+    );
     const observer = new ResizeObserver(() => chart.setSize({ width: element.clientWidth, height: HEIGHT }));
     observer.observe(element);
     plot.current = chart;
@@ -101,7 +111,7 @@ export function Chart({ title, times, series, format }: Props) {
       chart.destroy();
     };
   }, [lines, format]);
-  useLayoutEffect(() => plot.current?.setData([times, ...Object.values(series)]), [times, series]);
+  useLayoutEffect(() => plot.current?.setData([times, ...Object.values(series).map(drawn)]), [times, series]);
 
   const blank = Object.values(series).every((values) => values.every((value) => value === null));
   return (
@@ -111,7 +121,7 @@ export function Chart({ title, times, series, format }: Props) {
       <ul class="legend">
         {Object.entries(series).map(([label, values], index) => (
           <li>
-            <i style={{ background: color(index) }} />
+            <i style={{ background: strokes[index] }} />
             {label} <b>{format(pointed === null ? (values.at(-1) ?? values.at(-2)) : values[pointed])}</b>
           </li>
         ))}

@@ -1,4 +1,4 @@
-import { Fragment, type ComponentChildren } from 'preact';
+import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { isForbidden } from '../lib/api';
 import { clip, groupName, NONE, time } from '../lib/format';
@@ -98,10 +98,10 @@ export function Facts({ items, help }: Labelled & { help?: Record<string, string
   return (
     <dl class="facts">
       {Object.entries(items).map(([label, value]) => (
-        <Fragment key={label}>
+        <div key={label}>
           <dt title={help?.[label]}>{label}</dt>
           <dd>{value ?? NONE}</dd>
-        </Fragment>
+        </div>
       ))}
     </dl>
   );

@@ -4,7 +4,7 @@ import { seconds } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { setParams, useParams } from '../lib/router';
 import { query, v1, type Params } from '../lib/url';
-import { Card, Loaded } from './layout';
+import { Card, Empty, Loaded } from './layout';
 import { OffsetPager, PAGE_SIZE, Table, type Column } from './table';
 
 export interface SearchResult<Row> {
@@ -50,6 +50,8 @@ export function SearchTable<Row>({ title, note, list, defaultSort = 'name', filt
     return () => clearTimeout(timer);
   }, [typed, list]);
 
+  // The list of one queue is a part of a larger page, where an empty card would only take room.
+  if (filter?.queue && !q && typed === null && !result.error && result.data?.total === 0) return <Empty>{empty}</Empty>;
   return (
     <Card
       title={title}

@@ -81,7 +81,7 @@ export function Table<Row>({ rows, columns: all, empty, sorted, onSort }: Props<
 
 /** Gives an element a tooltip with its text, if that is cut off. */
 export function revealClipped({ currentTarget: cell }: { currentTarget: HTMLElement }) {
-  const parts = [cell, ...cell.querySelectorAll('.lines > *')];
+  const parts = [cell, ...cell.querySelectorAll('.lines > *, :scope > span')];
   cell.title = parts.some((part) => part.scrollWidth > part.clientWidth) ? cell.innerText : '';
 }
 
