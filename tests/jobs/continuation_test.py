@@ -194,3 +194,52 @@ class Output(ContinuationCase):
         self.assertEqual((gap["kind"], column(rest, "kind").count("value")), ("gap", 256))
         self.assertEqual(self.read(gap["offset"] - 1)[0], gap)
         self.assertEqual(self.read(gap["offset"])[0], rest[0])
+
+
+class OtherTopics(ContinuationCase):
+    """A message of a topic that the job does not receive changes nothing that its handler sees."""
+
+    def suspend(self, *waits):
+        self.assertEqual(broker.step(self.held, "await", waits=list(waits), suspend=True)["status"], "suspended")
+
+    def events_after_the_wake(self, *waits):
+        steps = broker.step(self.queue.take(), "await", waits=list(waits))["steps"]
+        return [(step["name"], step["kind"]) for step in steps]
+
+    def test_a_message_that_is_sent_after_the_deadline_is_too_late(self):
+        receive = {"name": "r", "topics": ["t"], "timeoutMs": HOUR}
+        self.suspend(receive)
+        self.send("stray", "other")
+        self.queue.await_state("waiting")
+        self.queue.make_timers_due()
+        self.send("late")
+        self.assertEqual(self.events_after_the_wake(receive), [("r", "timeout")])
+
+    def test_children_that_have_ended_go_before_a_later_message(self):
+        children = Queue(broker)
+        broker.post("/steps/children", **fence(self.held), name="c", first=0, items=[children.item()])
+        waits = [{"name": "r", "topics": ["t"]}, {"name": "c", "join": True}]
+        self.suspend(*waits)
+        self.send("stray", "other")
+        self.queue.await_state("waiting")
+        broker.ack(children.take())
+        self.send("abort")
+        self.assertEqual(self.events_after_the_wake(*waits), [("c", "children")])
+
+    def test_it_does_not_wake_a_job_that_could_then_expire(self):
+        self.queue.configure(ttl=3600)
+        self.suspend({"name": "r", "topics": ["t"], "timeoutMs": HOUR})
+        due = self.queue.job()["runAt"]
+        self.send("stray", "other")
+        self.assert_has(self.queue.job(), state="scheduled", runAt=due)
+        self.send("own")
+        self.queue.await_state("waiting")
+
+    def test_a_released_message_is_not_one_of_an_earlier_run(self):
+        self.send("item", "item")
+        self.send("address", "address")
+        broker.step(self.held, "await", waits=[{"name": "next", "topics": ["address"]}])
+        self.go_on()
+        broker.step(self.held, "await", waits=[{"name": "next", "topics": ["item"]}])
+        broker.step(self.held, "release", name="next")
+        self.assertEqual([(each["id"], each["topic"]) for each in self.listing()["messages"]], [("item", "item")])

@@ -20,6 +20,8 @@ BEGIN
     SELECT array_agg(l.name) INTO v_won FROM lists l WHERE l.started IS NOT NULL OR l.has_won;
     PERFORM queen._remember_read_messages(j) FROM queen.job_steps s WHERE s.run_id = j.run_id AND s.kind = 'read'
     HAVING count(*) >= c_fold;
+    -- The next run may reuse the name of the wait that has read a message, and must not release that message.
+    UPDATE queen.job_steps s SET parent = NULL WHERE s.run_id = j.run_id AND s.kind = 'read' AND s.parent IS NOT NULL;
     PERFORM queen._delete_steps(j, ARRAY(
         SELECT s.name FROM queen.job_steps s
         WHERE s.run_id = j.run_id AND (queen._is_step_name(s.name) OR s.kind = 'interrupted')

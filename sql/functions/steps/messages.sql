@@ -71,7 +71,7 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 -- Stores a message. The first unread one of any topic wakes a job that is suspended at a receive, because the code that
--- is deployed now may receive that topic.
+-- is deployed now may receive that topic. Where messages expire, so could the woken job, and only its own topics wake it.
 CREATE OR REPLACE FUNCTION queen._add_message(
     j queen.jobs, p_topic text, p_key text, p_value bytea, p_encrypted boolean)
 RETURNS void
@@ -84,7 +84,9 @@ BEGIN
     INTO v_place, v_is_first FROM queen.job_steps s WHERE s.run_id = j.run_id;
     INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, topic, place)
     VALUES (j.run_id, queen._clock(), p_encrypted, p_key, 'unread', p_value, p_topic, v_place);
-    IF v_is_first AND queen._awaits_message(j) THEN
+    IF queen._is_awaited(j, queen._topic_key(p_topic))
+       OR v_is_first AND queen._awaits_message(j)
+          AND (SELECT queen._lifetime(q) IS NULL FROM queen.queues q WHERE q.id = j.queue_id) THEN
         PERFORM queen._make_due(j.queue_id, j.timer_key);
     END IF;
 END $$;

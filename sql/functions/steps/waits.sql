@@ -75,7 +75,7 @@ END $$;
 -- after p_until. They are numbered in the order of those events. It stops at a message that is not the first event.
 --
 -- A signal counts even if it came after the deadline: the wait had not timed out yet, so its sender was told that it is
--- stored.
+-- stored. A deferred wait ends as if the broker had finished it on time, however long its job has waited for a worker.
 CREATE OR REPLACE FUNCTION queen._finish_waits(p_uid uuid, p_names text[], p_until timestamptz) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -92,13 +92,16 @@ BEGIN
                            FROM unnest(s.signals) n,
                                 LATERAL (SELECT * FROM queen._step(p_uid, queen._signal_key(n)) OFFSET 0) g
                            ORDER BY g.at LIMIT 1) g ON true
-        LEFT JOIN LATERAL queen._next_message(p_uid, s.topics, array_remove(p_names[u.n:], u.name)) m ON true
+        LEFT JOIN LATERAL queen._next_message(p_uid, s.topics, array_remove(p_names[u.n:], u.name)) m
+            ON (s.deferred AND s.deadline < m.at AND s.deadline <= p_until) IS NOT TRUE
         CROSS JOIN LATERAL (SELECT CASE WHEN (s.expired OR s.ownership = 'given_up')
                                              AND queen._is_stopping(p_uid, s.name) THEN NULL
                                         WHEN s.kind = 'join' THEN queen._join_value(p_uid, s.name) END AS counts
                             OFFSET 0) c
         WHERE num_nonnulls(g.signal, m.name, c.counts) > 0 OR s.deadline <= p_until
-        ORDER BY coalesce(g.at, m.at, least(s.deadline, v_now)), m.place, u.n
+        ORDER BY coalesce(g.at, m.at, CASE WHEN s.deferred AND c.counts IS NOT NULL
+                                           THEN queen._children_ended_at(p_uid, s.name) END,
+                          least(s.deadline, v_now)), m.place, u.n
     LOOP
         IF v_wait.message IS NOT NULL THEN
             EXIT WHEN NOT queen._take_message(p_uid, v_wait.message, v_wait.name, p_names);
@@ -212,6 +215,10 @@ CREATE OR REPLACE FUNCTION queen._resume_job(j queen.jobs) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
     IF queen._awaits_message(j) AND queen._has_messages(j.run_id, 'unread') THEN
+        UPDATE queen.job_steps s SET deferred = true
+        WHERE s.run_id = j.run_id AND s.name = ANY (j.awaits) AND s.deferred IS NULL AND NOT EXISTS (
+            SELECT FROM queen.job_steps m
+            WHERE m.run_id = j.run_id AND m.kind = 'unread' AND queen._topic_key(m.topic) = ANY (j.awaits));
         RETURN;
     ELSIF j.awaits IS NULL THEN  -- schema 7 has suspended it, and kept the deadline only in the timer
         PERFORM queen._reach_waits(j.run_id, ARRAY[ROW(
@@ -222,7 +229,7 @@ BEGIN
     PERFORM queen._finish_waits(j.run_id, coalesce(j.awaits, ARRAY[j.waits_for]), queen._clock());
 END $$;
 
--- Whether a suspended job waits for a name or for the key of a signal.
+-- Whether a suspended job waits for a name or for the key of a signal or a topic.
 CREATE OR REPLACE FUNCTION queen._is_awaited(j queen.jobs, p_key text) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
     SELECT (p_key = ANY (coalesce(j.awaits, ARRAY[j.waits_for, queen._signal_key(j.waits_for)]))) IS TRUE
