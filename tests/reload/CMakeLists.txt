@@ -1,6 +1,7 @@
 queen_test(routing_test WHOLE LABELS unit
   SOURCES canary_history_test.cpp experiment_test.cpp routing_test.cpp targets_test.cpp
   DEPENDS queen::broker queen::settings)
+queen_label_program(routing_test slow)
 add_test(NAME routing_test.false_stops COMMAND routing_test --gtest_filter=Guard.RarelyStopsEqualArms)
 set_tests_properties(routing_test.false_stops PROPERTIES LABELS slow TIMEOUT 900 ENVIRONMENT QUEEN_GUARD_RUNS=150)
 

@@ -92,12 +92,13 @@ TEST_F(Targets, TheOutcomeIsMixedIfEachArmIsWorseForSomeone) {
 }
 
 TEST_F(Targets, ALowerThroughputMakesTheWinATradeOffAndStopsArmB) {
-    run(14, [&](std::size_t arm) {
+    run(18, [&](std::size_t arm) {
         job("gold/acme", arm == 0 ? 9s : 1s);
         job("free/hooli", 1s, arm == 0 ? 200 : 100);
     });
     EXPECT_EQ(verdict().outcome, ExperimentVerdict::Outcome::mixed);
     EXPECT_THAT(harm(), testing::MatchesRegex("old has .* higher throughput"));
+    EXPECT_FALSE(find_harm(results(), {"old", "new"}, {true})) << "the pops have only moved";
 }
 
 TEST_F(Targets, TheWaitDecidesNothingWhileEveryTargetIsMet) {
@@ -116,7 +117,7 @@ TEST_F(Targets, AJobCountsOnlyIfItsPeriodLeftItTheTimeToBeLate) {
         job("gold/late", 1s, 1, 26s);
     });
     EXPECT_EQ(results().groups.at(0).judged, 0U);
-    EXPECT_THAT(verdict().text, HasSubstr("no job has counted for a target"));
+    EXPECT_THAT(verdict().text, HasSubstr("no job has counted for gold/*:p95=5s"));
 }
 
 TEST_F(Targets, AKeyGetsItsMostExactTarget) {

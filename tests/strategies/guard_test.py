@@ -95,6 +95,16 @@ class Guard(OwnBrokers):
         self.reload_with_arm_b(other, "mended")
         eventually(lambda: experiment_of(other)["serving"] == "b")
 
+    def test_a_broker_learns_whether_the_others_together_gain_by_arm_b(self):
+        self.start_broker("")
+
+        def others_gain(process, gains):
+            return self.broker.sql(f"select queen.exchange_gains_v1('{process:032}', 'route', '{{g,h}}', '{gains}')")
+
+        self.assertEqual(others_gain(1, "{5,-5}").split(), ["f", "f"])
+        self.assertEqual(others_gain(2, "{-9,1}").split(), ["t", "f"])
+        self.assertEqual(others_gain(1, "{5,-5}").split(), ["f", "t"])
+
     def test_deleting_the_tenant_removes_its_names_and_keeps_the_stop(self):
         tenant = "7c9e6679-7425-40de-944b-e07fc1f90ae7"
         self.start_broker("")

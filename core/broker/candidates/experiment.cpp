@@ -232,6 +232,11 @@ Experiment::Results Experiment::results(WallTime now) {
         results.groups.push_back({tenant, queue, name, group.samples, group.customers,
                                   group.backlogged, group.tally.customers(),
                                   group.tally.clearly_worse(tests)});
+        for (const settings::WaitTarget& target : criterion_.targets) {
+            if (!group.tally.has_counted(target)) {
+                results.groups.back().unused_targets.push_back(target.text);
+            }
+        }
     }
     return results;
 }

@@ -111,6 +111,7 @@ public:
         std::size_t backlogged = 0;
         std::size_t judged = 0;            ///< the customers with a target and a counted job
         std::vector<MissedTarget> worse{}; ///< the worst first
+        std::vector<std::string> unused_targets{}; ///< for which no job has counted
     };
     struct Results {
         std::vector<GroupSamples> groups; ///< sorted by name

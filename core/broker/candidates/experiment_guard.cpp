@@ -5,14 +5,20 @@
 #include "base/text/one_line.hpp"
 #include "broker/candidates/experiment_verdict.hpp"
 #include "broker/candidates/sources.hpp"
+#include "model/names.hpp"
 #include "store/database.hpp"
 
 #include <algorithm>
+#include <cmath>
+#include <iterator>
 
 namespace queen::broker {
 namespace {
 
 using namespace store;
+
+/// A starved customer also lowers the throughput. Waiting this long lets the stop name it.
+constexpr std::size_t kMinThroughputPairs = 16;
 
 struct StoredStop {
     std::string route, tenant, queue, reason;
@@ -30,6 +36,23 @@ const Query<std::vector<StoredStop>(std::vector<std::string> routes)> kExperimen
     "select * from queen.experiment_stops_v1($1)",
     {.lane = Lane::ack, .repeat = Repeat::once}};
 
+struct OthersGain {
+    bool gains;
+};
+const Query<std::vector<OthersGain>(Uuid process, Text route, std::vector<std::string> groups,
+                                    std::vector<std::int64_t> millionths)>
+    kExchangeGains{"exchange_gains",
+                   "select * from queen.exchange_gains_v1($1, $2, $3, $4)",
+                   {.lane = Lane::ack, .repeat = Repeat::once}};
+
+/// How many more messages a second arm b has delivered than arm a, in millionths. A pair in which
+/// the group got nothing has no sample, and counts as no gain.
+std::int64_t gain_of(const Experiment::GroupSamples& group, double elapsed_pairs) {
+    const PairedSamples& throughput = group.samples[Experiment::kThroughput];
+    return std::llround(1e6 * (throughput.mean(1) - throughput.mean(0)) *
+                        static_cast<double>(throughput.size()) / std::max(elapsed_pairs, 1.0));
+}
+
 std::vector<Sources::Route> routes_to_guard(const Sources& sources) {
     std::vector<Sources::Route> routes = sources.table()->routes;
     std::erase_if(routes, [](const Sources::Route& route) {
@@ -42,10 +65,18 @@ std::vector<Sources::Route> routes_to_guard(const Sources& sources) {
 } // namespace
 
 std::optional<ExperimentStop> find_harm(const Experiment::Results& results,
-                                        const std::array<std::string, 2>& sources) {
+                                        const std::array<std::string, 2>& sources,
+                                        const std::vector<bool>& others_gain) {
     const ExperimentAnalysis analysis = analyze(results, sources);
     for (std::size_t i = 0; i < results.groups.size(); ++i) {
-        if (const std::string& harm = analysis.groups[i].harm; !harm.empty()) {
+        const GroupAnalysis& group = analysis.groups[i];
+        const bool judges_throughput =
+            results.groups[i].samples.front().size() >= kMinThroughputPairs &&
+            (i >= others_gain.size() || !others_gain[i]);
+        const std::string& harm = group.missed_target.empty() && judges_throughput
+                                      ? group.lower_throughput
+                                      : group.missed_target;
+        if (!harm.empty()) {
             return ExperimentStop{.source = sources[1],
                                   .tenant = results.groups[i].tenant,
                                   .queue = results.groups[i].queue,
@@ -73,6 +104,33 @@ Task<> ExperimentGuard::run(Ticker& ticker, Workers& workers, const Clock& clock
         {std::bind_front(round, this, &clock), [](const auto&) {}, kInterval}, std::move(stop));
 }
 
+/// Stores a stop if this broker's results call for one.
+Task<Result<void>> ExperimentGuard::judge(Experiment& experiment,
+                                          std::array<std::string, 2> names) {
+    const WallTime now = SystemClock::wall();
+    const Experiment::Results results = experiment.results(now);
+    if (results.groups.empty()) {
+        co_return {};
+    }
+    const double pairs =
+        std::chrono::duration<double>(now - experiment.start()) / (2 * experiment.period());
+    std::vector<std::string> groups;
+    std::vector<std::int64_t> gains;
+    for (const Experiment::GroupSamples& group : results.groups) {
+        groups.push_back(queue_key(group.tenant, group.queue) + kKeySeparator + group.group);
+        gains.push_back(gain_of(group, pairs));
+    }
+    QUEEN_TRY(const auto rows,
+              database_.run(kExchangeGains(process_, experiment.route(), groups, gains)));
+    std::vector<bool> others_gain;
+    std::ranges::transform(rows, std::back_inserter(others_gain), &OthersGain::gains);
+    if (const auto harm = find_harm(results, names, others_gain)) {
+        QUEEN_CHECK(database_.run(kStopExperiment(experiment.route(), harm->tenant, harm->queue,
+                                                  harm->reason, harm->mixed)));
+    }
+    co_return {};
+}
+
 Task<Result<void>> ExperimentGuard::check() {
     const std::vector<Sources::Route> routes = routes_to_guard(sources_);
     if (routes.empty()) {
@@ -83,10 +141,7 @@ Task<Result<void>> ExperimentGuard::check() {
         Experiment& experiment = *route.a->experiment;
         texts.push_back(experiment.route());
         const std::array names{route.a->name, route.b->name};
-        if (const auto harm = find_harm(experiment.results(SystemClock::wall()), names)) {
-            QUEEN_CHECK(database_.run(kStopExperiment(experiment.route(), harm->tenant, harm->queue,
-                                                      harm->reason, harm->mixed)));
-        }
+        QUEEN_CHECK(judge(experiment, names));
     }
     QUEEN_TRY(const auto stops, database_.run(kExperimentStops(texts)));
     for (const Sources::Route& route : routes) {

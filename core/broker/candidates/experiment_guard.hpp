@@ -4,6 +4,7 @@
 #include "base/workers.hpp"
 #include "broker/candidates/experiment.hpp"
 #include "broker/engine.hpp"
+#include "model/uuid7.hpp"
 
 #include <functional>
 #include <optional>
@@ -15,8 +16,11 @@ class Sources;
 /// The stop that an experiment's results call for: arm b is clearly worse for a customer of some
 /// group, or has a clearly lower throughput there.
 /// @param sources the names of the sources of arms a and b
+/// @param others_gain by group, whether the other brokers deliver more with arm b. This broker's
+/// throughput then shows only that b has moved pops to them. Empty without other brokers.
 std::optional<ExperimentStop> find_harm(const Experiment::Results& results,
-                                        const std::array<std::string, 2>& sources);
+                                        const std::array<std::string, 2>& sources,
+                                        const std::vector<bool>& others_gain = {});
 
 /// "the guard has stopped X on QUEUE: REASON"
 std::string describe(const ExperimentStop& stop);
@@ -38,9 +42,12 @@ public:
     Task<Result<void>> check();
 
 private:
+    Task<Result<void>> judge(Experiment& experiment, std::array<std::string, 2> names);
+
     store::Database& database_;
     const Sources& sources_;
     const Halted halted_;
+    const Uuid process_ = Uuid7().next();
 };
 
 } // namespace queen::broker

@@ -121,14 +121,6 @@ std::optional<ExperimentVerdict> verdict_by_targets(std::span<const MissedTarget
                              labels.at(1 - loser) + " is better: " + misses.at(loser)};
 }
 
-std::string describe_harm(std::span<const MissedTarget> worse, const Difference& throughput,
-                          const Labels& labels) {
-    const std::string misses = describe_misses(worse, 1, labels);
-    return misses.empty() && throughput.better() == 0U
-               ? labels[0] + " has " + describe_win(throughput, {})
-               : misses;
-}
-
 /// What a reader needs to know about the data behind a group's verdict.
 std::string caveats(const Experiment::GroupSamples& group, const Criterion& criterion,
                     bool backlogged, const Deciding& deciding) {
@@ -147,8 +139,9 @@ std::string caveats(const Experiment::GroupSamples& group, const Criterion& crit
         text += "; most pairs have no wait of " + keys + " in one of their arms" +
                 (keys.ends_with('*') ? "" : "; a prefix must end with *");
     }
-    if (!criterion.targets.empty() && pairs > 1 && group.judged == 0) {
-        text += "; no job has counted for a target";
+    for (const std::string& target :
+         pairs > 1 ? group.unused_targets : std::vector<std::string>()) {
+        text += "; no job has counted for " + target;
     }
     return text;
 }
@@ -239,8 +232,9 @@ ExperimentAnalysis analyze(const Experiment::Results& results, Labels sources) {
             verdict_by_targets(group.worse, throughput, sources)
                 .value_or(verdict_of(differences, group.samples.front().size(), sources, deciding));
         verdict.text += caveats(group, results.criterion, backlogged, deciding);
-        analysis.groups.push_back({std::move(differences), std::move(verdict),
-                                   describe_harm(group.worse, throughput, sources)});
+        analysis.groups.push_back(
+            {std::move(differences), std::move(verdict), describe_misses(group.worse, 1, sources),
+             throughput.better() == 0U ? sources[0] + " has " + describe_win(throughput, {}) : ""});
     }
     analysis.verdict = overall_verdict(analysis.groups, sources);
     return analysis;

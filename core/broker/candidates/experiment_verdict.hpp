@@ -19,8 +19,8 @@ std::string_view to_string(ExperimentVerdict::Outcome outcome) noexcept;
 struct GroupAnalysis {
     std::vector<Difference> differences; ///< one for each of Experiment::kMetrics
     ExperimentVerdict verdict;
-    /// How arm b is clearly worse for a customer, or else in throughput; empty if it is not.
-    std::string harm{};
+    /// How arm b is clearly worse for a customer, and in throughput; empty if it is not.
+    std::string missed_target{}, lower_throughput{};
 };
 
 struct ExperimentAnalysis {

@@ -46,6 +46,7 @@ void TargetTally::add(const std::string& customer, const settings::WaitTarget& t
     std::vector<Entry>& entries = customers_[customer];
     const auto found = std::ranges::find(entries, &target, &Entry::target);
     Entry& entry = found != entries.end() ? *found : entries.emplace_back(Entry{&target});
+    used_.insert(&target);
     JobCounts& sum = entry.open.at(parity(pair)).at(arm);
     sum.jobs += counts.jobs;
     sum.late += counts.late;

@@ -3,6 +3,7 @@
 
 #include <array>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -38,6 +39,7 @@ public:
     void close(std::int64_t pair);
 
     bool contains(const std::string& customer) const { return customers_.contains(customer); }
+    bool has_counted(const settings::WaitTarget& target) const { return used_.contains(&target); }
     std::size_t customers() const noexcept { return customers_.size(); }
     /// The combinations of customer and target that have a lost pair. Only they can raise an alarm.
     std::size_t tests() const noexcept { return tests_; }
@@ -56,6 +58,7 @@ private:
     void close(Entry& entry, std::int64_t pair);
 
     std::unordered_map<std::string, std::vector<Entry>> customers_;
+    std::set<const settings::WaitTarget*> used_;
     std::size_t tests_ = 0;
 };
 

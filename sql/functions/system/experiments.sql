@@ -30,3 +30,24 @@ LANGUAGE sql AS $$
     UPDATE queen.system_state s SET value = s.value - '{tenant,queue,reason}'::text[]
     WHERE starts_with(s.key, 'experiment_stop:') AND s.value ->> 'tenant' = p_tenant::text
 $$;
+
+-- Stores a broker's gain for each of a route's groups. Returns, in order, whether the other brokers together gain.
+CREATE OR REPLACE FUNCTION queen.exchange_gains_v1(
+    p_process uuid, p_route text, p_groups text[], p_millionths bigint[])
+RETURNS SETOF boolean
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_now      timestamptz := queen._clock();
+    v_subjects bytea[] := ARRAY(SELECT sha256(convert_to(p_route || g, 'UTF8')) FROM unnest(p_groups) g);
+BEGIN
+    INSERT INTO queen.experiment_gains
+    SELECT n.subject, p_process, n.gain, v_now FROM unnest(v_subjects, p_millionths) AS n (subject, gain)
+    ON CONFLICT (subject, process) DO UPDATE SET gain = excluded.gain, at = v_now;
+    DELETE FROM queen.experiment_gains g WHERE g.ctid = ANY (ARRAY(
+        SELECT o.ctid FROM queen.experiment_gains o
+        WHERE o.at NOT BETWEEN v_now - interval '1 minute' AND v_now + interval '1 minute' FOR UPDATE SKIP LOCKED));
+    RETURN QUERY
+    SELECT (SELECT coalesce(sum(o.gain), 0) > 0 FROM queen.experiment_gains o
+            WHERE o.subject = s AND o.process <> p_process)
+    FROM unnest(v_subjects) s;
+END $$;

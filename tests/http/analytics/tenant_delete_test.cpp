@@ -77,8 +77,8 @@ TEST_F(TenantDelete, CoversEveryTable) {
     const std::vector<std::string> exempt{
         // Not tenant data.
         "broker_minutes", "brokers", "cluster_counts", "count_sources", "demands",
-        "function_revision", "maintenance_leases", "migrations", "stats_state", "system_state",
-        "xid_samples",
+        "experiment_gains", "function_revision", "maintenance_leases", "migrations", "stats_state",
+        "system_state", "xid_samples",
         // A freeze outlives the data.
         "frozen_tenants",
         // Deleted by delete_queue_v1.
