@@ -919,6 +919,15 @@ CREATE TABLE demands (
 ) WITH (fillfactor=50,
         vacuum_truncate=false);
 
+CREATE TABLE experiment_gains (
+    subject bytea NOT NULL,
+    process uuid NOT NULL,
+    gain bigint NOT NULL,
+    at timestamp with time zone NOT NULL,
+    PRIMARY KEY (subject, process)
+) WITH (fillfactor=50,
+        vacuum_truncate=false);
+
 CREATE TABLE freed_partitions (
     at timestamp with time zone NOT NULL,
     process uuid NOT NULL,
@@ -1129,6 +1138,7 @@ CREATE TABLE job_steps (
     expired boolean,
     ownership text,
     has_won boolean,
+    deferred boolean,
     PRIMARY KEY (run_id, name)
 ) WITH (vacuum_truncate=false);
 
@@ -1902,6 +1912,7 @@ CREATE TABLE queues (
     implicit boolean NOT NULL DEFAULT false,
     tolerated_wait_seconds integer NOT NULL DEFAULT 0,
     loss_expected boolean NOT NULL DEFAULT false,
+    alert_after_seconds integer NOT NULL DEFAULT 0,
     CHECK (((name)::text <> ''::text)),
     PRIMARY KEY (id),
     UNIQUE (tenant_id, name)
@@ -1910,6 +1921,7 @@ CREATE INDEX queues_encrypted ON queen.queues USING btree (tenant_id, name) WHER
 CREATE INDEX queues_max_pending ON queen.queues USING btree (tenant_id, name) WHERE (max_pending > 0);
 CREATE INDEX queues_namespace ON queen.queues USING btree (namespace, tenant_id);
 CREATE INDEX queues_task ON queen.queues USING btree (task, tenant_id);
+CREATE INDEX queues_with_alert ON queen.queues USING btree (id) WHERE (alert_after_seconds > 0);
 
 CREATE TABLE retention_history (
     id bigint NOT NULL GENERATED ALWAYS AS IDENTITY,

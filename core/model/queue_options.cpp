@@ -95,6 +95,7 @@ constexpr auto kOptions = std::to_array<QueueOption>({
     {.name = "weights", .type = weights, .max = 1'000, .kept_by_replace = true},
     {.name = "toleratedWaitSeconds", .unit = "s", .kept_by_replace = true},
     {.name = "lossExpected", .type = boolean, .kept_by_replace = true},
+    {.name = "alertAfterSeconds", .unit = "s", .kept_by_replace = true},
 });
 // clang-format on
 

@@ -1,4 +1,8 @@
-"""Prints the database's CPU time for the progress checks of 1,000 queues, as a share of one core."""
+"""Prints the database's CPU time for the progress checks of 1,000 queues, as a share of one core.
+
+With --alert, every queue has alertAfterSeconds.
+"""
+import sys
 import unittest
 from pathlib import Path
 
@@ -48,7 +52,8 @@ def suspend(broker: Broker, queue: Queue) -> None:
 def main() -> None:
     broker = Broker("statistics: {interval: 1h}", durable=True)
     clock = Clock(broker)
-    queues = [Queue(broker, leaseTime=DAY // 1000) for _ in range(QUEUES)]
+    options = {"alertAfterSeconds": 300} if "--alert" in sys.argv else {}
+    queues = [Queue(broker, leaseTime=DAY // 1000, **options) for _ in range(QUEUES)]
     measure(clock, "No backlog")
     hang(broker, queues)
     measure(clock, "Every queue has a backlog")

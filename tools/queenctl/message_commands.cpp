@@ -82,6 +82,7 @@ public:
             if (!rows) {
                 return fail(rows.error());
             }
+            const std::size_t before_page = fresh.size();
             for (const Line& line : *rows) {
                 const auto seen = seen_.find(line.partition_id);
                 if (first || seen == seen_.end() || line.offset > seen->second) {
@@ -94,8 +95,11 @@ public:
                 break;
             }
             if (page + 1 == kPages) {
-                session_.terminal.err << "queenctl tail: messages arrive faster than they can be "
-                                         "printed; some were skipped\n";
+                if (!first && fresh.size() > before_page) { // the next page may have new ones too
+                    session_.terminal.err
+                        << "queenctl tail: messages arrive faster than they can be "
+                           "printed; some were skipped\n";
+                }
                 break;
             }
         }
@@ -156,6 +160,21 @@ private:
     std::optional<WallTime> newest_;
 };
 
+/// The list is also empty for a queue that does not exist, and for one that has been quiet.
+void explain_empty_list(Session& session, const std::string& queue) {
+    auto client = session.client();
+    if (!client) {
+        return;
+    }
+    const auto answer =
+        client->call("GET", "/api/v1/resources/queues" + segment(queue) + "/depth", {});
+    if (answer && answer->status == 404) {
+        session.terminal.err << "there is no queue " << printable(queue) << "\n";
+    } else if (!session.arguments.has("from")) {
+        session.terminal.err << "no message of the last hour matches; --from shows older ones\n";
+    }
+}
+
 } // namespace
 
 constinit const std::span<const Flag> kMessagesFlags = kMessageListFlags;
@@ -203,6 +222,9 @@ Result<Exit> messages(Session& session) {
     }
     std::ostream& out = session.terminal.out;
     table.print(out);
+    if (rows.size() == 0 && root["complete"].boolean() != false && !arguments.has("after")) {
+        explain_empty_list(session, arguments.words()[0]);
+    }
     const std::string next = to_plain(root["pagination"]["next"]);
     if (!next.empty()) {
         out << "more with --after " << shell_word(next) << "\n";

@@ -49,9 +49,40 @@ BEGIN
         'evidence', jsonb_build_object('waitMs', queen._in_ms(p_now - v_job.at), 'partition', v_job.name)));
 END $$;
 
+-- A key of the group with waiting jobs, whose running ones have let none start for the longest time, and for over five
+-- minutes. Only a group with jobs of that age has its keys read.
+CREATE OR REPLACE FUNCTION queen._stuck_key(b queen.group_stats, p_now timestamptz)
+RETURNS TABLE (name text, since timestamptz)
+LANGUAGE plpgsql STABLE ROWS 1 AS $$
+DECLARE
+    v_old timestamptz := p_now - interval '5 minutes';
+BEGIN
+    IF b.oldest_at < v_old THEN
+        RETURN QUERY
+        SELECT f.name, s.at
+        FROM queen._group_figures(b.queue_id, b.consumer_group, p_now,
+                                  queen._partitions_with_backlog(b.queue_id, p_now)) f,
+             coalesce((f.cursor).served_at, (f.cursor).lease_acquired_at) AS s (at)
+        WHERE f.processing > 0 AND f.backlog > f.processing AND s.at < v_old
+          AND (NOT f.shared OR queen._is_limited(f.cursor, p_now))
+        ORDER BY s.at LIMIT 1;
+    END IF;
+END $$;
+
+-- The sentences about such a key of a queue; null if it has none.
+CREATE OR REPLACE FUNCTION queen._describe_stuck_key(p_qid uuid, p_now timestamptz) RETURNS text
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT concat(' No job of the key ', k.name, ' has started for ',
+                          queen._duration_text(queen._in_ms(p_now - k.since)), ', because its running jobs do not end.',
+                          (SELECT ' To be paged for such a wait, set alertAfterSeconds.' FROM queen.queues q
+                           WHERE q.id = p_qid AND q.alert_after_seconds = 0))
+            FROM queen.group_stats b, queen._stuck_key(b, p_now) k WHERE b.queue_id = p_qid LIMIT 1);
+END $$;
+
 -- [{group, jobs, waitMs, endsInMs, message}] for the ten largest backlogs of a queue that are over a minute old. The
 -- estimate is for the jobs that wait now, at the pace of the last 15 minutes. That pace says nothing about jobs that a
--- candidate source withholds.
+-- candidate source withholds, or about a key that does not move.
 CREATE OR REPLACE FUNCTION queen._backlog_forecasts(p_qid uuid, p_now timestamptz) RETURNS jsonb
 LANGUAGE sql STABLE AS $$
     SELECT to_jsonb(ARRAY(
@@ -61,8 +92,9 @@ LANGUAGE sql STABLE AS $$
                 coalesce('The group ' || nullif(g.consumer_group, queen._queue_mode()), 'The queue'), ' has ',
                 b.backlog, ' unfinished jobs, and the oldest has waited ', queen._duration_text(e.wait),
                 '. At the present pace, they need about ', queen._duration_text(e.rest), '.',
-                (SELECT ' To be warned of such a wait, set toleratedWaitSeconds.' FROM queen.queues q
-                 WHERE q.id = p_qid AND q.tolerated_wait_seconds = 0)))
+                (SELECT ' To be warned of such a wait, set alertAfterSeconds or toleratedWaitSeconds.'
+                 FROM queen.queues q
+                 WHERE q.id = p_qid AND q.tolerated_wait_seconds = 0 AND q.alert_after_seconds = 0)))
         FROM queen.group_progress g JOIN queen.group_stats b USING (queue_id, consumer_group),
              LATERAL (SELECT s AS sample FROM unnest(g.samples) s
                       WHERE s.at BETWEEN g.checked_at - interval '15 minutes' AND g.checked_at - interval '1 s'
@@ -71,6 +103,7 @@ LANGUAGE sql STABLE AS $$
                              queen._in_ms(g.checked_at - (o.sample).at) * b.backlog
                              / nullif(queen._finished_since(g, o.sample), 0) AS rest) e
         WHERE g.queue_id = p_qid AND e.wait > 60000 AND e.rest IS NOT NULL
+          AND NOT EXISTS (SELECT FROM queen._stuck_key(b, p_now))
           AND NOT EXISTS (SELECT FROM queen.queue_events t
                           WHERE (t.queue_id, t.kind, t.consumer_group) = (p_qid, 'throttled', g.consumer_group)
                             AND t.at > p_now - interval '2 minutes')

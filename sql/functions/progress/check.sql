@@ -103,6 +103,9 @@ BEGIN
           AND q.ordering = 'none' AND p_now - v_due.since > queen._least_tolerance(q) THEN
         g.conditions := array_remove(ARRAY[queen._overtaken_json(q, v_due, p_now)], NULL);
     END IF;
+    IF q.alert_after_seconds > 0 AND NOT p_maintenance AND NOT queen._is_stopped(q) THEN
+        g.conditions := array_remove(g.conditions || queen._alert_json(q, s, g.consumer_group, p_now), NULL);
+    END IF;
     g.conditions := v_crashing || g.conditions;
     RETURN g;
 END $$;
@@ -121,10 +124,11 @@ BEGIN
     o_row.consumer_group := p_group;
 END $$;
 
--- The groups that need checks. A queue whose messages all finish within seconds needs none. The planner inlines this.
+-- The groups that may be stalled or falling behind. A queue whose messages all finish within seconds has none. The planner
+-- inlines this.
 --
 -- A suspended job is not part of a backlog. A queue has no statistics of groups until one has popped.
-CREATE OR REPLACE FUNCTION queen._watched_groups(p_now timestamptz)
+CREATE OR REPLACE FUNCTION queen._waiting_groups(p_now timestamptz)
 RETURNS TABLE (queue_id uuid, consumer_group text, of_queue queen.queue_stats, of_group queen.group_stats)
 LANGUAGE sql STABLE AS $$
     SELECT s.queue_id, coalesce(b.consumer_group, e.name), s,
@@ -143,6 +147,14 @@ LANGUAGE sql STABLE AS $$
                                    WHERE b.queue_id = r.queue_id AND b.consumer_group = queen._queue_mode()),
                                   queen._no_group_stats(queen._queue_mode())) AS whole OFFSET 0) b
     WHERE ((s.whole).waits_oldest < p_now - interval '15 s' AND (b.whole).backlog > 0) IS NOT TRUE
+$$;
+
+-- The groups that need checks. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._watched_groups(p_now timestamptz)
+RETURNS TABLE (queue_id uuid, consumer_group text, of_queue queen.queue_stats, of_group queen.group_stats)
+LANGUAGE sql STABLE AS $$
+    SELECT queue_id, consumer_group, coalesce(w.of_queue, o.of_queue), coalesce(w.of_group, o.of_group)
+    FROM queen._waiting_groups(p_now) w FULL JOIN queen._groups_with_old_work(p_now) o USING (queue_id, consumer_group)
 $$;
 
 -- How many groups may be checked now. It follows the time since the last check, so that neither the cost nor the delay

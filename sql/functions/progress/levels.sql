@@ -3,6 +3,7 @@
 --
 -- A condition has one of these outcomes, or none:
 --   overdue  work is overdue, and nothing has progressed within the tolerance
+--   alert    work is older than the queue's alertAfterSeconds
 --   lost     work is being lost
 --   broken   the broker cannot read or move stored messages
 
@@ -30,19 +31,20 @@ $$;
 CREATE OR REPLACE FUNCTION queen._stall_outcome(p_waits boolean, p_started numeric) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT CASE WHEN p_waits OR p_started >= 5 THEN 'overdue' END $$;
 
--- The outcome for a group that nobody consumes, and whose work has been due since p_since. There is no row while the
+-- The outcome for a group that nobody consumes, and whose work has been due since p_since. There is none while the
 -- queue tolerates that. Cron and autoscalers need time to start a consumer, so work is not overdue at once, unless
 -- retention removes it before it can grow old. The planner inlines this.
-CREATE OR REPLACE FUNCTION queen._unserved_outcome(q queen.queues, p_group text, p_since timestamptz, p_now timestamptz)
-RETURNS TABLE (outcome text)
+CREATE OR REPLACE FUNCTION queen._unserved_state(q queen.queues, p_group text, p_since timestamptz, p_now timestamptz)
+RETURNS TABLE (outcome text, is_tolerated boolean)
 LANGUAGE sql STABLE AS $$
-    SELECT CASE WHEN g.progress_at >= t.old THEN NULL
+    SELECT CASE WHEN greatest(p_since, g.excused_at, g.progress_at) >= t.old THEN NULL
                 WHEN q.tolerated_wait_seconds > 0 OR greatest(p_since, g.excused_at) <= t.recent
                      OR EXISTS (SELECT FROM queen.queue_events e
-                                WHERE e.queue_id = q.id AND e.kind = 'expired' AND e.at > t.recent) THEN 'overdue' END
+                                WHERE e.queue_id = q.id AND e.kind = 'expired' AND e.at > t.recent) THEN 'overdue' END,
+           greatest(p_since, g.excused_at) >= t.old
     FROM (SELECT queen._older(p_now, q.tolerated_wait_seconds) AS old, p_now - interval '2 minutes' AS recent) t
     LEFT JOIN queen.group_progress g ON g.queue_id = q.id AND g.consumer_group = p_group
-    WHERE p_since IS NOT NULL AND greatest(p_since, g.excused_at) < t.old
+    WHERE p_since IS NOT NULL AND (q.tolerated_wait_seconds > 0 OR greatest(p_since, g.excused_at) < t.old)
 $$;
 
 -- Whether a few completions are the exception in an outage. A check reads only about 2,000 failing jobs, so 500 of them
@@ -71,6 +73,7 @@ CREATE OR REPLACE FUNCTION queen._option_hint(p_queue text, p_reason text, p_out
 LANGUAGE sql STABLE AS $$
     SELECT ' If this is normal, ' || CASE
         WHEN p_outcome = 'overdue' THEN 'raise the queue''s toleratedWaitSeconds.'
+        WHEN p_outcome = 'alert' THEN 'raise the queue''s alertAfterSeconds.'
         WHEN p_outcome = 'lost' AND p_reason = 'hook_dead'
         THEN 'set lossExpected on the queue ' || queen._notice_queue(p_queue) || '.'
         WHEN p_outcome = 'lost' THEN 'set the queue''s lossExpected.' END

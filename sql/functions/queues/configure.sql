@@ -52,7 +52,8 @@ LANGUAGE sql IMMUTABLE ROWS 40 AS $$
     ('partitionRateWindow', 'text', '"bucket"', 0, 255, false, 39),
     ('weights', 'weights', '{}', 0, 1000, false, 40),
     ('toleratedWaitSeconds', 'integer', '0', 0, 2147483647, false, 41),
-    ('lossExpected', 'boolean', 'false', NULL, NULL, false, 42)
+    ('lossExpected', 'boolean', 'false', NULL, NULL, false, 42),
+    ('alertAfterSeconds', 'integer', '0', 0, 2147483647, false, 43)
 $$;
 
 -- Released clients know the options up to this position. A call that does not name a later one keeps
@@ -94,7 +95,8 @@ LANGUAGE sql STABLE AS $$
         'keyed', p_queue.keyed, 'rateWindow', queen._window_name(p_queue.rate_sliding),
         'partitionRateWindow', queen._window_name(p_queue.partition_rate_sliding),
         'weights', CASE WHEN p_queue.has_weights THEN queen._declared_weights(p_queue.id) ELSE '{}' END,
-        'toleratedWaitSeconds', p_queue.tolerated_wait_seconds, 'lossExpected', p_queue.loss_expected)
+        'toleratedWaitSeconds', p_queue.tolerated_wait_seconds, 'lossExpected', p_queue.loss_expected,
+        'alertAfterSeconds', p_queue.alert_after_seconds)
 $$;
 
 -- The options whose reported default does not apply, because nobody has set them.
@@ -137,6 +139,8 @@ BEGIN
             RETURN format('%s must be an integer', p_option);
         ELSIF NOT v_opt.clamped AND v_text::numeric NOT BETWEEN v_opt.low AND v_opt.high THEN
             RETURN format('%s must be between %s and %s', p_option, v_opt.low, v_opt.high);
+        ELSIF p_option = 'alertAfterSeconds' AND v_text::numeric BETWEEN 1 AND 59 THEN
+            RETURN 'alertAfterSeconds must be 0, which turns it off, or at least 60';
         END IF;
     ELSIF jsonb_typeof(p_value) <> 'string' THEN
         RETURN format('%s must be a string', p_option);
@@ -343,7 +347,8 @@ BEGIN
         rate_sliding = v_opt ->> 'rateWindow' = 'sliding',
         partition_rate_sliding = v_opt ->> 'partitionRateWindow' = 'sliding',
         tolerated_wait_seconds = (v_opt ->> 'toleratedWaitSeconds')::numeric,
-        loss_expected = (v_opt ->> 'lossExpected')::boolean
+        loss_expected = (v_opt ->> 'lossExpected')::boolean,
+        alert_after_seconds = (v_opt ->> 'alertAfterSeconds')::numeric
     WHERE q.id = v_queue.id
     RETURNING * INTO v_queue;
     v_opt := queen._options_of(v_queue);

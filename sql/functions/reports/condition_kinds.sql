@@ -61,6 +61,7 @@ LANGUAGE sql IMMUTABLE AS $$
     ('declaration_waiting', false, NULL, 'A worker declares options or a schedule that newer code has replaced.',
      NULL),
     ('declaration_differs', false, NULL, 'The queue has other values than a worker''s code.', NULL),
+    ('tolerated', false, NULL, 'No consumer is running, and the wait is still within toleratedWaitSeconds.', NULL),
     ('leased', false, NULL, 'Consumers are working on messages. With ordering, the rest of their partitions '
                             'waits for them.', NULL),
     ('backing_off', false, NULL, 'Messages were postponed, or are waiting for a retry.', NULL),

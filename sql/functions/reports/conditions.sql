@@ -121,6 +121,14 @@ LANGUAGE sql STABLE AS $$
                      WHERE f.backlog > f.processing) END
 $$;
 
+-- Whether the last worker of a queue to report has vanished without stopping.
+CREATE OR REPLACE FUNCTION queen._has_lost_worker(q queen.queues, p_now timestamptz) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT queen._worker_state(w, p_now) = 'lost' FROM queen.workers w
+            WHERE w.tenant_id = q.tenant_id AND q.name = ANY (w.queues) ORDER BY w.seen_at DESC LIMIT 1) IS TRUE;
+END $$;
+
 -- Describes the p_count entities of a queue that have ended with unread messages, and names the one that did so first.
 CREATE OR REPLACE FUNCTION queen._describe_left_entities(p_qid uuid, p_count bigint) RETURNS text
 LANGUAGE plpgsql STABLE AS $$
@@ -187,7 +195,8 @@ LANGUAGE sql STABLE AS $$
                                         WHERE t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C" OFFSET 0))
         ) v (reason, messages, holds) WHERE v.holds
         UNION ALL
-        SELECT u.reason, o.outcome, u.consumer_group, u.messages, NULL, NULL
+        SELECT CASE WHEN o.is_tolerated AND NOT (u.reason = 'no_worker' AND queen._has_lost_worker(q, p_now))
+                    THEN 'tolerated' ELSE u.reason END, o.outcome, u.consumer_group, u.messages, NULL, NULL
         FROM (SELECT 'no_worker', NULL, s.backlog, coalesce(queen._due_since(q, s, queen._queue_mode(), p_now),
                                                             CASE WHEN s.processing > 0 THEN r.seen_at END)
               WHERE d.deserted
@@ -202,7 +211,7 @@ LANGUAGE sql STABLE AS $$
                   SELECT FROM queen.queue_events e
                   WHERE e.queue_id = q.id AND e.kind = 'polled' AND e.consumer_group <> queen._queue_mode() OFFSET 0)
               OFFSET 0) u (reason, consumer_group, messages, since),
-             queen._unserved_outcome(q, coalesce(u.consumer_group, queen._queue_mode()), u.since, p_now) o
+             queen._unserved_state(q, coalesce(u.consumer_group, queen._queue_mode()), u.since, p_now) o
         UNION ALL
         SELECT e.kind, CASE WHEN e.kind IN ('undecryptable', 'corrupt') THEN 'broken' END,
                nullif(e.consumer_group, ''), NULL, e.at, least(e.since, e.at)

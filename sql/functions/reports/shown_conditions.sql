@@ -62,6 +62,7 @@ LANGUAGE sql STABLE AS $$
                    c.detail, CASE c.reason
                        WHEN 'failing' THEN queen._failing_key(
                            c.queue_id, coalesce(c.consumer_group, queen._queue_mode()), c.task, p_now)
+                       WHEN 'leased' THEN queen._describe_stuck_key(c.queue_id, p_now)
                        WHEN 'throttled' THEN queen._throttling_source(c.queue_id, c.consumer_group) END,
                    queen._option_hint(c.queue, c.reason, c.outcome)),
                'nextStep', coalesce(queen._advice(c.queue_id, c.reason, c.consumer_group, c.messages, c.error_type),
@@ -134,7 +135,8 @@ LANGUAGE sql IMMUTABLE AS $$
                                   'undecryptable', 'corrupt') THEN 'critical' ELSE 'warning' END
 $$;
 
--- [{queue, reason, task, errorType, tenant, level}] over all tenants, for the metrics, worst first.
+-- [{queue, reason, task, errorType, tenant, level}] over all tenants, for the metrics, worst first. A tolerated wait is
+-- left out, because released dashboards would show its reason as a problem.
 CREATE OR REPLACE FUNCTION queen._condition_series(p_limit integer, p_now timestamptz) RETURNS jsonb
 LANGUAGE sql STABLE SET enable_seqscan = off AS $$
     SELECT coalesce(jsonb_agg(jsonb_strip_nulls(jsonb_build_object(
@@ -143,6 +145,6 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
                'tenant', nullif(l.tenant_id, '00000000-0000-0000-0000-000000000001')))), '[]')
     FROM (SELECT DISTINCT c.level, c.ord, c.queue, c.tenant_id, c.reason, c.task, c.error_type
           FROM (SELECT ARRAY(SELECT q.id FROM queen.queues q) AS ids OFFSET 0) a
-          CROSS JOIN queen._all_conditions(NULL, a.ids, p_now) c
+          CROSS JOIN queen._all_conditions(NULL, a.ids, p_now) c WHERE c.reason <> 'tolerated'
           ORDER BY c.level, c.ord, c.queue LIMIT p_limit) l
 $$;

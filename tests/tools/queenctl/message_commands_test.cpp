@@ -91,10 +91,27 @@ TEST(MessageCommands, TailBeginsWithOnePageWhenThatIsEnough) {
 
 TEST(MessageCommands, TailSaysWhenItCannotKeepUp) {
     ScriptedServer server([n = 0](const Seen&) mutable {
-        return n++ < 11 ? page({{"p", 100 - n, 1}}, "\"c\"") : drop_connection();
+        ++n;
+        return n == 1    ? page({{"p", 0, 1}})
+               : n <= 11 ? page({{"p", 100 - n, 1}}, "\"c\"")
+                         : drop_connection();
     });
     const Outcome outcome = at(server, {"tail", "q"});
     EXPECT_THAT(outcome.err, HasSubstr("some were skipped"));
+}
+
+TEST(MessageCommands, TailDoesNotWarnOfOldMessagesThatNobodyAskedFor) {
+    ScriptedServer server([n = 0](const Seen&) mutable {
+        return n < 20 ? page({{"p", 100 - n++ % 10, 1}}, "\"c\"") : drop_connection();
+    });
+    EXPECT_THAT(at(server, {"tail", "q"}).err, Not(HasSubstr("skipped")));
+}
+
+TEST(MessageCommands, AnEmptyListNamesTheMissingQueueOrTheOptionForOlderMessages) {
+    ScriptedServer server(
+        in_order({page({}), {404, "{}", {}, false}, page({}), {200, "{}", {}, false}}));
+    EXPECT_THAT(at(server, {"messages", "q"}).err, HasSubstr("there is no queue q"));
+    EXPECT_THAT(at(server, {"messages", "q"}).err, HasSubstr("--from"));
 }
 
 TEST(MessageCommands, TailRefusesWhatItCannotUse) {

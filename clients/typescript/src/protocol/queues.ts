@@ -34,6 +34,8 @@ interface KnownOptions {
   maxPending?: number;
   /** How long a due job may wait before the queue needs action. By default, the broker estimates it. */
   toleratedWaitSeconds?: number;
+  /** The queue is stalled and critical whenever an unfinished job is older than this. At least 60; 0 is off. */
+  alertAfterSeconds?: number;
   /** Makes it a warning, and not critical, when messages expire or die. */
   lossExpected?: boolean;
   /** Each key's share of the workers' time. The default weight is 1. */
@@ -238,6 +240,7 @@ export const QUEUE = {
   retryLimit: 'number',
   task: 'string',
   toleratedWaitSeconds: 'seconds',
+  alertAfterSeconds: 'seconds',
   ttl: 'seconds',
   weights: 'object',
   windowBuffer: 'seconds',

@@ -67,7 +67,8 @@ _WIDER: dict[type, tuple[type, ...]] = {
 _IN_MILLISECONDS = ("min_pop_wait_time", "retry_delay", "retry_delay_max")
 QUEUE_OPTIONS: dict[str, Any] = {
     **dict.fromkeys((
-        *_IN_MILLISECONDS, "completed_retention_seconds", "dead_letter_retention_seconds",
+        *_IN_MILLISECONDS, "alert_after_seconds", "completed_retention_seconds",
+        "dead_letter_retention_seconds",
         "dedup_window_seconds", "delayed_processing", "job_retention_seconds", "lease_time",
         "max_wait_time_seconds", "retention_seconds", "retention_sink_hold_max_seconds",
         "tolerated_wait_seconds", "ttl", "window_buffer"), Duration),

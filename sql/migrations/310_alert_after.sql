@@ -1,0 +1,4 @@
+-- The queue option alertAfterSeconds.
+ALTER TABLE queen.queues ADD COLUMN alert_after_seconds integer NOT NULL DEFAULT 0;
+-- @
+CREATE INDEX CONCURRENTLY IF NOT EXISTS queues_with_alert ON queen.queues (id) WHERE alert_after_seconds > 0;
