@@ -115,6 +115,7 @@ describe('Overview', () => {
       tab.troubled('billing'),
     );
     await tab.sees(/^1 message · Read their errors/, tab.troubled('reports'));
+    await tab.sees(/^120 messages · Start a/, tab.troubled('exports'));
     await screenshot('overview');
     await assertFits();
   });

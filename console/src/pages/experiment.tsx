@@ -29,7 +29,7 @@ interface Missed extends Record<Side, Counts> {
   arm: Side;
 }
 
-/** How the keys with one prefix have fared under each arm. */
+/** The results of one customer under each arm. */
 interface Prefix extends Record<Side, Record<'share' | 'waitP95Ms', number | null>> {
   prefix: string;
 }
@@ -67,6 +67,7 @@ const OUTCOMES: Record<Verdict['outcome'], [label: string, tone?: Tone]> = {
 
 /** With more groups than this, their tables start collapsed. */
 const MAX_OPEN = 3;
+const MAX_OPEN_CUSTOMERS = 10;
 
 function Outcome({ of: { outcome, verdict } }: { of: Verdict }) {
   const [label, tone] = OUTCOMES[outcome];
@@ -83,7 +84,7 @@ const interval = ({ ratio }: Metric) =>
 const late = (counts: Counts) => `${count(counts.late)} of ${count(counts.jobs)}`;
 
 const prefixColumns: Column<Prefix>[] = [
-  { title: 'Key prefix', cell: ({ prefix }) => prefix },
+  { title: 'Customer', cell: ({ prefix }) => prefix },
   { title: 'Share with A', kind: 'number', cell: ({ a }) => percent(a.share && 100 * a.share) },
   { title: 'Share with B', kind: 'number', cell: ({ b }) => percent(b.share && 100 * b.share) },
   { title: 'p95 wait with A', kind: 'number', cell: ({ a }) => duration(a.waitP95Ms) },
@@ -162,7 +163,12 @@ export function Experiment({ queue, arms, results }: { queue: string; arms: Arm[
             columns={columns}
             empty="Nothing has been measured yet."
           />
-          {group.prefixes.length > 1 && <Table rows={group.prefixes} columns={prefixColumns} empty="" />}
+          {group.prefixes.length > 1 && (
+            <details class="result" open={group.prefixes.length <= MAX_OPEN_CUSTOMERS}>
+              <summary>By customer</summary>
+              <Table rows={group.prefixes} columns={prefixColumns} empty="" />
+            </details>
+          )}
         </details>
       ))}
       {groups.length === 0 && !stopped && <Empty>A group appears here after its first message.</Empty>}

@@ -10,7 +10,6 @@ import type { JobDetail } from './job-model';
 import type { Listing } from './step-listing';
 import { stepSpans } from './step-spans';
 
-/** Sorts by start. An unfinished step whose start was dropped from the log comes last, at the end of its attempt. */
 const inOrder = (spans: Span[]) => spans.sort((a, b) => startOf(a) - startOf(b));
 
 interface Props {

@@ -35,6 +35,7 @@ const RESTATEMENTS = [
   'Jobs keep failing.',
   'The queue is falling behind.',
   'The queue is paused.',
+  'Messages are waiting, and no consumer has asked for them in two minutes.',
   'Messages are dead-lettered. They stay there until they are replayed.',
 ];
 

@@ -45,7 +45,7 @@ function spanOf(step: Step, now: number): Span {
     open: !at,
     idle: WAITS.includes(kind),
     summary: summarize(step),
-    details: <Json value={value} />,
+    details: value === undefined ? undefined : <Json value={value} />,
   };
 }
 

@@ -27,7 +27,7 @@ export interface Span {
   /** The job was waiting, and not working. */
   idle?: boolean;
   summary?: ComponentChildren;
-  /** The whole value or error, for the dialog. */
+  /** The whole value or error, for the dialog. Without it, the dialog repeats the summary, which its cell may cut off. */
   details?: ComponentChildren;
 }
 
@@ -43,11 +43,12 @@ function Name({ name, link, note, depth }: Span) {
   );
 }
 
-function View({ name, start, end, open, details }: Span) {
+function View({ name, note, start, end, open, summary, details }: Span) {
   return (
     <Action label="View" title={name} wide>
+      {note && <p class="muted">{note}</p>}
       <Facts items={{ Started: timeOf(start), Ended: timeOf(open ? undefined : end) }} />
-      {details}
+      {details ?? summary}
     </Action>
   );
 }
