@@ -1645,6 +1645,7 @@ CREATE TABLE mailboxes (
     PRIMARY KEY (run_id)
 ) WITH (fillfactor=70,
         vacuum_truncate=false);
+CREATE INDEX mailboxes_left ON queen.mailboxes USING btree (queue_id, left_at) WHERE (left_at IS NOT NULL);
 CREATE INDEX mailboxes_queue ON queen.mailboxes USING btree (queue_id, left_at);
 
 CREATE TABLE maintenance_leases (

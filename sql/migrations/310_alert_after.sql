@@ -2,3 +2,5 @@
 ALTER TABLE queen.queues ADD COLUMN alert_after_seconds integer NOT NULL DEFAULT 0;
 -- @
 CREATE INDEX CONCURRENTLY IF NOT EXISTS queues_with_alert ON queen.queues (id) WHERE alert_after_seconds > 0;
+-- @
+CREATE INDEX CONCURRENTLY IF NOT EXISTS mailboxes_left ON queen.mailboxes (queue_id, left_at) WHERE left_at IS NOT NULL;

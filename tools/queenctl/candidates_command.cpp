@@ -278,7 +278,7 @@ void print_experiment(std::ostream& out, json::Value route) {
     }
     if (experiment["stopped"].is(json::Kind::object)) {
         out << "Arm A has served alone since " << text(experiment["stopped"]["at"])
-            << ". To try again, load the mended plugin under another name.\n";
+            << ". To try again, load the corrected plugin under another name.\n";
     }
     bool several_tenants = false;
     for (std::size_t i = 1; i < groups.size(); ++i) {

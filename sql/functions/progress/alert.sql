@@ -10,19 +10,21 @@ LANGUAGE sql STABLE AS $$ SELECT p_now - make_interval(secs => nullif(q.alert_af
 CREATE OR REPLACE FUNCTION queen._groups_with_old_work(p_now timestamptz)
 RETURNS TABLE (queue_id uuid, consumer_group text, of_queue queen.queue_stats, of_group queen.group_stats)
 LANGUAGE sql STABLE AS $$
-    SELECT a.id, n.name, s.whole,
-           coalesce((SELECT b FROM queen.group_stats b WHERE b.queue_id = a.id AND b.consumer_group = n.name),
-                    queen._no_group_stats(n.name))
-    FROM (SELECT q.id, queen._alert_cutoff(q, p_now) AS cutoff FROM queen.queues q
-          WHERE q.alert_after_seconds > 0 OFFSET 0) a,
-         LATERAL (SELECT s AS whole, s.waits_oldest FROM queen.queue_stats s WHERE s.queue_id = a.id OFFSET 0) s,
-         LATERAL (SELECT coalesce(b.consumer_group, queen._queue_mode()) AS name
-                  FROM (SELECT WHERE s.waits_oldest < a.cutoff) old
-                  LEFT JOIN queen.group_stats b ON b.queue_id = a.id
-                  WHERE b.queue_id IS NULL OR b.backlog > 0
-                  UNION
-                  SELECT queen._queue_mode()
-                  WHERE EXISTS (SELECT FROM queen.mailboxes m WHERE m.queue_id = a.id AND m.left_at < a.cutoff)) n
+    SELECT o.queue_id, o.name, (SELECT s FROM queen.queue_stats s WHERE s.queue_id = o.queue_id),
+           coalesce((SELECT b FROM queen.group_stats b WHERE b.queue_id = o.queue_id AND b.consumer_group = o.name),
+                    queen._no_group_stats(o.name))
+    FROM (SELECT s.queue_id, coalesce(b.consumer_group, queen._queue_mode()) AS name
+          FROM queen.queue_stats s LEFT JOIN LATERAL (
+              SELECT * FROM queen.group_stats b WHERE b.queue_id = s.queue_id OFFSET 0) b ON true
+          WHERE s.waits_oldest < p_now - interval '1 minute' AND (b.queue_id IS NULL OR b.backlog > 0)
+            AND s.waits_oldest < (SELECT queen._alert_cutoff(q, p_now) FROM queen.queues q WHERE q.id = s.queue_id)
+          UNION
+          SELECT m.queue_id, queen._queue_mode()
+          FROM (SELECT m.queue_id, min(m.left_at) AS left_at FROM queen.mailboxes m WHERE m.left_at IS NOT NULL
+                GROUP BY m.queue_id) m
+          WHERE m.left_at < (SELECT queen._alert_cutoff(q, p_now) FROM queen.queues q WHERE q.id = m.queue_id)
+            AND EXISTS (SELECT FROM queen.queue_stats s WHERE s.queue_id = m.queue_id)) o
+    WHERE EXISTS (SELECT FROM queen.queues q WHERE q.alert_after_seconds > 0)
 $$;
 
 -- Whether a run's messages are being worked on for the first time. A postponed message has a later `charged_at`.

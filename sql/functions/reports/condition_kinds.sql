@@ -53,7 +53,7 @@ LANGUAGE sql IMMUTABLE AS $$
      'Fix the plugin, or remove it and its split. A reload tries it again.'),
     ('experiment_stopped', true, '2 minutes', 'The guard has stopped the experiment of the queue''s route, so arm a '
                                               'serves alone.',
-     'Remove the split. To try again, load the mended plugin under another name, and make that arm b.'),
+     'Remove the split. To try again, load the corrected plugin under another name, and make that arm b.'),
     ('declaration_failed', true, NULL, 'The queue does not have the options that a worker declares.',
      'Correct the code or the worker''s role, or set the values with queenctl configure.'),
     ('declaration_conflict', true, NULL, 'Two applications declare different values, so the stored one stays.',
