@@ -215,16 +215,17 @@ class OtherTopics(ContinuationCase):
         self.send("late")
         self.assertEqual(self.events_after_the_wake(receive), [("r", "timeout")])
 
-    def test_children_that_have_ended_go_before_a_later_message(self):
+    def test_the_broker_still_finishes_the_other_waits_of_a_job(self):
         children = Queue(broker)
         broker.post("/steps/children", **fence(self.held), name="c", first=0, items=[children.item()])
-        waits = [{"name": "r", "topics": ["t"]}, {"name": "c", "join": True}]
-        self.suspend(*waits)
+        self.suspend({"name": "r", "topics": ["t"]}, {"name": "c", "join": True})
+        due = self.queue.job()["runAt"]
         self.send("stray", "other")
-        self.queue.await_state("waiting")
+        self.assert_has(self.queue.job(), state="scheduled", runAt=due)
         broker.ack(children.take())
+        self.queue.await_state("waiting")
         self.send("abort")
-        self.assertEqual(self.events_after_the_wake(*waits), [("c", "children")])
+        self.assertEqual([(step["name"], step["kind"]) for step in self.listing()["steps"]], [("c", "children")])
 
     def test_it_does_not_wake_a_job_that_could_then_expire(self):
         self.queue.configure(ttl=3600)

@@ -61,15 +61,6 @@ BEGIN
                 THEN convert_to((queen._child_counts(p_uid, ARRAY[p_step]) - 'unfinished')::text, 'UTF8') END;
 END $$;
 
--- When the last child of a step ended; null if none is remembered.
-CREATE OR REPLACE FUNCTION queen._children_ended_at(p_uid uuid, p_step text) RETURNS timestamptz
-LANGUAGE plpgsql STABLE AS $$
-BEGIN
-    RETURN (SELECT max(k.finished_at)
-            FROM queen.job_children c, LATERAL (SELECT j.finished_at FROM queen._child_job(c) j OFFSET 0) k
-            WHERE c.run_id = p_uid AND c.step = p_step COLLATE "C");
-END $$;
-
 -- Copies the outcome of a child's job to its row of job_children. A null one makes the child unfinished again.
 CREATE OR REPLACE FUNCTION queen._record_child(j queen.jobs, p_outcome text, p_replaces boolean) RETURNS boolean
 LANGUAGE plpgsql AS $$

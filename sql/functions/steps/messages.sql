@@ -8,9 +8,23 @@ LANGUAGE sql AS $$ SELECT chr(3) || coalesce(p_id, gen_random_uuid()::text) $$;
 CREATE OR REPLACE FUNCTION queen._topic_key(p_topic text) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT chr(4) || p_topic $$;
 
--- Whether a job is suspended at a receive.
-CREATE OR REPLACE FUNCTION queen._awaits_message(j queen.jobs) RETURNS boolean
-LANGUAGE sql IMMUTABLE AS $$ SELECT (strpos(array_to_string(j.awaits, ''), queen._topic_key('')) > 0) IS TRUE $$;
+-- Whether a job is suspended at one receive, and at no other wait.
+CREATE OR REPLACE FUNCTION queen._awaits_only_messages(j queen.jobs) RETURNS boolean
+LANGUAGE plpgsql IMMUTABLE AS $$
+BEGIN
+    RETURN (SELECT count(*) FILTER (WHERE queen._is_step_name(k)) = 1
+                   AND bool_or(starts_with(k, queen._topic_key('')))
+            FROM unnest(j.awaits) k) IS TRUE;
+END $$;
+
+-- Whether a suspended job has an unread message of a topic that it waits for.
+CREATE OR REPLACE FUNCTION queen._has_awaited_message(j queen.jobs) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN strpos(array_to_string(j.awaits, ''), queen._topic_key('')) > 0 AND EXISTS (
+        SELECT FROM queen.job_steps m
+        WHERE m.run_id = j.run_id AND m.kind = 'unread' AND queen._topic_key(m.topic) = ANY (j.awaits));
+END $$;
 
 -- The oldest unread message of some topics. It leaves a topic to any pending wait among p_newer that has it too.
 CREATE OR REPLACE FUNCTION queen._next_message(p_uid uuid, p_topics text[], p_newer text[])
@@ -70,8 +84,11 @@ LANGUAGE sql STABLE AS $$
                 ELSE 'a job can have at most 1000 signals and unread messages' END
 $$;
 
--- Stores a message. The first unread one of any topic wakes a job that is suspended at a receive, because the code that
--- is deployed now may receive that topic. Where messages expire, so could the woken job, and only its own topics wake it.
+-- Stores a message, which wakes a job that waits for its topic.
+--
+-- The first unread one of another topic also wakes a job that only receives, because the code that is deployed now may
+-- receive that topic. A job with other waits keeps its timer, which must end those on time. So does a job in a queue
+-- whose messages expire, because it could expire once it is awake.
 CREATE OR REPLACE FUNCTION queen._add_message(
     j queen.jobs, p_topic text, p_key text, p_value bytea, p_encrypted boolean)
 RETURNS void
@@ -85,7 +102,7 @@ BEGIN
     INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, topic, place)
     VALUES (j.run_id, queen._clock(), p_encrypted, p_key, 'unread', p_value, p_topic, v_place);
     IF queen._is_awaited(j, queen._topic_key(p_topic))
-       OR v_is_first AND queen._awaits_message(j)
+       OR v_is_first AND queen._awaits_only_messages(j)
           AND (SELECT queen._lifetime(q) IS NULL FROM queen.queues q WHERE q.id = j.queue_id) THEN
         PERFORM queen._make_due(j.queue_id, j.timer_key);
     END IF;

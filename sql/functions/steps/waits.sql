@@ -75,7 +75,7 @@ END $$;
 -- after p_until. They are numbered in the order of those events. It stops at a message that is not the first event.
 --
 -- A signal counts even if it came after the deadline: the wait had not timed out yet, so its sender was told that it is
--- stored. A deferred wait ends as if the broker had finished it on time, however long its job has waited for a worker.
+-- stored. A deferred receive takes no message from after its deadline, however long its job has waited for a worker.
 CREATE OR REPLACE FUNCTION queen._finish_waits(p_uid uuid, p_names text[], p_until timestamptz) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -99,9 +99,7 @@ BEGIN
                                         WHEN s.kind = 'join' THEN queen._join_value(p_uid, s.name) END AS counts
                             OFFSET 0) c
         WHERE num_nonnulls(g.signal, m.name, c.counts) > 0 OR s.deadline <= p_until
-        ORDER BY coalesce(g.at, m.at, CASE WHEN s.deferred AND c.counts IS NOT NULL
-                                           THEN queen._children_ended_at(p_uid, s.name) END,
-                          least(s.deadline, v_now)), m.place, u.n
+        ORDER BY coalesce(g.at, m.at, least(s.deadline, v_now)), m.place, u.n
     LOOP
         IF v_wait.message IS NOT NULL THEN
             EXIT WHEN NOT queen._take_message(p_uid, v_wait.message, v_wait.name, p_names);
@@ -214,11 +212,10 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._resume_job(j queen.jobs) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
-    IF queen._awaits_message(j) AND queen._has_messages(j.run_id, 'unread') THEN
-        UPDATE queen.job_steps s SET deferred = true
-        WHERE s.run_id = j.run_id AND s.name = ANY (j.awaits) AND s.deferred IS NULL AND NOT EXISTS (
-            SELECT FROM queen.job_steps m
-            WHERE m.run_id = j.run_id AND m.kind = 'unread' AND queen._topic_key(m.topic) = ANY (j.awaits));
+    IF queen._has_awaited_message(j) THEN
+        RETURN;
+    ELSIF queen._awaits_only_messages(j) AND queen._has_messages(j.run_id, 'unread') THEN
+        UPDATE queen.job_steps s SET deferred = true WHERE s.run_id = j.run_id AND s.name = ANY (j.awaits);
         RETURN;
     ELSIF j.awaits IS NULL THEN  -- schema 7 has suspended it, and kept the deadline only in the timer
         PERFORM queen._reach_waits(j.run_id, ARRAY[ROW(
