@@ -1141,6 +1141,7 @@ CREATE TABLE job_steps (
     deferred boolean,
     PRIMARY KEY (run_id, name)
 ) WITH (vacuum_truncate=false);
+CREATE INDEX job_steps_retried ON queen.job_steps USING btree (deadline) WHERE ((attempts IS NOT NULL) AND (deadline IS NOT NULL));
 
 CREATE TABLE jobs (
     queue_id uuid NOT NULL,

@@ -94,6 +94,8 @@ WAYS = {
         do(ack("postponed", delayMs=1), lambda _: clock.advance(2), GET), "running again"),
     "expired lease": Way(lambda stage: stage.pop("acme", leaseSeconds=1, **stage.group), "No consumer"),
     "behind a first attempt": Way(do(GET, ADD), "an earlier job", ("cumulative", "individual")),
+    "in the lease of a first attempt": Way(do(ADD, lambda stage: stage.pop("acme", batch=2, **stage.group)),
+                                           "an earlier job", ("cumulative", "individual")),
     "key's running limit": Way(do(GET, ADD, GET), "of its key", UNORDERED, {"maxInFlight": 1}),
     "queue's running limit": Way(do(GET, ADD, GET), "of the queue", UNORDERED, {"maxRunning": 1}),
     "key's rate": Way(do(ack("completed"), ADD, GET), "of its key", INDIVIDUAL, {"partitionRate": "1/d"}),
@@ -140,6 +142,15 @@ class Alert(Case):
         found, = alerts(self.queue)
         return found["message"]
 
+    def fail_step(self, job_id: str, retry_in_ms: int) -> None:
+        """The job also waits for a signal."""
+        self.queue.push(job_id, taskName="order")
+        job, = self.queue.pop()
+        broker.step(job, "save", name="charge", kind="attempt", value={"classes": ["OSError"]}, attempts=1,
+                    durationMs=0, timeoutMs=retry_in_ms)
+        broker.step(job, "await", suspend=True, waits=[{"name": "stop", "signals": ["stop"]}], timeoutMs=HOUR)
+        broker.get("/tasks", minutes=1)  # stores the task statistics
+
     def test_the_option_is_off_or_at_least_a_minute(self) -> None:
         for seconds, status in {0: 200, 59: 400, 60: 200, -1: 400}.items():
             self.assertEqual(broker.status("POST", "/configure", queue=self.queue.name,
@@ -150,7 +161,7 @@ class Alert(Case):
         self.queue.push("b", taskName="mail")
         self.queue.cancel("a")
         wait(LIMIT + 1)
-        self.assertIn("The job b of the task mail with the key Default has been unfinished for 11 min", self.message())
+        self.assertIn("The job b of the task mail has been unfinished for 11 min", self.message())
         self.assertIn("If this is normal, raise the queue's alertAfterSeconds.", self.message())
         self.queue.cancel("b")
         wait(0.2)
@@ -192,15 +203,25 @@ class Alert(Case):
     def test_a_workflows_wait_does_not_count_and_the_retries_of_its_step_do(self) -> None:
         self.queue.push("sleeps", taskName="nap")
         broker.wait(self.queue.pop()[0], "approval")
-        self.queue.push("fails", taskName="order")
-        job, = self.queue.pop()
-        broker.step(job, "save", name="charge", kind="attempt", value={"classes": ["OSError"]}, attempts=1,
-                    durationMs=0, timeoutMs=HOUR)
-        broker.step(job, "await", suspend=True, waits=[], timeoutMs=HOUR)
+        self.fail_step("lost", retry_in_ms=MINUTE)  # it has lost a race
+        self.fail_step("fails", retry_in_ms=HOUR)
         wait(LIMIT - 1)
         self.assertEqual(alerts(self.queue), [])
         wait(2)
-        self.assertRegex(self.message(), "task order .* retry its step charge")
+        self.assertRegex(self.message(), "job fails of the task order .* retrying its step charge")
+        broker.native("PUT", self.queue.path + "/holds/Default")
+        wait(0.2)
+        self.assertEqual(alerts(self.queue), [])
+
+    def test_a_step_that_is_retried_counts_in_the_middle_of_an_attempt(self) -> None:
+        self.queue.push(taskName="order")
+        job, = self.queue.pop()
+        for attempt in (1, 2, 3):
+            broker.step(job, "save", name="charge", kind="attempt", value={"classes": ["OSError"]}, attempts=attempt,
+                        durationMs=0)
+            broker.get("/tasks", minutes=1)  # stores the task statistics
+            wait(4)
+        self.assertIn("retrying its step charge", self.message())
 
     def test_the_unread_messages_of_an_entity_that_has_ended_count(self) -> None:
         broker.post(self.queue.job_path() + "/start/add", id="m", value=1, start={"payload": 1})

@@ -170,7 +170,7 @@ void explain_empty_list(Session& session, const std::string& queue) {
         client->call("GET", "/api/v1/resources/queues" + segment(queue) + "/depth", {});
     if (answer && answer->status == 404) {
         session.terminal.err << "there is no queue " << printable(queue) << "\n";
-    } else if (!session.arguments.has("from")) {
+    } else if (!session.arguments.has("from") && !session.arguments.has("to")) {
         session.terminal.err << "no message of the last hour matches; --from shows older ones\n";
     }
 }

@@ -5,8 +5,20 @@
 CREATE OR REPLACE FUNCTION queen._alert_cutoff(q queen.queues, p_now timestamptz) RETURNS timestamptz
 LANGUAGE sql STABLE AS $$ SELECT p_now - make_interval(secs => nullif(q.alert_after_seconds, 0)) $$;
 
--- The groups that may have such work, by the statistics. A queue without a group counts as queue mode. The jobs that
--- wait to retry a step are left out, because their queues are checked anyway. The planner inlines this.
+-- The steps that have been retried for over a minute, with their jobs. A step that has lost a race keeps its record, so
+-- the next try of a suspended job must still be ahead. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._retried_steps(p_now timestamptz)
+RETURNS TABLE (queue_id uuid, name text, since timestamptz, due_at timestamptz, job queen.jobs)
+LANGUAGE sql STABLE AS $$
+    SELECT j.queue_id, s.name, s.started_at, s.deadline, j.whole
+    FROM queen.job_steps s,
+         LATERAL (SELECT j AS whole, j.* FROM queen.jobs j WHERE j.run_id = s.run_id OFFSET 0) j
+    WHERE s.attempts IS NOT NULL AND s.deadline > p_now - interval '1 day' AND s.kind = 'attempt'
+      AND s.started_at < p_now - interval '1 minute' AND j.outcome IS NULL
+      AND (j.waits_for IS NULL OR s.deadline > p_now - interval '1 minute')
+$$;
+
+-- The groups that may have work past the cutoff. A queue without a group counts as queue mode. The planner inlines this.
 CREATE OR REPLACE FUNCTION queen._groups_with_old_work(p_now timestamptz)
 RETURNS TABLE (queue_id uuid, consumer_group text, of_queue queen.queue_stats, of_group queen.group_stats)
 LANGUAGE sql STABLE AS $$
@@ -20,9 +32,11 @@ LANGUAGE sql STABLE AS $$
             AND s.waits_oldest < (SELECT queen._alert_cutoff(q, p_now) FROM queen.queues q WHERE q.id = s.queue_id)
           UNION
           SELECT m.queue_id, queen._queue_mode()
-          FROM (SELECT m.queue_id, min(m.left_at) AS left_at FROM queen.mailboxes m WHERE m.left_at IS NOT NULL
-                GROUP BY m.queue_id) m
-          WHERE m.left_at < (SELECT queen._alert_cutoff(q, p_now) FROM queen.queues q WHERE q.id = m.queue_id)
+          FROM (SELECT m.queue_id, min(m.left_at) AS since FROM queen.mailboxes m WHERE m.left_at IS NOT NULL
+                GROUP BY m.queue_id
+                UNION ALL
+                SELECT r.queue_id, min(r.since) FROM queen._retried_steps(p_now) r GROUP BY r.queue_id) m
+          WHERE m.since < (SELECT queen._alert_cutoff(q, p_now) FROM queen.queues q WHERE q.id = m.queue_id)
             AND EXISTS (SELECT FROM queen.queue_stats s WHERE s.queue_id = m.queue_id)) o
     WHERE EXISTS (SELECT FROM queen.queues q WHERE q.alert_after_seconds > 0)
 $$;
@@ -41,21 +55,25 @@ LANGUAGE sql IMMUTABLE AS $$
 $$;
 
 -- The first unfinished message of a cursor that is not in its first attempt; null if there is none. p_done is the
--- cursor's last finished offset. A cancelled job stays in its segment until a claim reaches it.
+-- cursor's last finished offset. With ordering, the rest of a lease waits for its first message. A cancelled job stays
+-- in its segment until a claim reaches it.
 CREATE OR REPLACE FUNCTION queen._first_unexcused(
     p_pid uuid, c queen.log_consumers, p_done bigint, p_last bigint, p_now timestamptz)
 RETURNS bigint
 LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     v_new bigint := 1 + greatest(p_done, CASE WHEN c.unfinished IS NOT NULL THEN c.delivered_to
-                                              WHEN queen._is_first_batch(c, p_now) THEN c.batch_end END);
+                                              WHEN queen._is_first_batch(c, p_now) THEN p_done + 1 END);
     v_old bigint;
 BEGIN
     IF c.unfinished > 0 THEN
         SELECT min(r.pos) INTO v_old FROM generate_series(0, coalesce(c.top_priority, 0)) p,
-               LATERAL (SELECT lower(r.offsets) AS pos FROM queen.log_runs r
+               LATERAL (SELECT u.pos FROM queen.log_runs r,
+                             lower(CASE WHEN NOT queen._is_first_attempt(r, p_now) THEN r.offsets
+                                        WHEN c.shared IS NOT TRUE
+                                        THEN r.offsets - multirange(int8range(p_done + 1, p_done + 2)) END) AS u (pos)
                         WHERE (r.partition_id, r.consumer_group, r.priority) = (p_pid, c.consumer_group, p)
-                          AND r.last_offset > p_done AND NOT queen._is_first_attempt(r, p_now)
+                          AND r.last_offset > p_done AND u.pos IS NOT NULL
                         ORDER BY r.last_offset LIMIT 1) r;
     END IF;
     IF v_old IS NULL AND coalesce(c.consumer_group, queen._queue_mode()) = queen._queue_mode() THEN
@@ -88,8 +106,11 @@ DECLARE
     r        queen.log_runs := (SELECT x FROM queen._run_at(c, p_offset) x WHERE c.unfinished > 0);
     v_events text[];
 BEGIN
-    IF queen._run_is_leased(r, p_now) OR queen._is_leased(c, p_now) AND p_offset <= c.batch_end THEN
+    IF queen._run_is_leased(r, p_now) AND NOT queen._is_first_attempt(r, p_now)
+       OR queen._is_leased(c, p_now) AND p_offset <= c.batch_end AND NOT queen._is_first_batch(c, p_now) THEN
         RETURN 'It is running again after an earlier attempt.';
+    ELSIF r.error_type = 'UnknownTask' THEN
+        RETURN 'No worker has its task.';
     ELSIF queen._is_live(c.throttled_until, p_now) OR queen._is_live(q.throttled_until, p_now) THEN
         RETURN 'Workers keep it on hold.';
     ELSIF queen._run_is_delayed(r, p_now) OR queen._is_delayed(c, p_now) THEN
@@ -106,8 +127,8 @@ BEGIN
                       WHERE e.queue_id = q.id AND e.consumer_group IN ('', p_group)
                         AND e.at > p_now - interval '2 minutes');
     RETURN CASE WHEN 'throttled' = ANY (v_events) THEN 'The candidate source holds it back.'
-                WHEN 'polled' = ANY (v_events) THEN 'The consumers are busy with other jobs.'
-                ELSE 'No consumer has asked for a job in two minutes.' END;
+                WHEN 'polled' = ANY (v_events) THEN 'The consumers have not taken it.'
+                ELSE 'No consumer is asking for jobs.' END;
 END $$;
 
 -- A group's oldest message that is past the cutoff and has no excuse.
@@ -129,15 +150,23 @@ LANGUAGE sql STABLE AS $$
     LEFT JOIN LATERAL queen._job_at(o.pid, o.pos) j ON true
 $$;
 
--- A job that has been retrying a step since before the cutoff. It is suspended, so it has no message.
+-- A job that has been retrying a step since before the cutoff. It gets a new message at each try, or has none. Only a
+-- queue with failures has the steps searched.
 CREATE OR REPLACE FUNCTION queen._overdue_step(q queen.queues, p_now timestamptz)
 RETURNS TABLE (since timestamptz, key text, task text, job_id text, obstacle text)
 LANGUAGE sql STABLE AS $$
-    SELECT s.failing_since, NULL, nullif(s.task, ''), NULL,
-           concat('It waits to retry ', coalesce('its step ' || nullif(s.waits_for, ''), 'a step'), '.')
-    FROM queen.suspended_stats s
-    WHERE s.queue_id = q.id AND s.kind = 'retry' AND s.failing_since < queen._alert_cutoff(q, p_now)
-    ORDER BY s.failing_since LIMIT 1
+    SELECT r.since, k.name, (r.job).task, (r.job).job_id, format('It keeps retrying its step %s.', r.name)
+    FROM queen._retried_steps(p_now) r,
+         coalesce((SELECT t."partition"::text FROM queen.log_timers t
+                   WHERE (t.tenant_id, t.queue, t.timer_key) = (q.tenant_id, q.name COLLATE "C", (r.job).timer_key)),
+                  (SELECT p.name::text FROM queen.log_partitions p WHERE p.id = (r.job).partition_id)) AS k (name)
+    WHERE r.queue_id = q.id AND r.since < queen._alert_cutoff(q, p_now) AND r.due_at > queen._alert_cutoff(q, p_now)
+      AND NOT (q.has_holds AND queen._has_hold(q.id, k.name))
+      AND EXISTS (SELECT FROM queen.suspended_stats s WHERE s.queue_id = q.id AND s.kind = 'retry'
+                  UNION ALL
+                  SELECT FROM queen.task_minutes m
+                  WHERE m.queue_id = q.id AND m.minute > p_now - interval '1 day' AND m.failed > 0)
+    ORDER BY r.since LIMIT 1
 $$;
 
 -- An entity that ended before the cutoff, and has unread messages.
@@ -172,10 +201,11 @@ BEGIN
     RETURN jsonb_strip_nulls(jsonb_build_object(
         'reason', 'stalled', 'outcome', 'alert', 'taskName', v_work.task, 'since', queen._iso_ms(v_work.since),
         'detail', concat(coalesce('The job ' || queen._shown_job_id(v_work.job_id), 'A job'),
-                         ' of the task ' || v_work.task, ' with the key ' || v_work.key, ' has been unfinished for ',
+                         ' of the task ' || v_work.task, ' with the key ' || nullif(v_work.key, 'Default'),
+                         ' has been unfinished for ',
                          queen._duration_text(v_age), ', which is over the queue''s alertAfterSeconds. ',
                          v_work.obstacle),
-        'nextStep', 'Remove what holds it back, or cancel it.',
+        'nextStep', 'Remove what holds it back. The queue''s other conditions may say how.',
         'evidence', jsonb_build_object('cause', 'age', 'partition', v_work.key, 'waitMs', v_age,
                                        'toleratedMs', q.alert_after_seconds * 1000::bigint)));
 END $$;
