@@ -98,8 +98,8 @@ pop:
   backoff_max: 1s
   # Time within which the broker serves a partition that its source skips; 0s: never. [0s to 1h]
   starvation_limit: 1m
-  # How often a broker checks for other brokers' messages while pops wait, also with a mesh. 0
-  # turns this off. [0s to 1h]
+  # How often a broker checks for other brokers' messages while pops wait, also with a mesh. 0 turns
+  # this off. [0s to 1h]
   peer_poll_interval: 1s
   # Longest time for which a source may withhold a partition on purpose. [0s to 1d]
   withhold_limit: 10m
@@ -221,7 +221,7 @@ candidates:
   keyed: auto
   # Candidate sources by queue name. The first match wins. An entry has a queue pattern, optionally
   # a tenant, and either source: NAME or split: {a: NAME, b: NAME} with period: TIME for an
-  # experiment or percent: SHARE_OF_B for a canary.
+  # experiment or percent: SHARE_OF_B for a canary. An experiment may have targets and a guard.
   routes: []
 
 # Directories searched, in order, for relative plugin paths. An empty list means ../plugins and

@@ -57,10 +57,10 @@ class Deploys(FlowScenario):
         send(flow := self.deploy(nap()), "t")
         self.rests_after(flow, 1)
 
-    def test_a_signal_wakes_a_job_that_has_a_stray_message(self):
+    def test_a_stray_message_does_not_wake_a_job_that_also_waits_for_a_signal(self):
         flow = self.deploy(first("race", message=[receive("r", "t")], stop=[wait("stop")]))
         send(flow, "stray")
-        self.rests_after(flow, 2)
+        self.rests_after(flow, 1)
         flow.signal("stop", 1)
         self.assertEqual(flow.result(), [["stop", [1]]])
 

@@ -28,7 +28,7 @@ TEST_F(Configure, EchoesEveryOptionAndCreatesNoPartition) {
 std::string other_value(const QueueOption& option) {
     switch (option.type) {
     case QueueOption::Type::integer:
-        return std::to_string(option.fallback + 1);
+        return std::to_string(option.fallback + 60); // the least alertAfterSeconds
     case QueueOption::Type::boolean:
         return option.fallback != 0 ? "false" : "true";
     case QueueOption::Type::weights:

@@ -305,7 +305,7 @@ TEST_F(Resources, RowsOfTheListCarryOptionsAndAllCounts) {
     EXPECT_EQ(sql.one("select count(*) from jsonb_array_elements(queen.list_queues_v1($1) -> "
                       "'queues') q, jsonb_object_keys(q -> 'options') k",
                       {kTenant}),
-              "40");
+              "41");
 }
 
 /// What statements of a transaction touched, by the server's own count.

@@ -194,14 +194,15 @@ export class CapturedSteps {
    * Resumes the job if it is suspended and one of its waits may finish. Returns whether it has.
    *
    * Only the handler's `await` takes a message, because new code may receive other topics. If a message may finish a
-   * wait, all waits are left to that request, which orders their events.
+   * wait, all waits are left to that request, which orders their events. A message of another topic wakes only a job
+   * that waits for nothing but one receive.
    */
   wake(): boolean {
     if (this.#job.state !== 'scheduled') return false;
     const waits = this.#suspendedFor.flatMap((name) => this.#pending.get(name) ?? []);
     const resumes =
       this.hasUnread && waits.some(({ topics }) => topics)
-        ? this.#hasNewTopic || waits.some((wait) => this.#eventsOf(wait, waits).length > 0)
+        ? (this.#hasNewTopic && waits.length === 1) || waits.some((wait) => this.#eventsOf(wait, waits).length > 0)
         : this.#finish(this.#suspendedFor);
     if (resumes) Object.assign(this.#job, { state: 'waiting', waitsFor: undefined });
     return resumes;

@@ -98,7 +98,9 @@ TEST_F(SourceOrder, ADiscoveryDeliversWhatItClaimedBeforeAnError) {
     offer({"best"});
     start(discovery(request(), 10));
     database_.complete("pop_discover");
+    database_.complete("pop_wildcard"); // reads the traits of a queue that the broker has not met
     database_.complete("pop_list");
+    database_.complete("pop_wildcard");
     database_.fail("pop_list", {Errc::store_failed, "rejected", {}});
     EXPECT_THAT(results_, ElementsAre("best*2"));
 }

@@ -104,11 +104,12 @@ class StoredSteps:
 
         Only the handler's `await` takes a message, because new code may receive other topics. If a
         message may finish a wait, all waits are left to that request, which orders their events.
+        A message of another topic wakes only a job that waits for nothing but one receive.
         """
         waits = [self.pending[name] for name in self.suspension if name in self.pending]
         if not (self._unread and any("topics" in wait for wait in waits)):
             return self._finish_waits(self.suspension, now)
-        return self._has_new_topic or any(
+        return (self._has_new_topic and len(waits) == 1) or any(
             self._events(wait, self.suspension, now) for wait in waits)
 
     def _finish_waits(self, names: list[str], now: int) -> bool:
