@@ -74,7 +74,7 @@ describe('right-to-left text', () => {
       await tab.sees(`Pushed to ${shown} at offset 5.`);
       await assertInOrder();
       await tab.act('Delete queue', { 'to confirm': shown });
-      await tab.sees('All queues');
+      await tab.card('All queues').waitFor();
       assert.equal((await api.request('GET', `resources/queues/${encodeURIComponent(queue)}`)).status, 404);
     });
   }

@@ -138,7 +138,7 @@ private:
     /// queue's traits, on which the choice of the source depends.
     Task<Result<ClaimResult>> register_group() {
         context.activity->pop.first_contacts.add();
-        source_is_new_ = true;
+        source_is_new_ = !known_pending_; // a discovery has registered the group before
         choose_size({}, conflates_);
         QUEEN_TRY(auto result, claim_by_scan(scan_terms(), Scan::queues));
         record(result, Pick::scan);
