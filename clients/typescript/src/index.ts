@@ -67,7 +67,7 @@ export {
   type RunningJob,
 } from './jobs/job.js';
 export type { EnqueueMiddleware, RunMiddleware } from './jobs/middleware.js';
-export type { EndedJob, EndedJobHook, FailedJob, FailureHook, HookOptions, InvokedChild } from './jobs/notices.js';
+export type { EndedJob, EndedJobHook, FailedJob, FailureHook, HookOptions, InvokedChild } from './jobs/hooks.js';
 export type {
   Call,
   Children,

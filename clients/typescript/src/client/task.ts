@@ -16,7 +16,7 @@ import {
   type JobWithOutput,
   type Workflow,
 } from '../jobs/job.js';
-import { HOOK, type DeclaredHook, type EndedJobHook, type HookOptions } from '../jobs/notices.js';
+import { HOOK, type DeclaredHook, type EndedJobHook, type HookOptions } from '../jobs/hooks.js';
 import type { Registry } from '../jobs/registry.js';
 import type { Call } from '../jobs/steps/api.js';
 import { isObject, type Envelope } from '../jobs/task-queue.js';

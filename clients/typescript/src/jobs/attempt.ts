@@ -35,6 +35,7 @@ import {
   type WaitOptions,
   type Winner,
 } from './steps/api.js';
+import type { StepJob } from './steps/step-job.js';
 import { Steps } from './steps/steps.js';
 import type { Envelope } from './task-queue.js';
 
@@ -87,7 +88,7 @@ export type JobData = Omit<Job, 'signal' | 'enqueuedAt' | 'idempotencyKey' | 'ba
   > & { readonly batch?: readonly JobData[] };
 
 /** One attempt to run a job. Handlers see it as a `Job`. */
-export class Attempt implements WorkflowJob, BatchJob {
+export class Attempt implements WorkflowJob, BatchJob, StepJob {
   readonly id: string;
   /** The broker's id of the job's first message. */
   readonly origin?: string;

@@ -2,83 +2,21 @@
 import { convert, type Schema } from '../base/arguments.js';
 import { lacksKey, Postpone, QueenError, WaitsForKey } from '../base/errors.js';
 import type { Warn } from '../base/logger.js';
-import type { Table } from '../base/options.js';
 import { recordsHooks } from '../protocol/compat.js';
 import { idempotencyKey, originOf, type MessageIds } from '../protocol/identity.js';
 import { members, type ChildRow, type StepResponse } from '../protocol/steps.js';
 import type { Attempt } from './attempt.js';
 import { isGeneratorObject } from './generators.js';
+import type { DeclaredHook, EndedJob, FailedJob, InvokedChild } from './hooks.js';
 import { toPolicy, type Handler, type Job, type Subscription } from './job.js';
 import { isEnvelope, type TaskQueue } from './task-queue.js';
 import { isLateRecord } from './steps/race-names.js';
-
-/** A job that has ended as dead or cancelled. */
-export interface FailedJob<Args = Record<string, unknown>> {
-  readonly id: string;
-  readonly jobId?: string;
-  /** The task's current name. It is missing, and `args` is empty, if the message was not a task. */
-  readonly task?: string;
-  readonly queue: string;
-  /** As the handler would get them or, if the task's schema rejects them, as JSON. */
-  readonly args: Args;
-  readonly headers: Readonly<Record<string, unknown>>;
-  readonly state: 'dead' | 'cancelled';
-  readonly cause: 'failed' | 'expired' | 'cancelled';
-  readonly error?: string;
-  /** The first line of the error's message, without the class and stack of `error`. */
-  readonly errorMessage?: string;
-  /** The error's name, or one such as `Timeout`, `Crash` and `MaxDeliveriesReached`. */
-  readonly errorType?: string;
-  readonly attempts: number;
-  readonly failedStep?: string;
-  /** The values of its finished steps and waits, by name. */
-  readonly steps: Readonly<Record<string, unknown>>;
-  /** The steps that may have had their effect: they were cut off, or their value is unstorable. */
-  readonly uncertain: readonly string[];
-  /** The waits that have timed out. Their value in `steps` is null. */
-  readonly timedOut: readonly string[];
-  /** Whether the job has been retried, or a newer job with its `jobId` may have started. */
-  readonly superseded: boolean;
-  /** Returns what `job.idempotencyKey` has returned in the job. */
-  readonly idempotencyKey: (name: string) => string;
-}
-
-/** `job` is the hook's own job, which is retried if the hook throws, and can have steps. */
-export type FailureHook<Args = Record<string, unknown>> = (failed: FailedJob<Args>, job: Job) => unknown;
-
-/** What has become of the child of `job.invoke`. */
-export interface InvokedChild {
-  readonly jobId: string;
-  readonly state: string;
-  /** Present if it has completed. */
-  readonly result?: unknown;
-  readonly error?: string;
-}
-
-/** The job that a failure hook receives. */
-export interface EndedJob<Args = Record<string, unknown>> extends FailedJob<Args> {
-  /** By the names of their steps. For a hook that compensates, all have stopped. */
-  readonly children: Readonly<Record<string, InvokedChild>>;
-}
-
-/** A `FailureHook` that may also read the job's children. */
-export type EndedJobHook<Args = Record<string, unknown>> = (failed: EndedJob<Args>, job: Job) => unknown;
-
-/** The options of `onFailure`. */
-export interface HookOptions {
-  /** The hook undoes steps of a tracked job. Once it has started, a retry needs `restart` or `force`. */
-  compensates?: boolean;
-}
 
 /** The part of a producer that the hooks need. */
 export interface EndedJobReader {
   readonly warn: Warn;
   steps(queue: string, jobId: string, uid?: string): Promise<StepResponse | undefined>;
   children(queue: string, jobId: string, uid: string, name: string): Promise<ChildRow[]>;
-}
-
-export interface DeclaredHook extends HookOptions {
-  readonly call: EndedJobHook;
 }
 
 type Nullable = 'jobId' | 'headers' | 'error' | 'errorType' | 'failedStep';
@@ -121,8 +59,6 @@ async function startHooks(job: Attempt, compensates: boolean): Promise<'saved' |
   if (status === 'again') throw new Postpone(Math.min(Math.max(Math.ceil(ageMs / 4), PAUSE_MS.min), PAUSE_MS.max));
   throw new QueenError(`cannot start the failure hooks: ${error ?? status}`);
 }
-
-export const HOOK: Table<HookOptions> = { compensates: 'boolean' };
 
 /** The notices of one queue. */
 export class Notices implements Subscription {

@@ -1,12 +1,12 @@
 // What one attempt adds to the log and the values of its job. Nothing here waits for the broker.
 import { describe, StepError } from '../base/errors.js';
 import { now } from '../base/time.js';
-import { tooOldFor } from '../protocol/compat.js';
+import { tooOldFor, type Features } from '../protocol/compat.js';
 import { REPLAY_PREFIX } from '../protocol/identity.js';
 import { toStored } from '../protocol/message.js';
 import type { LogLine } from '../protocol/output.js';
 import type { StepLink, StepResponse } from '../protocol/steps.js';
-import type { Attempt } from './attempt.js';
+import type { Scope } from './steps/states.js';
 
 // The broker's limits.
 const MAX_LINE = 8192;
@@ -17,9 +17,17 @@ const LONE_SURROGATE = /(?<!\\)(?:\\\\)*\\ud[89a-f]/;
 /** The key of a job's `JobOutput`. A name could collide with a property that a handler has added to its job. */
 export const OUTPUT = Symbol('output');
 
+interface OutputJob {
+  readonly attempt: number;
+  readonly messageId: string;
+  readonly features: Features;
+  readonly isWorkflow: boolean;
+  readonly steps?: { readonly functions: { readonly isReplaying: boolean; readonly scope?: Scope } };
+}
+
 export class JobOutput {
   storesLog = false;
-  readonly #job: Attempt;
+  readonly #job: OutputJob;
   readonly #link: StepLink;
   #bytes = 0;
   /** By step, like the next. */
@@ -28,7 +36,7 @@ export class JobOutput {
   /** The worker's own lines, while the job has no log that they could add to. */
   #held?: string[] = [];
 
-  constructor(job: Attempt, link: StepLink) {
+  constructor(job: OutputJob, link: StepLink) {
     this.#job = job;
     this.#link = link;
   }

@@ -12,9 +12,10 @@ import {
 } from '../protocol/queues.js';
 import type { Schedule } from '../protocol/schedules.js';
 import { isGeneratorObject } from './generators.js';
+import type { DeclaredHook } from './hooks.js';
 import type { Handler, Job, Subscription } from './job.js';
 import { Chain } from './middleware.js';
-import { Notices, type DeclaredHook, type EndedJobReader } from './notices.js';
+import { Notices, type EndedJobReader } from './notices.js';
 import { TaskQueue, type DeclaredTask } from './task-queue.js';
 import { flushSpans, tracedEnqueue, tracedRun } from './tracing.js';
 

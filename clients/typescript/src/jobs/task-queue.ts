@@ -1,8 +1,8 @@
 // A task's message is {"task": NAME, "args": OBJECT} in every language.
 import type { Schema } from '../base/arguments.js';
 import { PermanentError } from '../base/errors.js';
+import type { DeclaredHook } from './hooks.js';
 import type { Handler, Subscription } from './job.js';
-import type { DeclaredHook } from './notices.js';
 
 /** The times are milliseconds since the epoch. */
 export interface Envelope {

@@ -5,15 +5,19 @@ import { describe, isPostpone, isSuspension, report, typeOf } from '../base/erro
 import type { Warn } from '../base/logger.js';
 import { changedName } from '../base/private-names.js';
 import { within } from '../base/time.js';
-import type { Attempt } from './attempt.js';
 import type { Job } from './job.js';
 import type { EnqueueMiddleware, RunMiddleware } from './middleware.js';
 import type { Operation } from './steps/states.js';
+import type { StepJob } from './steps/step-job.js';
 
 interface Registered {
   trace?: TracerProvider;
   context?: ContextManager;
   propagation?: TextMapPropagator<Record<string, unknown>>;
+}
+
+interface TracedJob extends Job {
+  traceId?: string;
 }
 
 const REGISTERED = Symbol.for('opentelemetry.js.api.1');
@@ -59,11 +63,11 @@ export function tracedEnqueue(warn: Warn): EnqueueMiddleware | undefined {
 export function tracedRun(warn: Warn): RunMiddleware | undefined {
   const api = registered(warn);
   if (!api) return undefined;
-  return (job, next) => {
+  return (job: TracedJob, next) => {
     const parent = job.batch ? toContext() : contextOf(api, job);
     const run = (context: Context) => {
       const traceId = (context.getValue(SPAN) as Span | undefined)?.spanContext().traceId;
-      if (/[^0]/.test(traceId ?? '')) (job as Attempt).traceId = traceId;
+      if (/[^0]/.test(traceId ?? '')) job.traceId = traceId;
       return next();
     };
     return inSpan(api, 'process', job, parent, run, job.signal);
@@ -76,7 +80,7 @@ function contextOf(api: Registered, { headers }: Pick<Job, 'headers'>): Context 
 }
 
 /** Encloses one call of a step's function. A replay makes no call, and has no span. */
-export function tracedStep<Value>(job: Attempt, step: Operation, run: () => Value): () => Value | Promise<Value> {
+export function tracedStep<Value>(job: StepJob, step: Operation, run: () => Value): () => Value | Promise<Value> {
   const { trace, context } = registered() ?? {};
   if (!trace || !context || step.sort !== 'step') return run;
   return async () => {

@@ -1,18 +1,6 @@
 // Follows the failures of steps that the handler has seen: which are saved, and which of them an error comes from.
 import { chainOf } from '../../base/errors.js';
-import type { SavedError } from './saved-error.js';
-import type { Operation } from './states.js';
-
-export interface Failure {
-  readonly operation: Operation;
-  readonly value: SavedError;
-  /** What the handler got. */
-  readonly error: unknown;
-  /** The failures of nested steps that have led to this one. */
-  readonly origins: readonly Failure[];
-  /** A `stored` one comes from an earlier attempt, and a `dropped` one needs no saving. */
-  state: 'unsaved' | 'saved' | 'stored' | 'dropped';
-}
+import type { Failure, Operation } from './states.js';
 
 export function isSaved({ state }: Failure): boolean {
   return state === 'saved' || state === 'stored';

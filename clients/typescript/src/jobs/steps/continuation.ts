@@ -3,15 +3,15 @@ import { describe, StepError, Suspended } from '../../base/errors.js';
 import { tooOldFor } from '../../protocol/compat.js';
 import { toStored } from '../../protocol/message.js';
 import { CONTINUE, MAX_STEP_BYTES } from '../../protocol/steps.js';
-import type { Attempt } from '../attempt.js';
 import type { Workflow } from '../job.js';
 import type { Journal } from './journal.js';
 import type { Replay } from './replay.js';
 import type { Scope } from './states.js';
+import type { StepJob } from './step-job.js';
 
 /** The parts of an attempt that a continuation uses. */
 export interface Run {
-  readonly job: Attempt;
+  readonly job: StepJob;
   readonly workflow?: Workflow;
   readonly replay: Replay;
   readonly journal: Journal;

@@ -4,7 +4,6 @@ import { clearTimeout, setTimeout } from 'node:timers';
 import { isPostpone, StepError, StepOverrunError } from '../../base/errors.js';
 import type { Warn } from '../../base/logger.js';
 import { now } from '../../base/time.js';
-import type { Attempt } from '../attempt.js';
 import { isGeneratorFunction, isGeneratorObject, neverRan } from '../generators.js';
 import { Interrupted } from '../job.js';
 import { OUTPUT } from '../output.js';
@@ -13,21 +12,22 @@ import type { Branches } from './branches.js';
 import type { Journal } from './journal.js';
 import type { Replay } from './replay.js';
 import type { Branch, Operation, Scope } from './states.js';
+import type { StepJob } from './step-job.js';
 
 /** How long a step may take to stop after its timeout, before the attempt ends. A guess. */
 const STOP_MS = 3000;
 
 /** The workflow's handler, or the step, whose function has led to the current call. */
-const scopes = new AsyncLocalStorage<Scope & { job: Attempt }>();
+const scopes = new AsyncLocalStorage<Scope & { job: StepJob }>();
 
 export class Functions {
-  readonly #job: Attempt;
+  readonly #job: StepJob;
   readonly #replay: Replay;
   readonly #journal: Journal;
   readonly #branches: Branches;
   readonly #warn: Warn;
 
-  constructor(job: Attempt, replay: Replay, journal: Journal, branches: Branches, warn: Warn) {
+  constructor(job: StepJob, replay: Replay, journal: Journal, branches: Branches, warn: Warn) {
     this.#job = job;
     this.#replay = replay;
     this.#journal = journal;

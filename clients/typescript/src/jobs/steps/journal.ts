@@ -2,14 +2,13 @@
 import { describe, StepError } from '../../base/errors.js';
 import { toStored } from '../../protocol/message.js';
 import { MAX_STEP_BYTES, members, RENEW, type Entry, type Pending, type StepResponse } from '../../protocol/steps.js';
-import type { Attempt } from '../attempt.js';
 import type { Handler } from '../job.js';
 import { OUTPUT } from '../output.js';
-import type { Failure } from './branches.js';
 import { labelsIn } from './race-names.js';
 import type { Replay } from './replay.js';
 import { toSaved } from './saved-error.js';
-import type { Operation } from './states.js';
+import type { Failure, Operation } from './states.js';
+import type { StepJob } from './step-job.js';
 
 interface Fields {
   kind?: Entry['kind'] | 'attempt';
@@ -35,12 +34,12 @@ export class Journal {
   hasMail = false;
   /** The step whose value cannot be stored. */
   unstorable?: string;
-  readonly #job: Attempt;
+  readonly #job: StepJob;
   readonly #handler: Handler;
   readonly #replay: Replay;
   readonly #cutOff = new Map<string, Promise<unknown>>();
 
-  constructor(job: Attempt, handler: Handler, replay: Replay) {
+  constructor(job: StepJob, handler: Handler, replay: Replay) {
     this.#job = job;
     this.#handler = handler;
     this.#replay = replay;

@@ -1,6 +1,6 @@
 // The errors of a handler that uses its steps wrongly.
 import { describe, StepError } from '../../base/errors.js';
-import type { Failure } from './branches.js';
+import type { Failure } from './states.js';
 
 export function leftBranch({ operation, value }: Failure): StepError {
   return new StepError(

@@ -9,13 +9,13 @@ import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
 import { lacksKey, QueenError, StepError, Suspended, WaitsForKey } from '../../base/errors.js';
 import { now } from '../../base/time.js';
 import { members, type Entry, type StepRequest, type StepResponse } from '../../protocol/steps.js';
-import type { Attempt } from '../attempt.js';
 import { RELEASED, UNDECRYPTABLE, type Outcome } from '../outcome.js';
 import type { Branches } from './branches.js';
 import type { RaceGuesser } from './race-guessing.js';
 import { yieldsTo } from './rivals.js';
 import type { Rules } from './rules.js';
 import { Operation, PHASES, type Phase, type Scope, type Sort, type State } from './states.js';
+import type { StepJob } from './step-job.js';
 import { Takes } from './takes.js';
 
 // These are guesses.
@@ -36,7 +36,7 @@ export class Replay {
   readonly operations = new Set<Operation>();
   /** Receives each operation that never settles because its branch loses a race. */
   onWithdrawn?: (operation: Operation) => void;
-  readonly #job: Attempt;
+  readonly #job: StepJob;
   readonly #branches: Branches;
   readonly #ready: Operation[] = [];
   readonly #deferred = new Set<Operation>();
@@ -58,7 +58,7 @@ export class Replay {
   #endRun?: () => void;
 
   constructor(
-    job: Attempt,
+    job: StepJob,
     readonly rules: Rules,
     branches: Branches,
     readonly guesser?: RaceGuesser,

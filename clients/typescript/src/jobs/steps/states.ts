@@ -2,7 +2,7 @@
 // docs/internals/worker-contract.md has the diagrams. The Python library has the same states.
 import type { Hold } from '../../base/errors.js';
 import type { Entry, Wait } from '../../protocol/steps.js';
-import type { Failure } from './branches.js';
+import type { SavedError } from './saved-error.js';
 
 /** An attempt only moves down this list. */
 export const PHASES = [
@@ -135,6 +135,17 @@ export class Branch {
 export interface Scope {
   readonly step?: Operation;
   readonly branch?: Branch;
+}
+
+export interface Failure {
+  readonly operation: Operation;
+  readonly value: SavedError;
+  /** What the handler got. */
+  readonly error: unknown;
+  /** The failures of nested steps that have led to this one. */
+  readonly origins: readonly Failure[];
+  /** A `stored` one comes from an earlier attempt, and a `dropped` one needs no saving. */
+  state: 'unsaved' | 'saved' | 'stored' | 'dropped';
 }
 
 /** A call that the handler can await. */

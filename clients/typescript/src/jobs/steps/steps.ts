@@ -26,7 +26,6 @@ import {
   type StepResponse,
   type Wait,
 } from '../../protocol/steps.js';
-import type { Attempt } from '../attempt.js';
 import { toPolicy, type Handler } from '../job.js';
 import { backoff, RELEASED, type Outcome } from '../outcome.js';
 import type {
@@ -40,7 +39,7 @@ import type {
   StepOptions,
   Winner,
 } from './api.js';
-import { Branches, isSaved, type Failure } from './branches.js';
+import { Branches, isSaved } from './branches.js';
 import { readOutcomes, sendChildren, toError } from './children.js';
 import { continueWith } from './continuation.js';
 import { Functions } from './functions.js';
@@ -53,7 +52,8 @@ import { runRace } from './races.js';
 import { Replay } from './replay.js';
 import { TASK_RULES, WORKFLOW_RULES, type Rules } from './rules.js';
 import { rebuild, toSaved, type SavedError } from './saved-error.js';
-import type { Operation } from './states.js';
+import type { Failure, Operation } from './states.js';
+import type { StepJob } from './step-job.js';
 import { TAKEN } from './takes.js';
 import { toSources } from './waits.js';
 
@@ -73,7 +73,7 @@ const KINDS = {
 export class Steps {
   readonly replay: Replay;
   readonly functions: Functions;
-  readonly #job: Attempt;
+  readonly #job: StepJob;
   readonly #handler: Handler;
   readonly #rules: Rules;
   readonly #log: Logger;
@@ -93,7 +93,7 @@ export class Steps {
   /** The reports of progress since the last completion. */
   #reports = 0;
 
-  constructor(job: Attempt, log: Logger, handler: Handler, warnOfGuess?: Warn) {
+  constructor(job: StepJob, log: Logger, handler: Handler, warnOfGuess?: Warn) {
     this.#job = job;
     this.#handler = handler;
     this.#rules = handler.workflow ? WORKFLOW_RULES : TASK_RULES;

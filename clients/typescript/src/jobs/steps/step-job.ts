@@ -1,0 +1,18 @@
+import type { Features, StepDialect } from '../../protocol/compat.js';
+import type { StepLink } from '../../protocol/steps.js';
+import type { Interruption, Job } from '../job.js';
+import type { JobOutput, OUTPUT } from '../output.js';
+
+export interface StepJob extends Pick<Job, 'jobId' | 'queue' | 'task' | 'payload' | 'stopping'> {
+  readonly hasSteps?: true;
+  readonly isEncrypted?: boolean;
+  readonly resumePriority?: number;
+  readonly features: Features;
+  readonly dialect: StepDialect;
+  readonly interruption?: Interruption;
+  readonly attemptSignal: AbortSignal;
+  readonly [OUTPUT]: JobOutput;
+  readonly link: StepLink;
+  interrupt(interruption: Interruption): void;
+  toString(): string;
+}
