@@ -1,5 +1,4 @@
 // The operations of one attempt. Each returns its stored entry if there is one, and otherwise runs and is saved.
-import { setImmediate } from 'node:timers/promises';
 import { toTime, type Time } from '../../base/durations.js';
 import {
   chainOf,
@@ -14,10 +13,9 @@ import {
 } from '../../base/errors.js';
 import type { Logger, Warn } from '../../base/logger.js';
 import type { Checked } from '../../base/options.js';
-import { checkName, toStored } from '../../protocol/message.js';
+import { toStored } from '../../protocol/message.js';
 import type { ChildCounts } from '../../protocol/status.js';
 import {
-  MAX_NAMES,
   MAX_WAIT_MS,
   START_RECORD,
   type Entry,
@@ -44,6 +42,7 @@ import { readOutcomes, sendChildren, toError } from './children.js';
 import { continueWith } from './continuation.js';
 import { Functions } from './functions.js';
 import { Journal } from './journal.js';
+import { Lifecycle } from './lifecycle.js';
 import { checked, leftBranch } from './misuse.js';
 import { OwnedChildren } from './owned.js';
 import { RaceGuesser } from './race-guessing.js';
@@ -51,24 +50,14 @@ import { labelsIn, toParent } from './race-names.js';
 import { runRace } from './races.js';
 import { Replay } from './replay.js';
 import { TASK_RULES, WORKFLOW_RULES, type Rules } from './rules.js';
-import { rebuild, toSaved, type SavedError } from './saved-error.js';
-import type { Failure, Operation } from './states.js';
+import type { Operation } from './states.js';
 import type { StepJob } from './step-job.js';
-import { TAKEN } from './takes.js';
 import { toSources } from './waits.js';
 
 const DEFAULT_BACKOFF_MS = [1000, 60_000] as const;
 /** How many reports of progress may overtake a completion. Without a bound, a loop of them would never see it. */
 const MAX_REPORTS_IN_TURN = 100;
 const NO_CHILDREN: ChildCounts = { total: 0, completed: 0, dead: 0, cancelled: 0, removed: 0 };
-
-/** The stored kinds that each operation accepts. An older library has saved an empty list of children as a step. */
-const KINDS = {
-  step: ['failure', 'step', 'unstorable', 'attempt'],
-  receive: ['failure', 'message', 'timeout', 'receive'],
-  wait: ['failure', 'signal', 'timeout', 'wait'],
-  'list of children': ['failure', 'children', 'timeout', 'join', 'step'],
-};
 
 export class Steps {
   readonly replay: Replay;
@@ -79,19 +68,10 @@ export class Steps {
   readonly #log: Logger;
   readonly #journal: Journal;
   readonly #owned: OwnedChildren;
+  readonly #lifecycle: Lifecycle;
   readonly #branches = new Branches((failure) => this.#journal.saveFailure(failure));
-  readonly #reached = new Map<string, Operation>();
-  #inHandler = false;
-  /** The highest `seq` that the handler has seen. */
-  #seen = 0;
-  /** The wait or the child that has failed, until a step follows. */
-  #endedAt?: string;
-  /** The last failure before the last wait. */
-  #failureBeforeWait?: Failure;
   /** Resolves when the last progress has been written. A handler need not await it. */
   #reported?: Promise<unknown>;
-  /** The reports of progress since the last completion. */
-  #reports = 0;
 
   constructor(job: StepJob, log: Logger, handler: Handler, warnOfGuess?: Warn) {
     this.#job = job;
@@ -104,12 +84,19 @@ export class Steps {
     this.#journal = new Journal(job, handler, this.replay);
     this.functions = new Functions(job, this.replay, this.#journal, this.#branches, handler.warn);
     this.#owned = new OwnedChildren(this.#journal, this.replay);
+    this.#lifecycle = new Lifecycle(job, handler, log, {
+      replay: this.replay,
+      journal: this.#journal,
+      functions: this.functions,
+      branches: this.#branches,
+      owned: this.#owned,
+    });
     if (job.interruption) this.interrupt();
   }
 
   /** Whether the handler has reached a step or a wait. */
   get isUsed(): boolean {
-    return this.#reached.size > 0;
+    return this.#lifecycle.reached.size > 0;
   }
 
   /** Follows the job's interruption. */
@@ -128,16 +115,16 @@ export class Steps {
   /** Calls a workflow's handler. Resolves without it if the job suspends, and waits for the running steps. */
   async run(handler: () => unknown): Promise<unknown> {
     const { replay } = this;
-    this.#inHandler = true;
+    this.#lifecycle.inHandler = true;
     const result = this.functions.callHandler(handler);
     result.then(
       () => replay.end('returned'),
       () => this.#endWithFailure(),
     );
     await replay.closed;
-    this.#inHandler = false;
+    this.#lifecycle.inHandler = false;
     const { halted, ended } = replay;
-    if (!ended) void Promise.allSettled([result]).then(() => this.#warnIfSuspended());
+    if (!ended) void Promise.allSettled([result]).then(() => this.#lifecycle.warnIfSuspended());
     if (halted?.outcome?.status === 'postponed') return undefined;
     if (halted && ended !== 'returned') throw halted.error;
     const [left] = this.#branches.unfollowed;
@@ -167,12 +154,12 @@ export class Steps {
   }
 
   async step(name: string, run: () => unknown, options?: Checked<StepOptions>): Promise<unknown> {
-    const entry = await this.#perform(name, 'step', async (step, pending) => {
+    const entry = await this.#lifecycle.perform(name, 'step', async (step, pending) => {
       const { retries = 0, backoffMs = DEFAULT_BACKOFF_MS } = options ? checked(() => toPolicy(options)) : {};
       const timeoutMs = options?.timeoutMs === Infinity ? undefined : options?.timeoutMs;
       for (let attempts = pending?.attempts ?? 0, restMs = pending?.remainingMs; ;) {
         if (restMs !== undefined) await this.replay.pause(step, 'resting', restMs);
-        await this.#admit(step);
+        await this.#lifecycle.admit(step);
         for (const branch of step.branches) branch.startStep(name);
         let value: unknown;
         try {
@@ -183,7 +170,8 @@ export class Steps {
           if (isPostpone(error) && !this.#rules.waitsInSteps && step.isInStep) restMs = error.delayMs;
           else if (++attempts > retries || !this.#mayRetry(error)) throw error;
           else restMs = await this.#journal.saveAttempt(step, error, attempts, backoff(backoffMs, attempts - 1));
-          for (const [inner, each] of this.#reached) if (each.isWithin(step)) this.#reached.delete(inner);
+          for (const [inner, each] of this.#lifecycle.reached)
+            if (each.isWithin(step)) this.#lifecycle.reached.delete(inner);
           continue;
         }
         return step.containsStop ? this.replay.block(step) : this.#journal.save(step, value);
@@ -195,7 +183,7 @@ export class Steps {
   async progress(value: unknown, wait: boolean): Promise<void> {
     const job = this.#job;
     const { replay } = this;
-    this.#checkTracked();
+    this.#lifecycle.checkTracked();
     // In a workflow, neither a suspension nor an interruption enters a catch block.
     const check = () => {
       if (!this.#rules.catchesHalts) return;
@@ -208,7 +196,7 @@ export class Steps {
       if (this.#journal.ahead.size > 0) return { status: 'saved' };
       return (this.#reported = replay.link(wait ? 'write' : 'progress', `"op":"progress","value":${json}`));
     };
-    const { status, error } = await this.#request(write, ++this.#reports <= MAX_REPORTS_IN_TURN);
+    const { status, error } = await this.#lifecycle.request(write, ++this.#lifecycle.reports <= MAX_REPORTS_IN_TURN);
     if (status === 'rejected') throw new StepError(error);
     if (status === 'failed') throw new QueenError(error);
     if (status !== 'saved') check();
@@ -236,14 +224,14 @@ export class Steps {
         new StepTimeoutError(`no message of the topic ${topics.join(' or ')} has arrived in time`),
       );
     });
-    return this.replay.guesser?.watch(message, topics, this.#reached.get(name)) ?? message;
+    return this.replay.guesser?.watch(message, topics, this.#lifecycle.reached.get(name)) ?? message;
   }
 
   race(name: string, branches: RaceBranches): Promise<Winner> {
     const { functions, replay } = this;
     const save = (step: string, value: unknown) => this.step(step, () => value);
     const reach = (step: string) => {
-      const operation = this.#reach(step, 'step');
+      const operation = this.#lifecycle.reach(step, 'step');
       this.#journal.ahead.delete(step);
       if (operation) replay.close(operation);
     };
@@ -256,7 +244,7 @@ export class Steps {
 
   continueWith(args: object): Promise<never> {
     const run = { job: this.#job, workflow: this.#handler.workflow, replay: this.replay, journal: this.#journal };
-    return continueWith({ ...run, reached: this.#reached, scope: this.functions.scope }, args);
+    return continueWith({ ...run, reached: this.#lifecycle.reached, scope: this.functions.scope }, args);
   }
 
   async sleep(name: string, durationMs: number): Promise<void> {
@@ -279,7 +267,7 @@ export class Steps {
     const children = await this.children(name, [call?.invoked?.() ?? call], options, owns);
     for await (const outcome of children.total === 1 ? children.outcomes() : []) {
       if (outcome.state === 'completed') return outcome.result ?? undefined; // as from a handle
-      const error = toError(name, outcome, (saved) => this.#rebuild(saved));
+      const error = toError(name, outcome, (saved) => this.#lifecycle.rebuild(saved));
       this.#branches.childErrors.set(error, name);
       if (owns) this.#branches.giveUp(name);
       throw this.#endAt(name, error);
@@ -292,13 +280,14 @@ export class Steps {
       const entry = pending ? undefined : await this.#create(operation, calls, options, owns);
       return entry ?? this.#await(operation, { join: true, timeoutMs: MAX_WAIT_MS });
     };
-    const { kind, value } = await this.#perform(name, 'list of children', produce, owns);
+    const { kind, value } = await this.#lifecycle.perform(name, 'list of children', produce, owns);
     if (kind === 'signal') throw new StepError(`step ${name} has received a signal instead of its children`);
     if (kind === 'timeout') {
       throw this.#endAt(name, new StepTimeoutError(`the children of step ${name} have not finished in time`));
     }
     const counts = value as ChildCounts;
-    const read = (...request: StepRequest) => this.#request((operation) => this.#send(operation, ...request));
+    const read = (...request: StepRequest) =>
+      this.#lifecycle.request((operation) => this.#lifecycle.send(operation, ...request));
     return { ...counts, failed: counts.total - counts.completed, outcomes: () => readOutcomes(read, name) };
   }
 
@@ -314,34 +303,24 @@ export class Steps {
     const { dialect } = this.#job;
     const timeout = checked(() => dialect.joinTimeout(options?.timeoutMs, options?.cancelOnTimeout));
     operation.owns = owns;
-    await this.#admitWait(operation);
+    await this.#lifecycle.admitWait(operation);
     if (owns) this.#owned.joins.add(operation);
     const list = [...(typeof calls === 'function' ? await this.functions.call(operation, calls) : calls)];
     if (list.length === 0 && !dialect.stores('join')) return this.#journal.save(operation, NO_CHILDREN);
     const asList = dialect.stores('join') && !this.#journal.lists.includes(name);
     const head = dialect.head({ name, parent, ...timeout, owned: owns || undefined });
-    const send = (...request: StepRequest) => this.#send(operation, ...request);
+    const send = (...request: StepRequest) => this.#lifecycle.send(operation, ...request);
     if (list.length > 0 || asList) await sendChildren(send, head, list, asList, this.#job);
     return undefined;
-  }
-
-  /** Gives the handler a response in its turn, so that the time that it takes cannot decide a race. */
-  async #request(send: (operation: Operation) => Promise<StepResponse>, inTurn = true): Promise<StepResponse> {
-    const operation = this.replay.open('a request', 'request', this.functions.scope);
-    try {
-      const response = await send(operation);
-      await (inTurn && !operation.isAloneInStep ? this.replay.finish(operation, operation.order) : setImmediate());
-      return response;
-    } finally {
-      this.replay.close(operation);
-    }
   }
 
   /** Only a continuation keeps signals. */
   async #releaseUnseen(outcome: Outcome): Promise<Outcome> {
     const continues = outcome.wait?.op === 'continue';
     if (!continues && outcome.status !== 'completed') return outcome;
-    const unseen = this.replay.takes.unseen(this.#reached).filter(({ kind }) => continues || kind === 'message');
+    const unseen = this.replay.takes
+      .unseen(this.#lifecycle.reached)
+      .filter(({ kind }) => continues || kind === 'message');
     const error = await this.#journal.release(unseen);
     return error === undefined ? outcome : { status: 'failed', error, errorType: 'QueenError' };
   }
@@ -351,22 +330,22 @@ export class Steps {
   }
 
   #endAt(name: string, error: unknown): unknown {
-    this.#endedAt = name;
+    this.#lifecycle.endedAt = name;
     return error;
   }
 
   /** The first attempt fixes a deadline. A later one may compute a duration that is no longer valid. */
   #wait(name: string, sort: 'wait' | 'receive', describeWait: (isNew: boolean) => Partial<Wait>): Promise<Entry> {
-    return this.#perform(name, sort, async (operation, pending) => {
+    return this.#lifecycle.perform(name, sort, async (operation, pending) => {
       let wait: Partial<Wait>;
       try {
         wait = this.#job.dialect.wait(name, describeWait(!pending));
       } catch (error) {
         // A task may try again with another duration, so it keeps neither the name nor the failure.
-        if (this.#rules.catchesHalts) this.#reached.delete(name);
+        if (this.#rules.catchesHalts) this.#lifecycle.reached.delete(name);
         throw new StepError(describe(error));
       }
-      if (!pending) await this.#admitWait(operation);
+      if (!pending) await this.#lifecycle.admitWait(operation);
       return this.#await(operation, wait);
     });
   }
@@ -374,174 +353,6 @@ export class Steps {
   async #await(operation: Operation, wait: Partial<Wait>): Promise<Entry> {
     operation.wait = { name: operation.name, parent: operation.parent?.name, ...wait };
     return (await this.replay.pause(operation, 'waiting'))!;
-  }
-
-  /** Gives the handler the outcome of `name` in its turn. `produce` is called unless that is stored. */
-  async #perform(
-    name: string,
-    sort: keyof typeof KINDS,
-    produce: (operation: Operation, pending?: Pending) => Promise<Entry>,
-    owns = false,
-  ): Promise<Entry> {
-    const { replay } = this;
-    // A replay that has left an earlier branch starts nothing, and may reach the invoke next time.
-    const stopping = this.#branches.unfollowed.length === 0 && this.#owned.stopBefore(name, owns, this.functions.scope);
-    if (stopping) await stopping;
-    const operation = this.#reach(name, sort);
-    if (!operation) return new Promise(() => undefined);
-    try {
-      if (operation.branch && operation.isDeferred) await replay.pause(operation, 'deferred');
-      if (owns && this.#journal.hasStored(name)) this.#owned.joins.add(operation);
-      if (this.#job.hasSteps) await Promise.resolve(); // lets the handler reach this operation's siblings
-      if (replay.halted || this.#job.interruption) await replay.block(operation);
-      const stored = this.#journal.entries.get(name);
-      const pending = this.#journal.pending.get(name);
-      this.#claimName(name, sort, this.#job.dialect.kindOf(stored ?? pending));
-      if (stored?.kind === 'unstorable') {
-        this.#journal.haltAtUnstorable(name, (stored.value as { message: string }).message);
-        await replay.block(operation);
-      }
-      let entry = stored;
-      try {
-        entry ??= await produce(operation, pending);
-      } catch (error) {
-        return await this.#fail(operation, error);
-      }
-      if (operation.parent) this.#journal.entries.set(name, entry);
-      const seq = entry.seq ?? 0;
-      const failure = entry.kind === 'failure' ? (entry.value as SavedError) : undefined;
-      // The failures that followed the same entry keep their order.
-      const turn = replay.finish(operation, failure?.after === undefined ? seq : failure.after + seq / 1e6, !stored);
-      if (turn) await turn;
-      replay.takes.deliver(name);
-      if (owns) this.#owned.finish(operation, entry);
-      for (const branch of sort === 'step' ? [] : operation.branches) {
-        branch.hasTaken = branch.hasUnusedTake = TAKEN.includes(entry.kind);
-      }
-      this.#seen = Math.max(this.#seen, failure?.after ?? seq);
-      if (!failure) return entry;
-      const error = this.#rebuild(failure);
-      return this.#throw({ operation, value: failure, error, origins: [], state: 'stored' });
-    } finally {
-      this.#journal.ahead.delete(name);
-      this.#reports = 0;
-      replay.close(operation);
-    }
-  }
-
-  #claimName(name: string, sort: keyof typeof KINDS, storedKind?: string): void {
-    const { names } = this.#journal;
-    if (storedKind && !KINDS[sort].includes(storedKind)) {
-      throw new StepError(`${name} is now a ${sort}, but an earlier attempt has stored it with the kind ${storedKind}`);
-    }
-    if (!names.has(name) && names.size >= MAX_NAMES) {
-      throw new StepError(`cannot start ${name}: a job has at most ${MAX_NAMES} steps and waits`);
-    }
-    names.add(name);
-  }
-
-  /** Returns `undefined` for a branch that has outlived the handler. */
-  #reach(name: string, sort: keyof typeof KINDS): Operation | undefined {
-    this.#checkTracked();
-    const { scope } = this.functions;
-    if (!this.#rules.catchesHalts && !this.#inHandler && !scope) {
-      throw new StepError('the middleware of a workflow cannot use steps');
-    }
-    this.#warnIfSuspended();
-    const parent = scope?.step;
-    if (this.replay.ended && parent?.hasEnded !== false) return undefined;
-    checked(() => checkName('the name of a step', name));
-    if (this.#reached.has(name)) throw new StepError(`the step name ${name} is used twice in one attempt`);
-    const operation = this.replay.open(name, sort, scope);
-    operation.hasEntry = this.#journal.entries.has(name);
-    this.#reached.set(name, operation);
-    this.#journal.unreachedInRaces.delete(name);
-    this.#branches.reach(operation);
-    operation.follows = this.#branches.unfollowed;
-    // A wait may have finished after the last attempt, but a saved step has not.
-    if (sort !== 'step' || this.#journal.pending.has(name)) this.#journal.ahead.delete(name);
-    if (sort === 'step' || sort === 'list of children') this.#endedAt = undefined;
-    if (sort !== 'step') this.#failureBeforeWait = this.#branches.last;
-    for (const branch of operation.branches) branch.reach(operation, !this.#journal.hasStored(name));
-    return operation;
-  }
-
-  /** A wait that has lost a race is still pending, and nothing shows that the handler awaits something else. */
-  #warnIfSuspended(): void {
-    if (this.#rules.catchesHalts || !this.replay.halted?.outcome?.wait) return;
-    this.#log.warn(`${this.#job.toString()} was suspended while it awaited something else; put that in a step`);
-  }
-
-  #checkTracked(): void {
-    if (this.#job.jobId === undefined) throw new StepError('steps need a tracked job');
-  }
-
-  /** Returns when something new may start. */
-  async #admit(operation: Operation): Promise<void> {
-    const { replay } = this;
-    if (!replay.isClear || operation.branch || operation.follows.length > 0) {
-      await replay.pause(operation, 'queued');
-      const left = operation.follows.find(
-        (failure) => failure.operation.parent === operation.parent && this.#branches.unfollowed.includes(failure),
-      );
-      if (left) replay.halt(leftBranch(left));
-      if (replay.halted) await replay.block(operation);
-    }
-    if (operation.overrun) throw operation.overrun;
-    if (this.#journal.ahead.size > 0) this.#journal.ahead.clear();
-  }
-
-  /** No handler catches the error of a wait in a step, because it might take that for a timeout. */
-  #admitWait(operation: Operation): Promise<void> {
-    const { name, parent } = operation;
-    if (!this.#rules.waitsInSteps && operation.isInStep) {
-      const advice = 'because its function would run again; move the wait out of the step';
-      this.replay.halt(new StepError(`step ${parent!.name} cannot wait for ${name}, ${advice}`));
-    }
-    return this.#admit(operation);
-  }
-
-  async #send(operation: Operation, ...request: StepRequest): Promise<StepResponse> {
-    const { replay } = this;
-    const stopped = replay.halted ?? this.#job.interruption;
-    const response = stopped && request[0] === 'create' ? undefined : await replay.send(...request);
-    return response && response.status !== 'cancelled' ? response : replay.block(operation);
-  }
-
-  /** Gives the handler a new failure, which is saved only if the handler survives it. */
-  async #fail(operation: Operation, cause: unknown): Promise<never> {
-    const { replay } = this;
-    const isStopped = operation.containsStop || this.#job.interruption;
-    if (this.#rules.catchesHalts && (isStopped || isPostpone(cause) || !this.#reached.has(operation.name))) throw cause;
-    if (isStopped) await replay.block(operation);
-    if (operation.overrun) throw operation.overrun;
-    if (isPostpone(cause)) {
-      operation.hold = cause.hold;
-      await replay.pause(operation, 'postponed', cause.delayMs);
-    }
-    const value = toSaved(cause, this.#handler.workflow);
-    const origins = this.#branches.originsOf(cause);
-    await replay.finish(operation, Infinity);
-    value.after = this.#seen;
-    const isFinal =
-      !this.#job.dialect.stores('failure') || (replay.ended && !operation.parent) || operation.parent?.hasEnded;
-    const error = this.#rules.keepsFailures ? this.#rebuild(value) : cause;
-    return this.#throw({
-      operation,
-      value,
-      error,
-      origins,
-      state: isFinal || this.#handler.repeatsFailures ? 'dropped' : 'unsaved',
-    });
-  }
-
-  #rebuild(saved: SavedError): unknown {
-    return rebuild(saved, this.#handler.workflow, (text) => this.#log.warn(`in ${this.#job.toString()}, ${text}`));
-  }
-
-  #throw(failure: Failure): never {
-    this.#branches.add(failure, (name) => this.#reached.has(name));
-    throw failure.error;
   }
 
   #endWithFailure(): void {
@@ -557,12 +368,13 @@ export class Steps {
     const { last } = this.#branches;
     // A task that turns a failure into a `Postpone`, or again and again into its own error, wants the step to run again.
     const repeats = last && (ending.status === 'postponed' ? isSaved(last) : last.state === 'stored');
-    if (repeats && !keepsFailures && origins.length === 0 && last !== this.#failureBeforeWait) origins.push(last);
+    if (repeats && !keepsFailures && origins.length === 0 && last !== this.#lifecycle.failureBeforeWait)
+      origins.push(last);
     for (const failure of origins)
       await this.#journal.reportFailure(failure.operation.name, !keepsFailures && isSaved(failure));
     if (ending.status === 'postponed') return ending;
     const child = this.#branches.childOf(error);
-    const endedAt = this.#journal.unstorable ?? this.#branches.fallbackOf(child) ?? child ?? this.#endedAt;
+    const endedAt = this.#journal.unstorable ?? this.#branches.fallbackOf(child) ?? child ?? this.#lifecycle.endedAt;
     if (endedAt !== undefined) await this.#journal.reportFailure(endedAt, false);
     if (kept && !keepsFailures && !child && ending.status === 'failed') {
       const advice = 'with saveFailures: false, a retry runs every failed step again';
@@ -582,7 +394,7 @@ export class Steps {
     if (!this.#job.hasSteps) return;
     const isSkipped = ({ name, parent }: Pending | Entry) =>
       name !== START_RECORD &&
-      !this.#reached.has(name) &&
+      !this.#lifecycle.reached.has(name) &&
       !this.#journal.names.has(parent!) &&
       labelsIn(parent).length === 0;
     const names = this.#journal.records.filter(isSkipped).map(({ name }) => name);
