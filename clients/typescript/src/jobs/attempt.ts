@@ -271,7 +271,8 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     if (forgotten) this.#resets = { restarts, forgotten };
     if (status === 'lost') this.interrupt('lease_lost');
     if (status === 'cancelled') this.withdraw(status);
-    if ((status === 'saved' || status === 'exists') && request[1].endsWith(RENEW)) {
+    const renewsRetries = (status === 'saved' || status === 'exists') && request[1].endsWith(RENEW);
+    if (renewsRetries) {
       this.failures = 0;
       this.lastAttempt = !this.hasRetries;
     }

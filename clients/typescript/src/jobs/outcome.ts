@@ -92,7 +92,8 @@ export function afterSuspension({ wait, delayMs }: Outcome, response: StepRespon
   if (lacksKey(response)) return UNDECRYPTABLE;
   const { status, name, error } = response;
   // A wait has finished meanwhile, or has become an error. The next attempt finds that.
-  if (status === 'saved' || status === 'cancelled' || (status === 'rejected' && name)) return RELEASED;
+  const mustRunAgain = status === 'saved' || status === 'cancelled' || (status === 'rejected' && name);
+  if (mustRunAgain) return RELEASED;
   if (status !== 'rejected' && status !== 'failed') return undefined;
   const [first] = wait!.op === 'await' ? wait!.waits : [{ name: CONTINUE, ...wait }];
   if (!first) return { status: 'postponed', delayMs }; // a step's back-off in a queue that cannot suspend jobs
@@ -155,9 +156,8 @@ export function outcomeOf(thrown: unknown, { policy, retries, warn }: Handler, f
       const { delayMs, hold } = errors.reduce((a, b) => (b.delayMs > a.delayMs ? b : a));
       return { status: 'postponed', delayMs: Math.ceil(delayMs), hold };
     }
-    if (errors.some(isPermanent) || !(isRetry(error) || (retries?.(error) ?? true))) {
-      return { status: 'dlq', error: report(error), errorType: typeOf(error) };
-    }
+    const isFinal = errors.some(isPermanent) || !(isRetry(error) || (retries?.(error) ?? true));
+    if (isFinal) return { status: 'dlq', error: report(error), errorType: typeOf(error) };
     const { delayMs, cause } = isRetry(error) ? error : {};
     const outcome = failure(report(error), typeOf(cause ?? error), policy, failures);
     if (error instanceof DelayingError) return { ...outcome, leastDelayMs: error.leastDelayMs };

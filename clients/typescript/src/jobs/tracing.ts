@@ -31,7 +31,9 @@ function registered(warn?: Warn): Registered | undefined {
   const api = (globalThis as { [REGISTERED]?: Registered })[REGISTERED];
   if (!api?.trace && !api?.propagation) return undefined;
   const { trace, context, propagation } = api;
-  if (fits(trace, 'getTracer') && fits(context, 'active', 'with') && fits(propagation, 'inject', 'extract')) return api;
+  const isUsable =
+    fits(trace, 'getTracer') && fits(context, 'active', 'with') && fits(propagation, 'inject', 'extract');
+  if (isUsable) return api;
   warn?.(changedName("OpenTelemetry's global object", 'jobs are not traced'));
   return undefined;
 }

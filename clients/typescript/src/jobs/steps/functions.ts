@@ -91,7 +91,8 @@ export class Functions {
   /** Records running steps as cut off before they end, which they may never do. */
   interrupt(reason: unknown, within?: Operation): void {
     for (const step of [...this.#replay.operations]) {
-      if (step.state !== 'running' || (within && step !== within && !step.isWithin(within))) continue;
+      const isOutside = within && step !== within && !step.isWithin(within);
+      if (step.state !== 'running' || isOutside) continue;
       this.#journal.recordCutOff(step);
       step.controller?.abort(reason);
     }

@@ -64,7 +64,8 @@ export class Turns {
   #begin(): void {
     const branch = this.#order[0]!;
     if (this.#ended.has(branch)) {
-      if (branch.isKnownLoser || (this.#losers.includes(branch.name) && this.#order.length > 1)) return this.#pass();
+      const cannotWin = branch.isKnownLoser || (this.#losers.includes(branch.name) && this.#order.length > 1);
+      if (cannotWin) return this.#pass();
       branch.free();
       return this.#decide(branch);
     }

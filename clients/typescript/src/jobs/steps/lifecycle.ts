@@ -146,9 +146,8 @@ export class Lifecycle {
   reach(name: string, sort: keyof typeof KINDS): Operation | undefined {
     this.checkTracked();
     const { scope } = this.#functions;
-    if (!this.#rules.catchesHalts && !this.inHandler && !scope) {
-      throw new StepError('the middleware of a workflow cannot use steps');
-    }
+    const isWorkflowMiddleware = !this.#rules.catchesHalts && !this.inHandler && !scope;
+    if (isWorkflowMiddleware) throw new StepError('the middleware of a workflow cannot use steps');
     this.warnIfSuspended();
     const parent = scope?.step;
     if (this.#replay.ended && parent?.hasEnded !== false) return undefined;
@@ -181,7 +180,8 @@ export class Lifecycle {
   /** Returns when something new may start. */
   async admit(operation: Operation): Promise<void> {
     const replay = this.#replay;
-    if (!replay.isClear || operation.branch || operation.follows.length > 0) {
+    const mustQueue = !replay.isClear || operation.branch || operation.follows.length > 0;
+    if (mustQueue) {
       await replay.pause(operation, 'queued');
       const left = operation.follows.find(
         (failure) => failure.operation.parent === operation.parent && this.#branches.unfollowed.includes(failure),
@@ -214,7 +214,9 @@ export class Lifecycle {
   async #fail(operation: Operation, cause: unknown): Promise<never> {
     const replay = this.#replay;
     const isStopped = operation.containsStop || this.#job.interruption;
-    if (this.#rules.catchesHalts && (isStopped || isPostpone(cause) || !this.reached.has(operation.name))) throw cause;
+    const passesThrough =
+      this.#rules.catchesHalts && (isStopped || isPostpone(cause) || !this.reached.has(operation.name));
+    if (passesThrough) throw cause;
     if (isStopped) await replay.block(operation);
     if (operation.overrun) throw operation.overrun;
     if (isPostpone(cause)) {

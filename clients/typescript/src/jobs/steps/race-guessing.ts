@@ -20,7 +20,8 @@ export class RaceGuesser {
   /** Returns the promise that the handler gets for a receive. */
   watch<Value>(message: Promise<Value>, topics: readonly string[], receive?: Operation): Promise<Value> {
     for (const topic of topics) this.#turns.set(topic, receive?.turn ?? 0);
-    if (receive?.sort !== 'receive' || receive.branch || this.#promises.has(receive)) return message;
+    const needsWatching = receive?.sort === 'receive' && !receive.branch && !this.#promises.has(receive);
+    if (!needsWatching) return message;
     if (unwatched)
       this.#warn(`${unwatched} cannot be wrapped, so a receive that loses it may take a message; use job.race`);
     unwatched = undefined;
@@ -45,7 +46,8 @@ export class RaceGuesser {
     const candidates = awaited.length > 0 ? awaited : waits;
     const latest = candidates.at(-1)?.turn ?? 0;
     const chosen = candidates.filter((each) => {
-      if (each.sort !== 'receive' || each.turn === turn || each.parent || each.branch) return true;
+      const mayHaveLost = each.sort === 'receive' && each.turn !== turn && !each.parent && !each.branch;
+      if (!mayHaveLost) return true;
       const isReplaced = each.wait!.topics!.every((topic) => this.#turns.get(topic)! > each.turn);
       return !hasWork && !(isReplaced && latest > each.turn);
     });

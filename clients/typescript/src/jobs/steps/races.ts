@@ -36,9 +36,8 @@ interface Decision {
 export async function runRace(around: Surroundings, race: string, given: RaceBranches): Promise<Winner> {
   const { functions, replay, journal, owned } = around;
   const names = Object.keys(given ?? {});
-  if (names.length === 0 || Array.isArray(given) || !names.every((name) => typeof given[name] === 'function')) {
-    throw new StepError(`the race ${race} needs an object of functions`);
-  }
+  const isValid = names.length > 0 && !Array.isArray(given) && names.every((name) => typeof given[name] === 'function');
+  if (!isValid) throw new StepError(`the race ${race} needs an object of functions`);
   const saved = journal.entries.get(race)?.value;
   if (saved !== undefined && !names.includes(saved as string)) {
     throw new StepError(`the race ${race} no longer has its saved winner ${JSON.stringify(saved)}`);

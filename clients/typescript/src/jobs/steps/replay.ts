@@ -168,8 +168,8 @@ export class Replay {
     operation.move(state);
     if (state === 'queued') this.#queued++;
     if (state === 'deferred') this.#deferred.add(operation);
-    if (operation.branch?.hasLost || (operation.branch?.willLose && state !== 'ready' && state !== 'deferred'))
-      this.#withdraw(operation);
+    const endsAsLoser = operation.branch?.willLose && state !== 'ready' && state !== 'deferred';
+    if (operation.branch?.hasLost || endsAsLoser) this.#withdraw(operation);
     this.#moves++;
     this.schedule();
     return new Promise((resolve, reject) => Object.assign(operation, { resolve, reject, dueAt: now() + delayMs }));
@@ -182,8 +182,8 @@ export class Replay {
 
   /** Returns when the handler may see an outcome. A lone one that has just been written needs no turn. */
   finish(operation: Operation, order: number, isNew = false): Promise<unknown> | undefined {
-    if (isNew && this.operations.size === 1 && !operation.branch && !this.#immediate && this.#phase === 'open')
-      return undefined;
+    const isUncontested = this.operations.size === 1 && !operation.branch && !this.#immediate && this.#phase === 'open';
+    if (isNew && isUncontested) return undefined;
     if (operation.sort === 'request' && this.#phase === 'closed') return undefined;
     operation.order = order;
     const later = this.#ready.findIndex((each) => each.order > order);
@@ -279,8 +279,10 @@ export class Replay {
     const job = this.#job;
     const isCancelled = job.stopping === 'cancelled';
     const live = paused.filter((each) => (isCancelled ? each.isInStep && !each.wait : !this.#isHeldBack(each)));
-    if (busy || (job.stopping === 'shutdown' && live.length === paused.length)) this.#advance(live, busy);
-    else if (!isCancelled && paused.length > 0 && this.#branches.hasUnsaved) this.#saveFailures();
+    const mayGoOn = busy || (job.stopping === 'shutdown' && live.length === paused.length);
+    const mustSave = !isCancelled && paused.length > 0 && this.#branches.hasUnsaved;
+    if (mayGoOn) this.#advance(live, busy);
+    else if (mustSave) this.#saveFailures();
     else job.interrupt(job.stopping!);
   }
 
@@ -290,10 +292,10 @@ export class Replay {
       each.isInStep ? !this.#suspendsInSteps(each) : each.state === 'queued' && this.ended === 'returned',
     );
     const live = owed.filter((each) => !this.#isHeldBack(each));
+    const hasUnawaitedContinuation = this.#endRun !== undefined && this.ended === 'returned';
     if (live.length > 0) this.#advance(live, true);
     else if (owed.length > 0 && !busy) this.halt(new Suspended('another worker must run the last steps'), RELEASED);
-    else if (this.#endRun && this.ended === 'returned' && !busy)
-      this.#endRun(); // the handler has not awaited it
+    else if (hasUnawaitedContinuation && !busy) this.#endRun!();
     else this.#closeUnless(busy);
   }
 

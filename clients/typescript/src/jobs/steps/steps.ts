@@ -165,9 +165,11 @@ export class Steps {
         try {
           value = await this.functions.call(step, run, timeoutMs, attempts < retries);
         } catch (error) {
-          if (step.containsStop || step.overrun || this.#job.interruption) throw error;
+          const isCutOff = step.containsStop || step.overrun || this.#job.interruption;
+          if (isCutOff) throw error;
           // The end of the attempt would interrupt the enclosing step.
-          if (isPostpone(error) && !this.#rules.waitsInSteps && step.isInStep) restMs = error.delayMs;
+          const keepsWorker = !this.#rules.waitsInSteps && step.isInStep;
+          if (isPostpone(error) && keepsWorker) restMs = error.delayMs;
           else if (++attempts > retries || !this.#mayRetry(error)) throw error;
           else restMs = await this.#journal.saveAttempt(step, error, attempts, backoff(backoffMs, attempts - 1));
           for (const [inner, each] of this.#lifecycle.reached)
@@ -368,15 +370,16 @@ export class Steps {
     const { last } = this.#branches;
     // A task that turns a failure into a `Postpone`, or again and again into its own error, wants the step to run again.
     const repeats = last && (ending.status === 'postponed' ? isSaved(last) : last.state === 'stored');
-    if (repeats && !keepsFailures && origins.length === 0 && last !== this.#lifecycle.failureBeforeWait)
-      origins.push(last);
+    const guessesOrigin = !keepsFailures && origins.length === 0 && last !== this.#lifecycle.failureBeforeWait;
+    if (repeats && guessesOrigin) origins.push(last);
     for (const failure of origins)
       await this.#journal.reportFailure(failure.operation.name, !keepsFailures && isSaved(failure));
     if (ending.status === 'postponed') return ending;
     const child = this.#branches.childOf(error);
     const endedAt = this.#journal.unstorable ?? this.#branches.fallbackOf(child) ?? child ?? this.#lifecycle.endedAt;
     if (endedAt !== undefined) await this.#journal.reportFailure(endedAt, false);
-    if (kept && !keepsFailures && !child && ending.status === 'failed') {
+    const retryReplaysFailure = kept && !keepsFailures && !child && ending.status === 'failed';
+    if (retryReplaysFailure) {
       const advice = 'with saveFailures: false, a retry runs every failed step again';
       return {
         ...ending,
