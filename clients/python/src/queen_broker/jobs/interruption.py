@@ -2,8 +2,12 @@
 import logging
 import threading
 from functools import cache
+from typing import Literal
 
 log = logging.getLogger(__name__)
+
+Interruption = Literal["timeout", "lease_lost", "shutdown", "cancelled"]
+"""Why a running job is asked to stop."""
 
 
 def new_event() -> threading.Event:

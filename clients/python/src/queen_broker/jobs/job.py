@@ -8,24 +8,23 @@ from copy import copy
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from functools import cached_property
-from typing import Any, Literal, NamedTuple, NoReturn, TypeVar, cast, overload
+from typing import Any, NamedTuple, NoReturn, TypeVar, cast, overload
 
 from ..base.arguments import to_json
 from ..base.background import blocking
 from ..base.durations import MAX_WAIT, Backoff, Duration, Time, check_retries, limit
 from ..base.iso import parse_time
 from ..base.options import Mistakes, checked
-from ..errors import ArgumentError, Retry, StepError, StepOverrunError, leaves
+from ..errors import StepError
 from ..protocol.compat import takes_retry_limit
 from ..protocol.identity import REPLAY_PREFIX, Resets, idempotency_key
-from ..protocol.message import Call, Id, NewJob, check_priority
+from ..protocol.message import Call, Id, NewJob
 from ..protocol.queues import QueueSettings
-from .batch import Batch
-from .interruption import new_event
+from .handler_options import DeclaredHook, HandlerOptions  # noqa: F401
+from .interruption import Interruption as Interruption, new_event
 from .output import Output
 from .steps.children import Children
 from .steps.races import Winner
-from .steps.rules import TASK, WORKFLOW, Rules
 from .steps.states import Attempt
 from .steps.steps import JoinTimeout, StepOptions, Steps
 
@@ -33,8 +32,6 @@ T = TypeVar("T")
 Scalar = TypeVar("Scalar", str, bool, int, float)
 Calls = Iterable[Call[Any]]
 Errors = type[BaseException] | Collection[type[BaseException]]
-Interruption = Literal["timeout", "lease_lost", "shutdown", "cancelled"]
-"""Why a running job is asked to stop."""
 
 DEFAULT_TIMEOUT = 3600
 MAX_EMITTED = 9999  # a transaction has at most 10,000 messages and acks
@@ -424,7 +421,7 @@ class Job:
         self._attempt.on_change = first.replay.changed
         return first
 
-    def _count(self, handler: "Handler", failures: int, deliveries: int) -> None:
+    def _count(self, handler: HandlerOptions, failures: int, deliveries: int) -> None:
         """Applies the retry limits to what the job has used of them."""
         settings, self.failures = self._settings, failures
         self.last_attempt = handler.retries is not None and failures >= handler.retries
@@ -503,75 +500,6 @@ def task_name(payload: Any) -> str | None:
     return name if is_task and isinstance(name := payload.get("task"), str) else None
 
 
-class DeclaredHook(NamedTuple):
-    """A failure hook."""
-
-    function: Callable[[Any], object]
-    compensates: bool
-
-
 @dataclass(frozen=True, eq=False)
-class Handler:
+class Handler(HandlerOptions):
     run: Callable[[Job], object]
-    is_async: bool
-    timeout: float
-    task: str | None = None
-    stores_result: bool = False
-    retries: int | None = None
-    backoff: Backoff | None = None
-    expires: float | None = None
-    group: str | None = None
-    is_workflow: bool = False
-    interruptible: bool = False
-    saves_failures: bool = True
-    is_hook: bool = False
-    at_most_once: bool = False
-    mistakes: Mistakes | None = None
-    decode: Callable[[Any], Any] = dict
-    """Converts a task's arguments."""
-    find_job: Callable[[str, str], object] | None = None
-    """Returns the handle for a queue and a job id."""
-    retry_on: tuple[type, ...] = (BaseException,)
-    no_retry_on: tuple[type, ...] = ()
-    on_failure: list[DeclaredHook] = field(default_factory=list)
-    batch: Batch | None = None
-    guesses_races: bool = True
-    resume_priority: int = 0
-    function: object = None
-    """The application's function, which `run` calls."""
-    check_args: Callable[[dict[str, object]], object] = dict
-    """Raises if an enqueue of the task would reject these arguments."""
-
-    def __post_init__(self) -> None:
-        check_priority(self.resume_priority)
-        if not isinstance(self.batch, Batch | None):
-            raise TypeError(f"batch must be a Batch, such as Batch(100), not {self.batch!r}")
-        if self.batch and self.at_most_once:
-            raise ValueError("a task with at_most_once cannot have a batch, because the jobs of a "
-                             "batch that fails run again")
-        if not self.timeout > 0:
-            raise ValueError(f"timeout must be positive, not {self.timeout}")
-        check_retries(self.retries, self.backoff)
-        if self.at_most_once and (self.retries or not self.stores_result):
-            raise ValueError("a task with at_most_once must be tracked, and cannot have retries")
-        for kind in (*self.retry_on, *self.no_retry_on):
-            if not (isinstance(kind, type) and issubclass(kind, BaseException)):
-                raise TypeError(f"retry_on and no_retry_on take exception classes, not {kind!r}")
-
-    @property
-    def rules(self) -> Rules:
-        return WORKFLOW if self.is_workflow else TASK
-
-    def warn(self, text: str) -> None:
-        """Logs each text once."""
-        if self.mistakes:
-            self.mistakes.warn(f"in task {self.task}, {text}" if self.task else text)
-
-    def may_retry(self, error: BaseException) -> bool:
-        """An exception group is retried if its own class, or that of each member, allows that."""
-        retried = (*self.retry_on, StepOverrunError)
-        return isinstance(error, (Retry, ArgumentError)) or not self.forbids_retry(error) and (
-            isinstance(error, retried) or all(isinstance(each, retried) for each in leaves(error)))
-
-    def forbids_retry(self, error: BaseException) -> bool:
-        return any(isinstance(each, self.no_retry_on) for each in (error, *leaves(error)))

@@ -15,7 +15,8 @@ from ..errors import ArgumentError, Postpone, QueenError, UnknownTask, Validatio
 from ..protocol import compat
 from ..protocol.identity import Resets, first_ids, idempotency_key
 from .generators import is_unfinished
-from .job import DEFAULT_TIMEOUT, DeclaredHook, Handler, Job, task_name
+from .handler_options import DeclaredHook
+from .job import DEFAULT_TIMEOUT, Handler, Job, task_name
 from .steps.journal import FAILURES, lacks_key
 from .steps.race_names import is_late_record
 

@@ -1,12 +1,14 @@
 """What one attempt adds to the log and the values of its job."""
 import threading
 from time import monotonic, time
-from typing import Any
+from typing import Any, Protocol
 
 from ..base.arguments import to_json, to_stored
 from ..errors import StepError, describe
 from ..protocol.compat import too_old_for
-from .steps.states import Attempt, Operation
+from ..protocol.queues import QueueSettings
+from .steps.states import Attempt
+from .steps.steps import Steps
 
 # The broker's limits.
 _MAX_LINE = 8192
@@ -16,10 +18,21 @@ _CUT = "\n[... {} bytes cut ...]\n"
 _counting = threading.Lock()
 
 
+class OutputJob(Protocol):
+    attempt: int
+    _settings: QueueSettings
+
+    @property
+    def _is_replay(self) -> bool: ...
+
+    @property
+    def _steps(self) -> Steps | None: ...
+
+
 class Output:
     """Any thread may use it. Nothing here waits for the broker."""
 
-    def __init__(self, job: Any, attempt: Attempt) -> None:
+    def __init__(self, job: OutputJob, attempt: Attempt) -> None:
         self.stores_log = False
         self._job = job
         self._attempt = attempt
@@ -112,7 +125,7 @@ class Output:
     def _step(self) -> str | None:
         """The nearest step whose function has led to the current call."""
         steps = self._job._steps
-        step: Operation | None = steps.replay.enclosing() if steps else None
+        step = steps.replay.enclosing() if steps else None
         while step and step.sort != "step":
             step = step.parent
         return step.name if step else None

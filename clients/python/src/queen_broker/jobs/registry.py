@@ -11,7 +11,8 @@ from ..errors import PermanentError, UnknownTask
 from ..protocol.message import check_name, check_priority
 from ..protocol.queues import TASK_QUEUE, Declaration
 from . import notices
-from .job import DeclaredHook, Handler, Job, task_name
+from .handler_options import DeclaredHook
+from .job import Handler, Job, task_name
 from .middleware import Encode, Hook, RunHooks, run_hooks
 
 _TIME_ZONE = re.compile(r"(CRON_)?TZ=|[A-Za-z]+/[A-Za-z]|UTC|GMT")

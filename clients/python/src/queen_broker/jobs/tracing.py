@@ -1,23 +1,33 @@
 """Hooks that create spans, if the application has OpenTelemetry's API."""
 import logging
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import cache
 from importlib import import_module
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from ..errors import Postpone, decisive, describe
 from ..protocol.message import NewJob
 from .steps.states import Operation
 
-if TYPE_CHECKING:
-    from .job import Job
-
 log = logging.getLogger(__name__)
 
 _NO_SPAN = nullcontext()
+
+
+class TracedJob(Protocol):
+    id: str
+    queue: str
+    task: str | None
+    headers: Mapping[str, Any]
+
+    @property
+    def interruption(self) -> str | None: ...
+
+    @property
+    def batch(self) -> Sequence["TracedJob"]: ...
 
 
 @cache
@@ -49,7 +59,7 @@ def send_span(job: NewJob) -> Iterator[None]:
 
 
 @contextmanager
-def process_span(job: "Job") -> Iterator[None]:
+def process_span(job: TracedJob) -> Iterator[None]:
     api = _api()
     # A span has one parent, so that of a batch links to its producers instead.
     producers = (api.trace.get_current_span(_context_of(each)).get_span_context()
@@ -64,18 +74,18 @@ def process_span(job: "Job") -> Iterator[None]:
         api.context.detach(token)
 
 
-def _context_of(job: "Job") -> Any:
+def _context_of(job: TracedJob) -> Any:
     carrier = {key: value for key, value in job.headers.items() if isinstance(value, str)}
     return _api().propagate.extract(carrier, _api().context.Context())
 
 
-def step_span(job: "Job", step: Operation) -> AbstractContextManager[None]:
+def step_span(job: TracedJob, step: Operation) -> AbstractContextManager[None]:
     """Encloses one call of a step's function. A replay makes no call, and has no span."""
     return _step_span(job, step) if "_trace" in vars(job) and step.sort == "step" else _NO_SPAN
 
 
 @contextmanager
-def _step_span(job: "Job", step: Operation) -> Iterator[None]:
+def _step_span(job: TracedJob, step: Operation) -> Iterator[None]:
     api = _api()
     # A thread of the handler may lack its context.
     has_parent = api.trace.get_current_span().get_span_context().is_valid
@@ -96,7 +106,7 @@ def _step_span(job: "Job", step: Operation) -> Iterator[None]:
 
 
 @contextmanager
-def in_trace_of(job: "Job") -> Iterator[None]:
+def in_trace_of(job: TracedJob) -> Iterator[None]:
     """Gives a log record the ids of the job's span, which has ended by then."""
     token = _api().context.attach(context) if (context := vars(job).get("_trace")) else None
     try:
@@ -107,7 +117,7 @@ def in_trace_of(job: "Job") -> Iterator[None]:
 
 
 @contextmanager
-def _span(operation: str, kind: object, job: "Job | NewJob", batch_size: int = 0,
+def _span(operation: str, kind: object, job: TracedJob | NewJob, batch_size: int = 0,
           links: Sequence[object] = ()) -> Iterator[None]:
     subject: dict[str, object] = ({"messaging.batch.message_count": batch_size} if batch_size
                                   else {"messaging.message.id": str(job.id)})

@@ -9,7 +9,8 @@ from typing import Any, Literal, TypedDict
 from ..base.arguments import to_stored
 from ..base.durations import retry_delay
 from ..errors import Postpone, Retry, Throttled, decisive, describe, is_permanent
-from ..jobs.job import Handler, Job
+from ..jobs.handler_options import HandlerOptions as Handler
+from ..jobs.job import Job
 from ..jobs.steps.failures import to_failure
 from ..jobs.tracing import in_trace_of
 from ..protocol.compat import has_holds, takes_retry_limit

@@ -2,11 +2,11 @@
 import asyncio
 import logging
 from contextlib import suppress
-from typing import Any
 
 from ...errors import Postpone, QueenError, StepError, Unwind, causes, decisive, wrapped
 from ...protocol.message import START_RECORD
 from .failures import advice_on_dropped
+from .job_protocol import StepJob
 from .journal import FAILURES, Journal
 from .rules import Rules
 from .states import Operation
@@ -15,7 +15,7 @@ log = logging.getLogger(__name__)
 
 
 class Branches:
-    def __init__(self, job: Any, journal: Journal, rules: Rules) -> None:
+    def __init__(self, job: StepJob, journal: Journal, rules: Rules) -> None:
         self.reached: dict[str, Operation] = {}
         self.failed: list[Operation] = []
         """Those whose error the handler has received."""

@@ -1,12 +1,14 @@
 """Ends a run of a workflow, so that the broker starts the next one."""
 import json
 from collections.abc import Container
-from typing import Any, NoReturn
+from typing import NoReturn
 
 from ...base.arguments import to_stored
 from ...errors import StepError, describe
 from ...protocol.compat import too_old_for
 from ...protocol.message import CONTINUE
+from ..handler_options import HandlerOptions
+from .job_protocol import StepJob
 from .journal import Journal
 from .replay import Replay
 from .states import Halt
@@ -15,13 +17,13 @@ _MAX_PAYLOAD = 2**20  # the broker's limit
 
 
 async def continue_with(
-    job: Any, journal: Journal, replay: Replay, reached: Container[str], args: dict[str, object]
+    job: StepJob, handler: HandlerOptions, journal: Journal, replay: Replay,
+    reached: Container[str], args: dict[str, object],
 ) -> NoReturn:
     async def fail(text: str) -> NoReturn:
         """A handler that caught the error could complete, and so lose its state."""
         await replay.halt_at(CONTINUE, Halt("failed", StepError(text)))
 
-    handler = job._attempt.handler
     if not handler.is_workflow:
         raise StepError("only a workflow can continue; declare its task with app.workflow")
     if replay.enclosing() or replay.races():

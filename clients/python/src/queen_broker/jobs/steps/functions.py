@@ -11,6 +11,7 @@ from ...errors import Postpone, StepError, StepOverrunError, Unwind, causes, dec
 from ..generators import is_generator, is_unfinished, never_ran
 from ..interruption import new_event
 from ..tracing import step_span
+from .job_protocol import StepJob
 from .journal import Journal
 from .replay import Replay
 from .states import ENCLOSING, Attempt, Operation
@@ -23,7 +24,7 @@ class Detached(asyncio.CancelledError):
 
 
 class Functions:
-    def __init__(self, job: Any, attempt: Attempt, journal: Journal, replay: Replay) -> None:
+    def __init__(self, job: StepJob, attempt: Attempt, journal: Journal, replay: Replay) -> None:
         self._job = job
         self._attempt = attempt
         self._journal = journal

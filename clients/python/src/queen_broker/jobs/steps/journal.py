@@ -13,6 +13,8 @@ from ...base.greenlets import running_loop
 from ...errors import QueenError, StepError, Unwind
 from ...protocol.compat import StepDialect
 from ...protocol.identity import Resets
+from ..interruption import Interruption
+from .job_protocol import StepJob
 from .race_names import labels_in
 from .states import Attempt, Halt, Operation
 from .takes import Takes
@@ -28,7 +30,7 @@ NO_RESPONSE.set_result({})
 class Journal:
     """An entry is a finished step as the broker lists it."""
 
-    def __init__(self, job: Any, attempt: Attempt) -> None:
+    def __init__(self, job: StepJob, attempt: Attempt) -> None:
         self.dialect = StepDialect(job._settings.features)
         self.unreached: dict[str, Any] = {}
         """The entries that the handler has not reached, by name."""
@@ -100,8 +102,7 @@ class Journal:
         return self.unreached.pop(name, None)
 
     def times_forgotten(self, name: str) -> int:
-        resets: Resets = self._job._resets
-        return resets.forgotten.get(name, 0)
+        return self._job._resets.forgotten.get(name, 0)
 
     def may_finish(self, wait: Any) -> bool:
         """Whether a poll is likely to save the job a suspension."""
@@ -238,7 +239,7 @@ class Journal:
         self._attempt.halt(Halt("undecryptable"))
         raise Unwind(f"{self._job} waits for a decryption key")
 
-    def _interrupt(self, interruption: str) -> NoReturn:
+    def _interrupt(self, interruption: Interruption) -> NoReturn:
         self._job._interrupt(interruption)
         raise Unwind(f"{self._job} must stop: {self._job.interruption}")
 

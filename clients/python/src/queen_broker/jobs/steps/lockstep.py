@@ -2,7 +2,8 @@
 import threading
 from collections.abc import Awaitable, Callable
 from contextvars import copy_context
-from typing import Any
+
+from .line import Line
 
 _current = threading.local()
 
@@ -10,7 +11,7 @@ _current = threading.local()
 class Lockstep:
     """Each thread runs until it has to wait, so every attempt sees the same order of events."""
 
-    def __init__(self, owner: object, line: Any) -> None:
+    def __init__(self, owner: object, line: Line) -> None:
         self.owner = owner
         self.line = line
         """Of the replay, for the paused operations of all branches."""

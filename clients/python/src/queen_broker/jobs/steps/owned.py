@@ -10,6 +10,7 @@ from contextlib import suppress
 from typing import Any
 
 from ...errors import StepError
+from .job_protocol import StepJob
 from .journal import FAILURES, Journal
 from .race_names import label
 from .replay import Replay
@@ -19,7 +20,7 @@ log = logging.getLogger(__name__)
 
 
 class OwnedChildren:
-    def __init__(self, job: Any, attempt: Attempt, journal: Journal, replay: Replay) -> None:
+    def __init__(self, job: StepJob, attempt: Attempt, journal: Journal, replay: Replay) -> None:
         self.joins: dict[str, Operation] = {}
         """Those whose child the broker may have, until the handler has its outcome."""
         self.ended_races: set[str] = set()

@@ -14,10 +14,11 @@ from ...base.greenlets import running_loop
 from ...errors import Postpone, StepError, decisive
 from .journal import Journal
 from .late import Late, Turns
+from .line import Line
 from .lockstep import Lockstep
 from .owned import OwnedChildren
 from .race_names import late_record
-from .replay import Line, Replay
+from .replay import Replay
 from .states import BRANCH, Attempt, Branch
 
 

@@ -16,7 +16,6 @@ import time
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
-from dataclasses import dataclass, field
 from heapq import heappop, heappush
 from time import monotonic
 from typing import Any, NoReturn
@@ -26,11 +25,12 @@ from ...base.background import result_of
 from ...base.greenlets import running_loop
 from ...errors import StepError, Throttled, Unwind, decisive
 from ...protocol.message import CONTINUE
+from .job_protocol import StepJob
 from .journal import Journal, new_response
+from .line import Line, is_abandoned, is_paused, is_stuck, resume
 from .lockstep import Lockstep
 from .race_guessing import RaceGuesser
 from .rivals import WAITS, yields_to
-from .rules import Rules
 from .states import (
     ATTEMPT,
     BRANCH,
@@ -50,20 +50,8 @@ _POLL_INTERVAL = 0.5  # seconds, for the waits beside a running step
 _MAX_TURNS = 50  # of the event loop, for the handler to react to a completion
 
 
-@dataclass
-class Line:
-    """The paused operations of one event loop or blocking caller."""
-
-    paused: list[Operation] = field(default_factory=list)
-    ready: list[tuple[tuple[float, float], int, Operation]] = field(default_factory=list)
-    """A heap."""
-    deferred: list[Operation] = field(default_factory=list)
-    wake: Callable[[], object] | None = None
-    task: asyncio.Task[None] | None = None
-
-
 class Replay:
-    def __init__(self, job: Any, attempt: Attempt, journal: Journal) -> None:
+    def __init__(self, job: StepJob, attempt: Attempt, journal: Journal) -> None:
         self.operations: set[Operation] = set()
         handler = attempt.handler
         self.guesser = RaceGuesser(handler.warn) if handler.guesses_races else None
@@ -78,7 +66,7 @@ class Replay:
         self._job = job
         self._attempt = attempt
         self._journal = journal
-        self._rules: Rules = handler.rules
+        self._rules = handler.rules
         self._lines: dict[asyncio.AbstractEventLoop, Line] = {}
         self._counter = itertools.count()
         self._turn = 0
@@ -104,8 +92,8 @@ class Replay:
     def withdraw_losers(self) -> None:
         """Ends their paused operations. Any other ends when it pauses."""
         for operation in list(self.operations):
-            if operation.has_lost and _is_paused(operation):
-                _resume(operation, "stopped")
+            if operation.has_lost and is_paused(operation):
+                resume(operation, "stopped")
 
     def open(self, name: str, sort: Sort) -> Operation:
         task = asyncio.current_task() if running_loop() else None
@@ -171,7 +159,7 @@ class Replay:
     async def finish(self, operation: Operation) -> None:
         """Returns when the handler may see the operation's outcome."""
         task = operation.task
-        if operation.state == "active" and self._is_alone() and not _is_abandoned(operation) and (
+        if operation.state == "active" and self._is_alone() and not is_abandoned(operation) and (
                 not task or (task is self._attempt.task and not self._journal.unreached)
                 or not has_ready_callback(task.get_loop(), ATTEMPT, self._attempt)):
             self._deliver(operation)
@@ -288,7 +276,7 @@ class Replay:
 
     @property
     def _is_cancelled(self) -> bool:
-        return bool(self._job.stopping == "cancelled")
+        return self._job.stopping == "cancelled"
 
     def _is_in_step(self, operation: Operation) -> bool:
         return operation.parent is not None and operation.parent.state == "running"
@@ -358,8 +346,8 @@ class Replay:
             if not task.cancelled():
                 self._attempt.halt(Halt("failed", task.exception()))
             ready = [each[2] for each in line.ready]
-            for operation in filter(_is_paused, [*line.paused, *ready, *line.deferred]):
-                _resume(operation, "stopped")
+            for operation in filter(is_paused, [*line.paused, *ready, *line.deferred]):
+                resume(operation, "stopped")
 
     async def _decide(self, line: Line) -> float:
         """Makes one decision. Returns the seconds for which there is no other to make."""
@@ -369,7 +357,7 @@ class Replay:
             return 0
         if (delay := self._deliver_next(line)) is not None:
             return delay
-        line.paused = list(dict.fromkeys(filter(_is_paused, line.paused)))
+        line.paused = list(dict.fromkeys(filter(is_paused, line.paused)))
         if not line.paused:
             return math.inf if line.deferred else 0
         live = [each for each in line.paused if not self.must_stop(each)]
@@ -391,16 +379,16 @@ class Replay:
     def _pass_turn(self, line: Line) -> bool:
         """Moves a late race on, the innermost first. Returns whether it has done anything."""
         line.deferred = [each for each in line.deferred
-                         if each.state == "deferred" and _is_paused(each)]
+                         if each.state == "deferred" and is_paused(each)]
         if freed := [each for each in line.deferred if not each.is_deferred]:
             for operation in freed:
-                _resume(operation, "active")
+                resume(operation, "active")
             return True
         turns = {branch for each in line.deferred for branch in each.branches
                  if branch.on_stuck and branch.defers(each)}
         for branch in sorted(turns, key=lambda each: -len([*each.with_outer()])):
             if branch.on_stuck and all(
-                    _is_stuck(each) for each in list(self.operations) if branch in each.branches):
+                    is_stuck(each) for each in list(self.operations) if branch in each.branches):
                 self.reacting_to = line.deferred[0] if line.task else None  # and not to a timer
                 branch.on_stuck()
                 return True
@@ -410,8 +398,8 @@ class Replay:
         """Returns None if no outcome is due."""
         while line.ready:
             operation = line.ready[0][2]
-            if _is_paused(operation) and not self.must_stop(operation):
-                if not _is_abandoned(operation):
+            if is_paused(operation) and not self.must_stop(operation):
+                if not is_abandoned(operation):
                     self._deliver(heappop(line.ready)[2])
                     self.reacting_to = operation if line.task else None
                     return 0
@@ -429,7 +417,7 @@ class Replay:
         if operation.entry:
             self._journal.note_seen(operation.entry)
             self._turn += not operation.parent
-        _resume(operation, "delivered")
+        resume(operation, "delivered")
 
     async def _start_next(self, live: list[Operation]) -> bool:
         """Starts what is due, or prepares that. Returns whether it has done anything."""
@@ -451,7 +439,7 @@ class Replay:
             await self._journal.save_failures(starting[0].names)
         else:
             for operation in starting:
-                _resume(operation, "active")
+                resume(operation, "active")
         return bool(starting)
 
     async def _wait_or_end(self, line: Line, live: list[Operation]) -> float:
@@ -488,19 +476,20 @@ class Replay:
     async def _poll(self, waits: list[Operation]) -> bool:
         """Returns whether any has finished."""
         entries, remaining = await self._journal.poll([each.wait for each in waits])
-        for each in filter(_is_paused, waits):
+        for each in filter(is_paused, waits):
             left = remaining.get(each.name, 0) / 1000
             each.due = monotonic() + min(left, _POLL_INTERVAL) if left else 0
             if each.name in entries:
                 each.entry = entries[each.name]
-                _resume(each, "active")
+                resume(each, "active")
         return bool(entries)
 
     def _end(self, line: Line, live: list[Operation], waits: list[Operation]) -> None:
         """Nothing more can happen in this attempt."""
         attempt, job = self._attempt, self._job
         handler_runs = not (attempt.ended or attempt.phase == "closed" or job.interruption)
-        if attempt.phase == "stopping" and (not live or any(map(self.is_held_back, live))):
+        if attempt.phase == "stopping" and job.stopping and (
+                not live or any(map(self.is_held_back, live))):
             job._interrupt(job.stopping)
         elif live and not attempt.ended:
             attempt.halt(self._to_halt(live, waits))
@@ -511,7 +500,7 @@ class Replay:
         for operation in line.paused:
             if handler and operation.resume:
                 operation.resume.cancel()
-            _resume(operation, "stopped")
+            resume(operation, "stopped")
         if handler and handler_runs:
             handler.cancel()
         line.paused = []
@@ -533,26 +522,3 @@ class Replay:
         for function in filter(None, (self.detached.pop(each, None) for each in steps)):
             with suppress(RuntimeError):  # its loop is closed
                 function.get_loop().call_soon_threadsafe(function.cancel)
-
-
-def _is_abandoned(operation: Operation) -> bool:
-    return operation.entry is not None and operation.entry["kind"] == "abandoned"
-
-
-def _is_stuck(operation: Operation) -> bool:
-    """Whether only its race can resume it."""
-    return operation.state == "deferred" or (
-        operation.will_lose and operation.state in PAUSED and operation.state != "ready")
-
-
-def _is_paused(operation: Operation) -> bool:
-    """An operation whose task is cancelled keeps its state."""
-    return operation.state in PAUSED and not (operation.resume and operation.resume.done())
-
-
-def _resume(operation: Operation, state: State) -> None:
-    operation.move(state)
-    if operation.resume and not operation.resume.done():
-        operation.resume.set_result(None)
-    if state == "stopped" and operation.task:  # asyncio would log an exception that nobody reads
-        operation.task.add_done_callback(lambda task: task.cancelled() or task.exception())

@@ -10,6 +10,8 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple, get_args
 
+from ..handler_options import HandlerOptions
+
 Link = Callable[[Any, str, str], Future[Any]]
 """Makes a request for a job from any thread: "write" or "create" with a JSON object, or "read" with
 the end of a path; "notice" reads the steps for a failure hook; "overrun" makes the worker time the
@@ -83,7 +85,7 @@ class Attempt:
     """One call of a tracked job's handler. It is small, because most jobs have no steps."""
 
     link: Link
-    handler: Any
+    handler: HandlerOptions
     phase: Phase = "open"
     ended: Literal["returned", "failed"] | None = None
     """How the handler has ended."""

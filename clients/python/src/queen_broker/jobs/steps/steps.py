@@ -35,12 +35,12 @@ from .branches import Branches
 from .continuation import continue_with
 from .failures import rebuild, to_failure
 from .functions import Detached, Functions
+from .job_protocol import StepJob
 from .journal import MAX_NAMES, Journal
 from .owned import OwnedChildren
 from .race_names import to_parent
 from .races import Races, Winner
 from .replay import Replay
-from .rules import Rules
 from .states import Attempt, Halt, Operation, Sort
 from .takes import TAKEN
 from .waits import to_wait
@@ -68,10 +68,10 @@ class JoinTimeout(NamedTuple):
 
 
 class Steps:
-    def __init__(self, job: Any, attempt: Attempt) -> None:
+    def __init__(self, job: StepJob, attempt: Attempt) -> None:
         self._job = job
         self._attempt = attempt
-        self._rules: Rules = attempt.handler.rules
+        self._rules = attempt.handler.rules
         self._raised: BaseException | None = None
         self.journal = Journal(job, attempt)
         self.replay = Replay(job, attempt, self.journal)
@@ -196,7 +196,8 @@ class Steps:
                                  lambda after: self._request("read", f"{path}{after}"))
 
     async def continue_with(self, args: dict[str, object]) -> NoReturn:
-        await continue_with(self._job, self.journal, self.replay, self.branches.reached, args)
+        await continue_with(self._job, self._attempt.handler, self.journal, self.replay,
+                            self.branches.reached, args)
 
     async def progress(self, value: object, wait: bool) -> None:
         is_in_step = self._rules.finishes_steps and self.replay.enclosing()
@@ -248,7 +249,7 @@ class Steps:
             if not job.interruption and (
                     error or self._rules.finishes_steps or self._attempt.suspension):
                 await replay.drain()
-            if owes_steps:
+            if owes_steps and job.stopping:
                 job._interrupt(job.stopping)
         finally:
             if job.interruption:
