@@ -43,6 +43,7 @@ from .states import (
     Sort,
     State,
 )
+from .stopping import StopPolicy
 
 # All are guesses.
 _MAX_REST = 1  # seconds of back-off for which a job keeps its worker
@@ -55,6 +56,7 @@ class Replay:
         self.operations: set[Operation] = set()
         handler = attempt.handler
         self.guesser = RaceGuesser(handler.warn) if handler.guesses_races else None
+        self.stops = StopPolicy(job, attempt)
         self.branch_tasks: set[asyncio.Task[None]] = set()
         """An event loop does not keep its tasks, and the loser of a race may still be in a step."""
         self.reacting_to: Operation | None = None
@@ -107,37 +109,9 @@ class Replay:
         self.operations.remove(operation)
         if self.guesser:
             self.guesser.discard(operation)
-        if self._attempt.phase == "stopping" and self._is_cancelled and not self.operations:
+        if self._attempt.phase == "stopping" and self.stops.is_cancelled and not self.operations:
             self._job._interrupt("cancelled")
         self.changed()
-
-    def must_stop(self, operation: Operation) -> bool:
-        """Whether the operation can make no further move in this attempt."""
-        attempt = self._attempt
-        if attempt.phase == "open" or operation.sort == "request":
-            return False
-        halt = attempt.halted
-        if self._job.interruption or (halt and halt.reason in ("failed", "undecryptable")):
-            return True
-        if self._is_cancelled and operation.state == "waiting":
-            return True
-        if self._rules.finishes_steps and self._is_in_step(operation):
-            return False
-        if attempt.phase == "stopping":
-            return self._is_cancelled
-        if halt:
-            return True
-        # The handler has ended. A step that it had called would have started in a straight run.
-        was_called = operation.state == "queued" and attempt.ended == "returned"
-        may_finish = self._is_in_step(operation) or was_called and not self.is_held_back(operation)
-        return operation.task is not attempt.hooks_task and (
-            attempt.phase == "closed" or not may_finish)
-
-    def is_held_back(self, operation: Operation) -> bool:
-        """Whether a request to stop keeps the operation from starting."""
-        return bool(self._job.stopping and self._rules.finishes_steps
-                    and not self._is_in_step(operation)
-                    and operation.state in ("queued", "resting"))
 
     async def defer(self, operation: Operation) -> None:
         """Returns when the operation's branch may go on with it."""
@@ -148,7 +122,7 @@ class Replay:
         """Returns when the operation may do something new."""
         journal = self._journal
         if journal.unreached or journal.unsaved or not self._is_alone():
-            await self.pause(operation, "blocked" if self.must_stop(operation) else "queued")
+            await self.pause(operation, "blocked" if self.stops.must_stop(operation) else "queued")
         journal.ahead.clear()
 
     async def wait(self, operation: Operation) -> None:
@@ -209,7 +183,8 @@ class Replay:
             try:
                 return await run(*arguments)
             except asyncio.CancelledError:
-                if self.reacting_to or self.must_stop(operation) or operation.state == "stopped":
+                if (self.reacting_to or self.stops.must_stop(operation)
+                        or operation.state == "stopped"):
                     raise
                 self.cancelled_late.add(operation.task)
 
@@ -274,13 +249,6 @@ class Replay:
         for request in list(self._journal.requests):
             await result_of(request, bool(running_loop()))
 
-    @property
-    def _is_cancelled(self) -> bool:
-        return self._job.stopping == "cancelled"
-
-    def _is_in_step(self, operation: Operation) -> bool:
-        return operation.parent is not None and operation.parent.state == "running"
-
     def _is_alone(self) -> bool:
         return len(self.operations) == 1 and self._attempt.phase == "open" and not (
             self._lines or self._journal.requests or BRANCH.get())
@@ -290,7 +258,7 @@ class Replay:
         operations = list(self.operations)
         busy = {each for each in operations if each.state not in (*PAUSED, "stopped")}
         for each in set(operations) - busy:
-            if each.parent and (self.must_stop(each) or self._suspends_in_steps(each)):
+            if each.parent and (self.stops.must_stop(each) or self._suspends_in_steps(each)):
                 busy.difference_update(each.ancestors())
         return bool(busy)
 
@@ -360,7 +328,7 @@ class Replay:
         line.paused = list(dict.fromkeys(filter(is_paused, line.paused)))
         if not line.paused:
             return math.inf if line.deferred else 0
-        live = [each for each in line.paused if not self.must_stop(each)]
+        live = [each for each in line.paused if not self.stops.must_stop(each)]
         try:
             if any(each.state == "continuing" for each in live):
                 live = [each for each in live if each.state not in ("waiting", "continuing")]
@@ -398,7 +366,7 @@ class Replay:
         """Returns None if no outcome is due."""
         while line.ready:
             operation = line.ready[0][2]
-            if is_paused(operation) and not self.must_stop(operation):
+            if is_paused(operation) and not self.stops.must_stop(operation):
                 if not is_abandoned(operation):
                     self._deliver(heappop(line.ready)[2])
                     self.reacting_to = operation if line.task else None
@@ -426,7 +394,7 @@ class Replay:
             self._cancel_detached(list(self.detached))  # the handler goes on without them
             return True
         now = monotonic()
-        starting = [each for each in live if not self.is_held_back(each) and (
+        starting = [each for each in live if not self.stops.is_held_back(each) and (
             each.state == "queued" or each.state == "resting" and (
                 each.due <= now or each.overrun))]
         if any(each.branch for each in starting):
@@ -448,8 +416,8 @@ class Replay:
         if self.guesser:
             waits = self.guesser.eligible(waits, list(self.operations), self._turn)
         polled: list[Operation] = journal.dialect.pollable(waits)
-        rest = min((each.due - now for each in live
-                    if each.state == "resting" and not self.is_held_back(each)), default=math.inf)
+        rest = min((each.due - now for each in live if each.state == "resting"
+                    and not self.stops.is_held_back(each)), default=math.inf)
         # The blocking wait of a task may be in a step, also in a thread that lacks its context.
         may_stay = line.task or attempt.phase == "stopping" or any(
             not self._suspends_in_steps(each) for each in live)
@@ -458,7 +426,7 @@ class Replay:
         # Only a poll fixes the deadlines if the job is postponed instead of suspended.
         postpones = any(each.state == "postponed" for each in live)
         if yielding := [each for each in live
-                        if not self.is_held_back(each) and yields_to(each, polled)]:
+                        if not self.stops.is_held_back(each) and yields_to(each, polled)]:
             # A receive takes no message in a poll in which another wait has finished before it.
             has_finished = await self._poll(waits)
             for operation in yielding:
@@ -489,7 +457,7 @@ class Replay:
         attempt, job = self._attempt, self._job
         handler_runs = not (attempt.ended or attempt.phase == "closed" or job.interruption)
         if attempt.phase == "stopping" and job.stopping and (
-                not live or any(map(self.is_held_back, live))):
+                not live or any(map(self.stops.is_held_back, live))):
             job._interrupt(job.stopping)
         elif live and not attempt.ended:
             attempt.halt(self._to_halt(live, waits))

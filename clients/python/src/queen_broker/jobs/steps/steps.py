@@ -5,35 +5,24 @@ instead of suspending, so `blocking` can run it to its end.
 """
 import asyncio
 import inspect
-import logging
-import math
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from copy import deepcopy
 from dataclasses import replace
 from time import monotonic
 from typing import Any, NamedTuple, NoReturn
 from urllib.parse import urlencode
 
-from ...base.arguments import as_annotated, to_json, to_stored
-from ...base.durations import Backoff, Duration, retry_delay
+from ...base.arguments import as_annotated, to_stored
+from ...base.durations import Duration
 from ...base.greenlets import running_loop
 from ...errors import (
-    Postpone,
-    QueenError,
-    StepError,
-    StepTimeoutError,
-    Unwind,
-    decisive,
-    describe,
-    drop_tracebacks,
-    is_permanent,
-)
+    QueenError, StepError, StepTimeoutError, Unwind, describe, drop_tracebacks, is_permanent)
 from ...protocol.message import CONTINUE, Call, check_name
 from . import children
 from .branches import Branches
 from .continuation import continue_with
-from .failures import rebuild, to_failure
+from .failures import rebuild
 from .functions import Detached, Functions
 from .job_protocol import StepJob
 from .journal import MAX_NAMES, Journal
@@ -41,11 +30,10 @@ from .owned import OwnedChildren
 from .race_names import to_parent
 from .races import Races, Winner
 from .replay import Replay
+from .runner import StepOptions as StepOptions, StepRunner, log, unstorable_error  # noqa: F401
 from .states import Attempt, Halt, Operation, Sort
 from .takes import TAKEN
 from .waits import to_wait
-
-log = logging.getLogger(__name__)
 
 _MARGIN = 2  # seconds by which a replay may be late in cancelling an abandoned step; a guess
 _KINDS = {"step": ("step", "unstorable"), "wait": ("signal", "timeout"),
@@ -53,12 +41,6 @@ _KINDS = {"step": ("step", "unstorable"), "wait": ("signal", "timeout"),
 _NO_CHILDREN = dict.fromkeys(children.COUNTS, 0)
 # Handlers catch it as either class. Its name is the job's error type, which hooks and metrics show.
 _InvalidWait = type("StepError", (StepError, ValueError), {})
-
-
-class StepOptions(NamedTuple):
-    retries: int = 0
-    backoff: Backoff = (1, 60)
-    timeout: float | None = None
 
 
 class JoinTimeout(NamedTuple):
@@ -78,6 +60,8 @@ class Steps:
         self.functions = Functions(job, attempt, self.journal, self.replay)
         self.branches = Branches(job, self.journal, self._rules)
         self._owned = OwnedChildren(job, attempt, self.journal, self.replay)
+        self._runner = StepRunner(
+            job, attempt, self.journal, self.replay, self.functions, self.branches, self._owned)
 
     def free_frames(self) -> None:
         """Follows the attempt. An asyncio task has its own reference to its error's traceback."""
@@ -124,9 +108,10 @@ class Steps:
             if operation.branch:
                 await self.replay.defer(operation)
             if not operation.entry:
-                await self._run(operation, function, options)
+                await self._runner.run(operation, function, options)
             elif operation.entry["kind"] == "unstorable":
-                await self._halt(operation, _unstorable(name, operation.entry["value"]["message"]))
+                await self._runner.halt(
+                    operation, unstorable_error(name, operation.entry["value"]["message"]))
             return as_annotated(function, returns, (await self._result(operation))["value"])
 
     async def wait(self, name: str, signals: list[str], until: Any, is_sleep: bool) -> Any:
@@ -244,7 +229,7 @@ class Steps:
             running = {each.name for each in operations}
             journal.unsaved = [each for each in journal.unsaved if each.get("parent") in running]
         owes_steps = not error and any(
-            each.state == "queued" and replay.is_held_back(each) for each in operations)
+            each.state == "queued" and replay.stops.is_held_back(each) for each in operations)
         try:
             if not job.interruption and (
                     error or self._rules.finishes_steps or self._attempt.suspension):
@@ -272,7 +257,7 @@ class Steps:
         except Detached:
             raise asyncio.CancelledError from None
         except (asyncio.CancelledError, Unwind):
-            self._cancelled(operation)
+            self._runner.note_cancellation(operation)
             raise
         finally:
             self.journal.ahead.discard(name)
@@ -317,175 +302,15 @@ class Steps:
         if sort == "fan-out" or self.journal.dialect.kind_of(entry):
             raise StepError(f"{name} is a {sort} now, but is saved as a {entry['kind']}")
 
-    def _cancelled(self, operation: Operation) -> None:
-        """The end of the attempt, or else the handler, has cancelled an operation."""
-        if self._job.interruption:
-            self.branches.ended_at = operation.name
-            self._attempt.enter("closed")
-        is_wait = (operation.sort in ("wait", "receive") or operation.wait
-                   or operation.name in self._owned.joins)
-        has_lost_race = is_wait and self.replay.reacting_to
-        if operation.has_lost or self.replay.must_stop(operation):
-            operation.stop()
-        elif not (operation.is_saved or operation.state == "saving" or has_lost_race
-                  or operation.overrun):
-            elapsed = math.ceil((monotonic() - self._attempt.began_at) * 1000)
-            operation.entry = {
-                **operation.names, "kind": "abandoned", "value": {"elapsedMs": elapsed}}
-            self.journal.note_seen(operation.entry)
-
-    async def _start(self, operation: Operation) -> None:
-        failures = len(self.branches.failed)
-        await self.replay.start(operation)
-        if failures and (error := self.branches.deviation(failures)):
-            await self._halt(operation, error)
-
     async def _start_wait(self, operation: Operation) -> None:
         """No handler catches the error of a wait in a step, because it might take that for a
         timeout. A wait that the job began as a task keeps the worker instead."""
         if operation.parent and not (
                 self._rules.waits_in_steps or operation.name in self.journal.pending):
-            await self._halt(operation, StepError(
+            await self._runner.halt(operation, StepError(
                 f"step {operation.parent.name} cannot wait for {operation.name}, because its "
                 "function would run again; move the wait out of the step"))
-        await self._start(operation)
-
-    async def _run(
-        self, step: Operation, function: Callable[[], Any], options: StepOptions
-    ) -> None:
-        """Gives the operation its entry."""
-        record = self.journal.pending.get(step.name, {})
-        attempts = record.get("attempts") or 0
-        rest = record.get("remainingMs") if attempts else None
-        await self._start(step)
-        for branch in step.branches:
-            branch.start_step(step)
-        while True:
-            if rest is not None:
-                step.due = monotonic() + rest / 1000
-                await self.replay.pause(step, "resting")
-            if overrun := step.overrun:
-                raise overrun
-            started_at = monotonic()
-            try:
-                value = await self.functions.call(
-                    step, function, options.timeout, attempts < options.retries)
-            except Detached:
-                self._detach(step, started_at)
-                raise
-            if not (error := step.error):
-                return await self._save(step, value, started_at)
-            await self._check_failure(step, error)
-            if isinstance(postponed := decisive(error), Postpone):  # in a step of a workflow
-                rest = postponed.delay * 1000
-            elif (attempts := attempts + 1) <= options.retries and self._may_retry(error):
-                log.warning("step %s of %s failed in attempt %d: %s", step.name, self._job,
-                            attempts, describe(error), exc_info=error)
-                rest = await self._save_attempt(step, error, started_at, attempts, options.backoff)
-            else:
-                return self._fail(step, error, started_at)
-            self.branches.reset_inner(step)
-
-    async def _check_failure(self, operation: Operation, error: BaseException) -> None:
-        """Raises if the function's error is not a failure of its own."""
-        if self._job.interruption:
-            raise error if self._rules.catches_halts else Unwind()
-        if operation.overrun:
-            raise operation.overrun
-        if isinstance(postponed := decisive(error), Postpone):
-            if self._rules.catches_halts:
-                raise error
-            if operation.parent not in self.replay.operations:  # or that would run again
-                operation.due = monotonic() + postponed.delay
-                await self.replay.pause(operation, "postponed")
-
-    def _may_retry(self, error: BaseException) -> bool:
-        return not (is_permanent(decisive(error)) or self._attempt.handler.forbids_retry(error)
-                    or self.branches.saved_causes(error))
-
-    def _detach(self, step: Operation, started_at: float) -> None:
-        """Saves a cancelled step if it returns before the handler goes on without it."""
-        function = self.replay.detached[step]
-
-        async def finish() -> None:
-            try:
-                value = await function
-                self.functions.leave(step)
-                await self._save(step, value, started_at)
-            except (Exception, asyncio.CancelledError, Unwind):
-                if step.state == "running":
-                    self.functions.cut_off(step)
-                self._cancelled(step)
-            finally:
-                self.replay.detached.pop(step, None)
-
-        step.task = asyncio.create_task(finish())
-        step.task.add_done_callback(lambda _: self.replay.close(step))
-
-    async def _save(self, operation: Operation, value: object, started_at: float) -> None:
-        journal, name, parent = self.journal, operation.name, operation.parent
-        try:
-            text = to_stored(value, journal.dialect.max_value)
-        except Exception as error:
-            await self._save_unstorable(operation, describe(error), started_at)
-        request = journal.send_save(text, name, "step", parent.name if parent else None,
-                                    durationMs=_since(started_at))
-        operation.move("saving")
-        try:
-            operation.entry = await self.replay.despite_timers(
-                operation, journal.saved, request, "step", text)
-        except QueenError as error:
-            operation.move("active")
-            if isinstance(error, StepError):
-                await self._save_unstorable(operation, str(error), started_at)
-            journal.record_cut_off(operation)
-            await self._halt(operation, error)
-        operation.move("active")
-
-    async def _save_unstorable(self, step: Operation, cause: str, started_at: float) -> NoReturn:
-        """Records that the step has run."""
-        cause = cause[:500].encode(errors="replace").decode()
-        is_recorded = self.journal.dialect.stores("unstorable")
-        error = _unstorable(step.name, cause, is_recorded)
-        self._attempt.halt(Halt("failed", error))
-        if is_recorded:
-            with suppress(QueenError):
-                await self.journal.response(self.journal.send_save(
-                    to_json({"message": cause}), **_fields(step, "unstorable", started_at)))
-        await self._halt(step, error)
-
-    async def _save_attempt(
-        self, step: Operation, error: BaseException, started_at: float, attempts: int,
-        backoff: Backoff,
-    ) -> int:
-        """Returns the milliseconds for which the step must rest."""
-        rest = retry_delay(backoff, attempts - 1)
-        if self.journal.dialect.stores("attempt"):
-            request = self.journal.send_save(
-                to_json(to_failure(error)), **_fields(step, "attempt", started_at),
-                attempts=attempts, timeoutMs=rest)
-            try:
-                rest = (await self.journal.response(request)).get("remainingMs", rest)
-            except QueenError as failure:
-                await self._halt(step, failure)
-        return rest
-
-    def _fail(self, operation: Operation, error: BaseException, started_at: float) -> None:
-        value, operation.error = to_failure(error), error
-        operation.entry = {**_fields(operation, "failure", started_at), "value": value}
-        if self._rules.keeps_failures and all(
-                error is not each.error for each in self.branches.failed):
-            operation.error = rebuild(value).with_traceback(error.__traceback__)
-            operation.error.__cause__ = error.__cause__
-
-    async def _halt(self, operation: Operation, error: BaseException) -> NoReturn:
-        """An `app.task` may catch the error, but can start no further step."""
-        self._attempt.halt(Halt("failed", error))
-        operation.error = error
-        self.branches.failed.append(operation)
-        if not self._rules.catches_halts or isinstance(error, Postpone):
-            await self.replay.pause(operation, "blocked")
-        raise error
+        await self._runner.start(operation)
 
     async def _create(self, operation: Operation, calls: Any, timeout: JoinTimeout) -> None:
         """Stores the children, or else gives the operation its entry."""
@@ -509,14 +334,14 @@ class Steps:
         started_at = monotonic()
         count = await self.functions.call(operation, create)
         if error := operation.error:
-            await self._check_failure(operation, error)
+            await self._runner.check_failure(operation, error)
             if type(error) is QueenError:  # the list may have won
-                await self._halt(operation, error)
-            self._fail(operation, error, started_at)
+                await self._runner.halt(operation, error)
+            self._runner.fail(operation, error, started_at)
         elif not count and journal.dialect.stores("join"):
             journal.pending[operation.name] = operation.names  # its join can finish at once
         elif not count:
-            await self._save(operation, _NO_CHILDREN, started_at)
+            await self._runner.save(operation, _NO_CHILDREN, started_at)
 
     @contextmanager
     def _checking(self, operation: Operation) -> Iterator[None]:
@@ -542,7 +367,7 @@ class Steps:
         operation.wait = wait
         await self.replay.wait(operation)
         if operation.entry["kind"] == "rejected":
-            self._fail(operation, StepError(operation.entry["value"]), monotonic())
+            self._runner.fail(operation, StepError(operation.entry["value"]), monotonic())
 
     async def _result(self, operation: Operation, timeout: str | None = None) -> Any:
         """Returns the entry in its turn, or raises its error. `timeout` is the text of one."""
@@ -566,16 +391,3 @@ class Steps:
             return deepcopy(entry)
         operation.entry = None
         return entry
-
-
-def _unstorable(name: str, cause: str, is_recorded: bool = True) -> StepError:
-    advice = "; the step has run, and runs again only if the job is retried with `forget`"
-    return StepError(f"the value of step {name} cannot be stored: {cause}{advice * is_recorded}")
-
-
-def _fields(operation: Operation, kind: str, started_at: float) -> dict[str, Any]:
-    return {**operation.names, "kind": kind, "durationMs": _since(started_at)}
-
-
-def _since(started_at: float) -> int:
-    return round((monotonic() - started_at) * 1000)

@@ -1,0 +1,209 @@
+"""Runs a step that has no saved outcome, retries it, and saves its value."""
+import asyncio
+import logging
+import math
+from collections.abc import Callable
+from contextlib import suppress
+from time import monotonic
+from typing import Any, NamedTuple, NoReturn
+
+from ...base.arguments import to_json, to_stored
+from ...base.durations import Backoff, retry_delay
+from ...errors import Postpone, QueenError, StepError, Unwind, decisive, describe, is_permanent
+from .branches import Branches
+from .failures import rebuild, to_failure
+from .functions import Detached, Functions
+from .job_protocol import StepJob
+from .journal import Journal
+from .owned import OwnedChildren
+from .replay import Replay
+from .states import Attempt, Halt, Operation
+
+log = logging.getLogger(f"{__package__}.steps")
+
+
+class StepOptions(NamedTuple):
+    retries: int = 0
+    backoff: Backoff = (1, 60)
+    timeout: float | None = None
+
+
+class StepRunner:
+    def __init__(self, job: StepJob, attempt: Attempt, journal: Journal, replay: Replay,
+                 functions: Functions, branches: Branches, owned: OwnedChildren) -> None:
+        self._job, self._attempt, self._rules = job, attempt, attempt.handler.rules
+        self._journal, self._replay, self._functions = journal, replay, functions
+        self._branches, self._owned = branches, owned
+
+    def note_cancellation(self, operation: Operation) -> None:
+        """The end of the attempt, or else the handler, has cancelled an operation."""
+        if self._job.interruption:
+            self._branches.ended_at = operation.name
+            self._attempt.enter("closed")
+        is_wait = (operation.sort in ("wait", "receive") or operation.wait
+                   or operation.name in self._owned.joins)
+        has_lost_race = is_wait and self._replay.reacting_to
+        if operation.has_lost or self._replay.stops.must_stop(operation):
+            operation.stop()
+        elif not (operation.is_saved or operation.state == "saving" or has_lost_race
+                  or operation.overrun):
+            elapsed = math.ceil((monotonic() - self._attempt.began_at) * 1000)
+            operation.entry = {
+                **operation.names, "kind": "abandoned", "value": {"elapsedMs": elapsed}}
+            self._journal.note_seen(operation.entry)
+
+    async def start(self, operation: Operation) -> None:
+        failures = len(self._branches.failed)
+        await self._replay.start(operation)
+        if failures and (error := self._branches.deviation(failures)):
+            await self.halt(operation, error)
+
+    async def run(
+        self, step: Operation, function: Callable[[], Any], options: StepOptions
+    ) -> None:
+        """Gives the operation its entry."""
+        record = self._journal.pending.get(step.name, {})
+        attempts = record.get("attempts") or 0
+        rest = record.get("remainingMs") if attempts else None
+        await self.start(step)
+        for branch in step.branches:
+            branch.start_step(step)
+        while True:
+            if rest is not None:
+                step.due = monotonic() + rest / 1000
+                await self._replay.pause(step, "resting")
+            if overrun := step.overrun:
+                raise overrun
+            started_at = monotonic()
+            try:
+                value = await self._functions.call(
+                    step, function, options.timeout, attempts < options.retries)
+            except Detached:
+                self._detach(step, started_at)
+                raise
+            if not (error := step.error):
+                return await self.save(step, value, started_at)
+            await self.check_failure(step, error)
+            if isinstance(postponed := decisive(error), Postpone):  # in a step of a workflow
+                rest = postponed.delay * 1000
+            elif (attempts := attempts + 1) <= options.retries and self._may_retry(error):
+                log.warning("step %s of %s failed in attempt %d: %s", step.name, self._job,
+                            attempts, describe(error), exc_info=error)
+                rest = await self._save_attempt(step, error, started_at, attempts, options.backoff)
+            else:
+                return self.fail(step, error, started_at)
+            self._branches.reset_inner(step)
+
+    async def check_failure(self, operation: Operation, error: BaseException) -> None:
+        """Raises if the function's error is not a failure of its own."""
+        if self._job.interruption:
+            raise error if self._rules.catches_halts else Unwind()
+        if operation.overrun:
+            raise operation.overrun
+        if isinstance(postponed := decisive(error), Postpone):
+            if self._rules.catches_halts:
+                raise error
+            if operation.parent not in self._replay.operations:  # or that would run again
+                operation.due = monotonic() + postponed.delay
+                await self._replay.pause(operation, "postponed")
+
+    def _may_retry(self, error: BaseException) -> bool:
+        return not (is_permanent(decisive(error)) or self._attempt.handler.forbids_retry(error)
+                    or self._branches.saved_causes(error))
+
+    def _detach(self, step: Operation, started_at: float) -> None:
+        """Saves a cancelled step if it returns before the handler goes on without it."""
+        function = self._replay.detached[step]
+
+        async def finish() -> None:
+            try:
+                value = await function
+                self._functions.leave(step)
+                await self.save(step, value, started_at)
+            except (Exception, asyncio.CancelledError, Unwind):
+                if step.state == "running":
+                    self._functions.cut_off(step)
+                self.note_cancellation(step)
+            finally:
+                self._replay.detached.pop(step, None)
+
+        step.task = asyncio.create_task(finish())
+        step.task.add_done_callback(lambda _: self._replay.close(step))
+
+    async def save(self, operation: Operation, value: object, started_at: float) -> None:
+        journal, name, parent = self._journal, operation.name, operation.parent
+        try:
+            text = to_stored(value, journal.dialect.max_value)
+        except Exception as error:
+            await self._save_unstorable(operation, describe(error), started_at)
+        request = journal.send_save(text, name, "step", parent.name if parent else None,
+                                    durationMs=_since(started_at))
+        operation.move("saving")
+        try:
+            operation.entry = await self._replay.despite_timers(
+                operation, journal.saved, request, "step", text)
+        except QueenError as error:
+            operation.move("active")
+            if isinstance(error, StepError):
+                await self._save_unstorable(operation, str(error), started_at)
+            journal.record_cut_off(operation)
+            await self.halt(operation, error)
+        operation.move("active")
+
+    async def _save_unstorable(self, step: Operation, cause: str, started_at: float) -> NoReturn:
+        """Records that the step has run."""
+        cause = cause[:500].encode(errors="replace").decode()
+        is_recorded = self._journal.dialect.stores("unstorable")
+        error = unstorable_error(step.name, cause, is_recorded)
+        self._attempt.halt(Halt("failed", error))
+        if is_recorded:
+            with suppress(QueenError):
+                await self._journal.response(self._journal.send_save(
+                    to_json({"message": cause}), **_fields(step, "unstorable", started_at)))
+        await self.halt(step, error)
+
+    async def _save_attempt(
+        self, step: Operation, error: BaseException, started_at: float, attempts: int,
+        backoff: Backoff,
+    ) -> int:
+        """Returns the milliseconds for which the step must rest."""
+        rest = retry_delay(backoff, attempts - 1)
+        if self._journal.dialect.stores("attempt"):
+            request = self._journal.send_save(
+                to_json(to_failure(error)), **_fields(step, "attempt", started_at),
+                attempts=attempts, timeoutMs=rest)
+            try:
+                rest = (await self._journal.response(request)).get("remainingMs", rest)
+            except QueenError as failure:
+                await self.halt(step, failure)
+        return rest
+
+    def fail(self, operation: Operation, error: BaseException, started_at: float) -> None:
+        value, operation.error = to_failure(error), error
+        operation.entry = {**_fields(operation, "failure", started_at), "value": value}
+        if self._rules.keeps_failures and all(
+                error is not each.error for each in self._branches.failed):
+            operation.error = rebuild(value).with_traceback(error.__traceback__)
+            operation.error.__cause__ = error.__cause__
+
+    async def halt(self, operation: Operation, error: BaseException) -> NoReturn:
+        """An `app.task` may catch the error, but can start no further step."""
+        self._attempt.halt(Halt("failed", error))
+        operation.error = error
+        self._branches.failed.append(operation)
+        if not self._rules.catches_halts or isinstance(error, Postpone):
+            await self._replay.pause(operation, "blocked")
+        raise error
+
+
+def unstorable_error(name: str, cause: str, is_recorded: bool = True) -> StepError:
+    advice = "; the step has run, and runs again only if the job is retried with `forget`"
+    return StepError(f"the value of step {name} cannot be stored: {cause}{advice * is_recorded}")
+
+
+def _fields(operation: Operation, kind: str, started_at: float) -> dict[str, Any]:
+    return {**operation.names, "kind": kind, "durationMs": _since(started_at)}
+
+
+def _since(started_at: float) -> int:
+    return round((monotonic() - started_at) * 1000)
