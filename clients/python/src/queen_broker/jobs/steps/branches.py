@@ -50,7 +50,8 @@ class Branches:
         """Checks that the first so many failures have led to the same step as before."""
         for operation in self.failed[:failures]:
             following = operation.is_saved and operation.entry["value"].get("next")
-            if following and following not in self.reached and not operation.parent:
+            has_deviated = following and following not in self.reached and not operation.parent
+            if has_deviated:
                 text = (f"the failure of step {operation.name} led to {following} in an earlier "
                         "attempt, but not in this one")
                 if self._keeps:

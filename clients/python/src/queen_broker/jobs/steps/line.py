@@ -22,6 +22,11 @@ def is_abandoned(operation: Operation) -> bool:
     return operation.entry is not None and operation.entry["kind"] == "abandoned"
 
 
+def is_due_to_start(operation: Operation, now: float) -> bool:
+    return operation.state == "queued" or operation.state == "resting" and bool(
+        operation.due <= now or operation.overrun)
+
+
 def is_stuck(operation: Operation) -> bool:
     """Whether only its race can resume it."""
     return operation.state == "deferred" or (

@@ -27,7 +27,7 @@ from ...errors import StepError, Throttled, Unwind, decisive
 from ...protocol.message import CONTINUE
 from .job_protocol import StepJob
 from .journal import Journal, new_response
-from .line import Line, is_abandoned, is_paused, is_stuck, resume
+from .line import Line, is_abandoned, is_due_to_start, is_paused, is_stuck, resume
 from .lockstep import Lockstep
 from .race_guessing import RaceGuesser
 from .rivals import WAITS, yields_to
@@ -133,9 +133,9 @@ class Replay:
     async def finish(self, operation: Operation) -> None:
         """Returns when the handler may see the operation's outcome."""
         task = operation.task
-        if operation.state == "active" and self._is_alone() and not is_abandoned(operation) and (
-                not task or (task is self._attempt.task and not self._journal.unreached)
-                or not has_ready_callback(task.get_loop(), ATTEMPT, self._attempt)):
+        is_next = operation.state == "active" and self._is_alone() and not is_abandoned(operation)
+        if is_next and (not task or (task is self._attempt.task and not self._journal.unreached)
+                        or not has_ready_callback(task.get_loop(), ATTEMPT, self._attempt)):
             self._deliver(operation)
         elif operation.state != "delivered":
             await self.pause(operation, "ready")
@@ -389,14 +389,14 @@ class Replay:
 
     async def _start_next(self, live: list[Operation]) -> bool:
         """Starts what is due, or prepares that. Returns whether it has done anything."""
-        if self.detached and not self._attempt.ended and any(
-                self.detached.keys().isdisjoint(each.ancestors()) for each in live):
-            self._cancel_detached(list(self.detached))  # the handler goes on without them
+        goes_on_without_detached = self.detached and not self._attempt.ended and any(
+            self.detached.keys().isdisjoint(each.ancestors()) for each in live)
+        if goes_on_without_detached:
+            self._cancel_detached(list(self.detached))
             return True
         now = monotonic()
-        starting = [each for each in live if not self.stops.is_held_back(each) and (
-            each.state == "queued" or each.state == "resting" and (
-                each.due <= now or each.overrun))]
+        starting = [each for each in live
+                    if not self.stops.is_held_back(each) and is_due_to_start(each, now)]
         if any(each.branch for each in starting):
             rivals = self._journal.dialect.pollable([each for each in live if each.sort in WAITS])
             rivals += [each for each in starting if each.sort == "step"]

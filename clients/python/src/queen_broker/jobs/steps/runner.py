@@ -43,10 +43,10 @@ class StepRunner:
         is_wait = (operation.sort in ("wait", "receive") or operation.wait
                    or operation.name in self._owned.joins)
         has_lost_race = is_wait and self._replay.reacting_to
+        has_outcome = operation.is_saved or operation.state == "saving"
         if operation.has_lost or self._replay.stops.must_stop(operation):
             operation.stop()
-        elif not (operation.is_saved or operation.state == "saving" or has_lost_race
-                  or operation.overrun):
+        elif not (has_outcome or has_lost_race or operation.overrun):
             elapsed = math.ceil((monotonic() - self._attempt.began_at) * 1000)
             operation.entry = {
                 **operation.names, "kind": "abandoned", "value": {"elapsedMs": elapsed}}

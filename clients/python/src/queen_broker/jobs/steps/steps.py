@@ -96,7 +96,8 @@ class Steps:
             await branches.record_failure(error)
         else:
             await self._release_unseen(("message",))  # a signal does not outlast its job
-        if not error or branches.is_final or job.last_attempt or is_permanent(error):
+        ends_job = not error or branches.is_final or job.last_attempt or is_permanent(error)
+        if ends_job:
             branches.warn_of_unreached()
         return error
 
@@ -231,8 +232,8 @@ class Steps:
         owes_steps = not error and any(
             each.state == "queued" and replay.stops.is_held_back(each) for each in operations)
         try:
-            if not job.interruption and (
-                    error or self._rules.finishes_steps or self._attempt.suspension):
+            awaits_steps = error or self._rules.finishes_steps or self._attempt.suspension
+            if awaits_steps and not job.interruption:
                 await replay.drain()
             if owes_steps and job.stopping:
                 job._interrupt(job.stopping)
