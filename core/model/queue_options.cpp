@@ -20,8 +20,8 @@ constexpr std::array<std::string_view, 2> kOrderings{"partition", "none"};
 constexpr std::array<std::string_view, 2> kRateWindows{"bucket", "sliding"};
 constexpr std::string_view kOnlyStored = "it is only stored";
 
-// A new option needs a row here, its column in sql/functions/queues/configure.sql, and entries in
-// openapi.json and docs/api/admin.md. Tests compare the other three with this table.
+// A new option needs a row here, its column in sql/functions/queues/configure.sql, and an entry in
+// openapi.json. Tests compare the other two with this table.
 // clang-format off
 constexpr auto kOptions = std::to_array<QueueOption>({
     {.name = "priority", .min = std::numeric_limits<std::int32_t>::min(),

@@ -17,6 +17,29 @@ void expect_range(const QueueOption& option, json::Value schema) {
     EXPECT_EQ(description.starts_with("In milliseconds"), option.unit == "ms");
 }
 
+void expect_default(const QueueOption& option, json::Value value) {
+    // A generated client may send a default, which would switch such an option on.
+    if (option.only_if_set) {
+        EXPECT_TRUE(value.is(json::Kind::missing));
+        return;
+    }
+    switch (option.type) {
+    case Type::integer:
+        EXPECT_EQ(value.integer(), option.fallback);
+        break;
+    case Type::boolean:
+        EXPECT_EQ(value.boolean(), option.fallback != 0);
+        break;
+    case Type::weights:
+        EXPECT_TRUE(value.is(json::Kind::object) && value.size() == 0);
+        break;
+    case Type::text:
+        EXPECT_TRUE(value.is(json::Kind::string));
+        EXPECT_EQ(value.string(), default_text(option));
+        break;
+    }
+}
+
 TEST(OpenApiReference, DescribesEveryQueueOptionAsItIsDeclared) {
     const auto document = json::Document::parse(http::openapi_document()).value();
     const auto schemas = document.root()["components"]["schemas"]["QueueOptions"]["properties"];
@@ -42,6 +65,7 @@ TEST(OpenApiReference, DescribesEveryQueueOptionAsItIsDeclared) {
             EXPECT_EQ(schema["maxLength"].integer().value_or(INT32_MAX), option.max);
             break;
         }
+        expect_default(option, schema["default"]);
         ASSERT_EQ(schema["enum"].size(), option.choices.size());
         for (std::size_t i = 0; i < option.choices.size(); ++i) {
             EXPECT_EQ(schema["enum"].at(i).string(), option.choices[i]);
