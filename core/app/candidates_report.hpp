@@ -27,7 +27,7 @@ private:
     std::vector<std::pair<std::string, double>> all_;
 };
 
-/// The response of GET /api/v1/system/candidates; see docs/api/system.md.
+/// The response of GET /api/v1/system/candidates; see openapi.json.
 /// @thread any but the network's: it calls plugins
 void write_candidates(json::Writer& writer, const broker::Sources::Table& sources,
                       const std::vector<pluginhost::PluginStatus>& plugins);

@@ -122,9 +122,9 @@ inline constexpr Family kTaskWaits{"queen_task_wait_duration_seconds", Kind::his
 // them if that takes over 1 s. Counters survive restarts; each broker adds to them every
 // `metrics.flush` (60 s) and at shutdown. Gauges come from the cached statistics and cover the 500
 // largest queues and groups. `scope` is always `cluster`. The statistics of large queues [can be
-// older](../api/admin.md#queues) than the last refresh. See also
+// older](../api/admin.md#statistics) than the last refresh. See also
 // [conditions](../api/conditions.md), [suspended jobs](../api/conditions.md#suspended-jobs) and
-// [workers](../api/workers.md#worker-reports).
+// [workers](http/workers.md#get-apiv1workers).
 inline constexpr Family kClusterPushRequests{"queen_cluster_push_requests_total", Kind::counter, "scope",
     "Push requests received by all brokers."};
 inline constexpr Family kClusterPushMessages{"queen_cluster_push_messages_total", Kind::counter, "scope",
@@ -184,7 +184,7 @@ inline constexpr Family kPopMaintenance{"queen_pop_maintenance_mode_enabled", Ki
 
 // ## Disk spool
 // The push counters include a [spooled](../operations/spool.md) message when it is replayed. Push
-// maintenance is a [switch](../api/system.md#switches).
+// maintenance is a [switch](../api/admin.md#switches).
 inline constexpr Family kPushMaintenance{"queen_maintenance_mode_enabled", Kind::gauge, "",
     "1 while push maintenance is on."};
 inline constexpr Family kSpoolPending{"queen_file_buffer_pending", Kind::gauge, "",

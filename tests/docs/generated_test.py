@@ -1,12 +1,17 @@
-"""The generated lists of errors and metrics are current, and their check notices a change."""
+"""The pages of errors, metrics and routes are current, and their check notices a change."""
+import json
+import re
 import shutil
 import subprocess
 import tempfile
 import unittest
+from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
 HANDLER = "core/http/traces/traces_handler.cpp"
+OPENAPI = "core/http/system/openapi.json"
 FUNCTIONS = "sql/functions/traces/traces.sql"
 
 # The page, a file, a line to add to it, and the expected complaint.
@@ -25,6 +30,7 @@ CHANGES = (
     ("metrics", "core/metrics/families.cpp", "&kNew,", "differ in `kNew`"),
     ("metrics", "plugins/mesh/mesh.cpp", 'out.add("new", 1);', "meaning of `queen_mesh_new`"),
     ("metrics", "docs/reference/metrics.md", "An edit.", "metrics.md is stale"),
+    ("http", "docs/reference/http/steps.md", "An edit.", "http/steps.md is stale"),
 )
 
 
@@ -33,9 +39,22 @@ def check(root: Path, *pages: str) -> subprocess.CompletedProcess[str]:
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
 
+def objects(value: object) -> Iterator[dict[str, Any]]:
+    if isinstance(value, dict):
+        yield value
+        value = list(value.values())
+    if isinstance(value, list):
+        for item in value:
+            yield from objects(item)
+
+
+def without_targets(text: str) -> str:
+    return re.sub(r"\]\(.*?\)", "]", text)
+
+
 class GeneratedPages(unittest.TestCase):
     def test_they_are_current(self) -> None:
-        result = check(ROOT, "errors", "metrics")
+        result = check(ROOT, "errors", "metrics", "http")
         self.assertEqual(result.returncode, 0, result.stdout)
 
     def test_an_undocumented_change_fails_the_check(self) -> None:
@@ -49,3 +68,45 @@ class GeneratedPages(unittest.TestCase):
                 shutil.copy(ROOT / name, root / name)
                 self.assertNotEqual(result.returncode, 0)
                 self.assertIn(complaint, result.stdout)
+
+
+class HttpReference(unittest.TestCase):
+    def setUp(self) -> None:
+        self.api = json.loads((ROOT / OPENAPI).read_text())
+
+    def test_it_has_every_route_and_description(self) -> None:
+        shown = "".join(page.read_text() for page in ROOT.glob("docs/reference/http/*.md"))
+        paths = self.api["paths"]
+        texts = {f"## {method.upper()} {path}\n" for path in paths for method in paths[path]}
+        described = [self.api["tags"], paths, self.api["components"]["schemas"]]
+        # The descriptions of responses have content, and mostly say "Success".
+        texts |= {without_targets(each["description"]) for each in objects(described)
+                  if isinstance(each.get("description"), str) and "content" not in each}
+        shown = without_targets(shown)
+        self.assertEqual([text for text in texts - {"Success"} if text not in shown], [])
+
+    def test_every_field_and_query_parameter_has_a_description(self) -> None:
+        named = []
+        for each in objects(self.api):
+            named += each.get("properties", {}).items()
+            if each.get("in") == "query":
+                named.append((each["name"], each))
+        self.assertEqual([name for name, field in named
+                          if not field.keys() & {"description", "$ref"}], [])
+
+    def test_a_stray_page_is_removed_and_a_broken_document_is_rejected(self) -> None:
+        root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for folder in ("core/http/system", "docs/reference", "tools"):
+            shutil.copytree(ROOT / folder, root / folder)
+        stray = root / "docs/reference/http/old.md"
+        stray.write_text("# Old\n")
+        self.assertIn("old.md is stale", check(root, "http").stdout)
+        subprocess.check_call([root / "tools/update-reference", "http"])
+        self.assertFalse(stray.exists())
+
+        for text, complaint in (("", "needs a description"), ("[A](#gone)", "links to #gone")):
+            self.api["paths"]["/api/v1/push"]["post"]["description"] = text
+            (root / OPENAPI).write_text(json.dumps(self.api))
+            result = check(root, "http")
+            self.assertNotEqual(result.returncode, 0)
+            self.assertIn(complaint, result.stdout)

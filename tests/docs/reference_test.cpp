@@ -2,7 +2,6 @@
 // generated pages.
 #include "docs/manual.hpp"
 #include "http/routing/route_table.hpp"
-#include "model/queue_options.hpp"
 #include "pluginhost/library.hpp"
 #include "settings/table.hpp"
 #include "store/schema/installer.hpp"
@@ -65,15 +64,6 @@ TEST(ManualReference, ListsOnlyRoutesThatExist) {
         }
     }
     EXPECT_THAT(documented, testing::IsSubsetOf(served)); // openapi.json lists all of them
-}
-
-TEST(ManualReference, ListsEveryQueueOptionWithItsDefault) {
-    Defaults actual;
-    for (const QueueOption& option : queue_options()) {
-        const std::string text = default_text(option);
-        actual.emplace(option.name, text.empty() ? "empty" : text);
-    }
-    EXPECT_THAT(documented_defaults("docs/api/admin.md"), ContainerEq(actual));
 }
 
 TEST(ManualReference, ListsEveryCandidateSourceOptionWithItsDefault) {

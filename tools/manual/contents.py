@@ -1,13 +1,11 @@
-"""Collects the site's contents: docs/, the HTTP reference, and every file that a link reaches."""
+"""Collects the site's contents: docs/, and every file that a link reaches."""
 
-import json
 import posixpath
 import re
 from pathlib import Path
 
 from mkdocs.exceptions import PluginError
 
-from manual import http_reference
 from manual.document import Document, Link, literal
 
 IMAGES = (".png", ".svg", ".jpg")
@@ -21,8 +19,6 @@ def listing(path: str, text: str) -> str:
 
 def address(path: str) -> str:
     """Returns the place in the site of a file in the repository."""
-    if path == http_reference.SOURCE:
-        path = f"{http_reference.FOLDER}/README.md"
     path = path.removeprefix("docs/") if path.startswith("docs/") else f"source/{path}"
     if posixpath.basename(path) == "README.md":
         return path.removesuffix("README.md") + "index.html"
@@ -35,9 +31,8 @@ class Contents:
     def __init__(self, root: Path) -> None:
         self.root = root
         self.images: set[str] = set()
-        texts = http_reference.pages(json.loads((root / http_reference.SOURCE).read_text()))
-        for file in sorted(root.glob("docs/**/*.md")):
-            texts[str(file.relative_to(root))] = file.read_text()
+        texts = {str(file.relative_to(root)): file.read_text()
+                 for file in sorted(root.glob("docs/**/*.md"))}
         self.pages = {path: Document(path, text) for path, text in texts.items()}
         for page in list(self.pages.values()):
             self._follow_links(page)

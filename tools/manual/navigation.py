@@ -6,7 +6,6 @@ from itertools import takewhile
 
 from mkdocs.exceptions import PluginError
 
-from manual import http_reference
 from manual.document import Document, plain
 
 INDEX = "docs/README.md"
@@ -51,8 +50,7 @@ def read(pages: dict[str, Document]) -> list[Entry]:
             entries[entry.path] = entry
     missing = {path for path in pages if path.startswith("docs/")} - set(entries)
     for entry in entries.values():
-        folder = (http_reference.FOLDER if entry.path == http_reference.SOURCE
-                  else entry.path.removesuffix("README.md"))
+        folder = entry.path.removesuffix("README.md")
         for link in pages[entry.path].links():
             if link.path in missing and link.path.startswith(folder):
                 missing.remove(link.path)

@@ -236,7 +236,7 @@ std::span<const Command> commands() {
             "configure", "QUEUE [OPTION=VALUE...]", "Create a queue or set its options.",
             "Omitted options and labels are reset unless --merge is given. The command lists them\n"
             "first, and asks for confirmation on a terminal. namespace=TEXT and task=TEXT set the\n"
-            "labels. See docs/api/admin.md for the options.",
+            "labels. See docs/reference/http/schemas.md for the options.",
             kConfigureFlags, configure},
         Command{"job", "QUEUE ID", "Show the state, errors, steps and result of a tracked job.", "",
                 kJobFlags, show_job},

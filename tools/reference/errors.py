@@ -30,7 +30,7 @@ failure is temporary.
 
 ## Reasons
 
-Errors of [keys and locks](../api/kv.md), [timers](../api/timers.md#errors) and transactions have a
+Errors of [keys and locks](../api/kv.md), [timers](../api/timers.md) and transactions have a
 more exact `reason`. A transaction that fails with a status other than 200 repeats it in `code`.
 
 | Reason | Status | Meaning |

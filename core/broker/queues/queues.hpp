@@ -1,4 +1,4 @@
-// Queues as resources. The JSON documents come from the database; docs/api/admin.md describes them.
+// Queues as resources. The JSON documents come from the database; openapi.json describes them.
 // The cost of a Report grows with the stored data, so callers run it through SharedReads.
 #pragma once
 #include "base/task.hpp"

@@ -1,4 +1,4 @@
-// The response bodies of the routes for steps and children. docs/api/steps.md describes them.
+// The response bodies of the routes for steps and children. openapi.json describes them.
 #pragma once
 #include "auth/queue_limit.hpp"
 #include "broker/jobs/children.hpp"

@@ -4,8 +4,6 @@ import json
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from manual.document import literal
-
 Json = dict[str, Any]
 
 COMBINATIONS = {"allOf": " and ", "oneOf": " or ", "anyOf": " or "}
@@ -22,16 +20,14 @@ LABELS = {
 
 
 def table(header: list[str], rows: Iterable[list[str]]) -> str:
-    lines = [f"| {' | '.join(row)} |" for row in (header, ["---"] * len(header), *rows)]
-    return "\n".join(lines) if len(lines) > 2 else ""
-
-
-def code(text: str) -> str:
-    return f"`{text}`" if text and not set(text) & set("`|\n") else literal(text)
+    lines = ["| " + " | ".join(" ".join(cell.split()).replace("|", "\\|") for cell in row) + " |"
+             for row in rows]
+    head = [f"| {' | '.join(header)} |", "|---" * len(header) + "|"]
+    return "\n".join(head + lines) if lines else ""
 
 
 def sentence(text: str) -> str:
-    return literal(text.removesuffix(".") + ".") if text else ""
+    return text.removesuffix(".") + "." if text else ""
 
 
 def parts(schema: Json) -> Iterator[tuple[str, Json]]:
@@ -46,7 +42,7 @@ def parts(schema: Json) -> Iterator[tuple[str, Json]]:
 def type_of(schema: Json) -> str:
     if "$ref" in schema:
         name = schema["$ref"].rpartition("/")[2]
-        return f"[{literal(name)}](schemas.md#{name.lower()})"
+        return f"[{name}](#{name})"
     for keyword, word in COMBINATIONS.items():
         if keyword in schema:
             return word.join(dict.fromkeys(map(type_of, schema[keyword])))
@@ -66,17 +62,20 @@ def notes(schema: Json) -> str:
         if keyword in STRUCTURE or (keyword == "additionalProperties" and isinstance(value, dict)):
             continue
         values = value if isinstance(value, list) and keyword != "default" else [value]
-        shown = ", ".join(code(json.dumps(item, ensure_ascii=False)) for item in values)
-        found.append(f"{literal(LABELS.get(keyword, keyword))}: {shown}.")
+        shown = ", ".join(f"`{json.dumps(item, ensure_ascii=False)}`" for item in values)
+        found.append(f"{LABELS.get(keyword, keyword)}: {shown}.")
     return " ".join(filter(None, [*found, *(notes(part) for _, part in parts(schema))]))
+
+
+def field_row(name: str, schema: Json, required: bool) -> list[str]:
+    return [f"`{name}`", type_of(schema) + (", required" if required else ""), notes(schema)]
 
 
 def rows(schema: Json, path: str) -> Iterator[list[str]]:
     required = schema.get("required", [])
     for name, field in schema.get("properties", {}).items():
         full = f"{path}.{name}".removeprefix(".")
-        yield [code(full), type_of(field) + (", required" if name in required else ""),
-               notes(field)]
+        yield field_row(full, field, name in required)
         yield from rows(field, full)
     alternatives = [part for keyword in ("oneOf", "anyOf") for part in schema.get(keyword, [])]
     for suffix, part in parts(schema):
