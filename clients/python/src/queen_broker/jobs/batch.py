@@ -1,10 +1,13 @@
-"""The option that makes a handler take many jobs in one call."""
+"""The public option `Batch`, with which a task or consumer takes many jobs in one call.
+
+This file only validates the option. The worker collects the batches.
+"""
 from dataclasses import dataclass
 
 from ..base.durations import Duration, seconds
 from ..base.options import checked_constructor
 
-MAX_SIZE = 10_000  # of a pop; the broker's limit
+MAX_SIZE = 10_000  # the broker's limit on the messages of one pop
 _MAX_WAIT = 3600
 
 

@@ -1,8 +1,12 @@
-"""Each job starts from the context that the start hooks leave, and its changes end with it.
+"""Keeps Django's language and time zone, here called the locale, separate for each job.
 
-A copy of the context variables does that, except for Django's language and time zone. Those are in
+Each job starts from the context that the App's start hooks have left, and its changes end with it.
+A copy of the context variables achieves that, except for the locale. Django keeps the locale in
 asgiref's `Local`, which belongs to the thread before asgiref 3.8, and in 3.8 is one dictionary for
-all copies of a context. From 3.12, other threads do not see it.
+all copies of a context. From asgiref 3.12, other threads do not see it.
+
+The worker runs the start and stop hooks through `call_hook`, and `middleware` puts `own_locale`
+around each job of a Django project.
 """
 import asyncio
 import inspect
@@ -22,14 +26,16 @@ class _Locale(NamedTuple):
 
 
 _START_LOCALE: ContextVar[_Locale | None] = ContextVar("queen_broker.locale")
-"""None if the start hooks ran before Django was configured, which stands for its defaults."""
+"""The locale that the start hooks have left. None means Django's defaults, because the hooks ran
+before Django was configured.
+"""
 
 
 async def call_hook(hook: Callable[[], Any]) -> object:
-    """Calls a start or stop hook, and keeps its changes.
+    """Calls a start or stop hook, and keeps the changes that it makes to the context.
 
-    A plain one runs in a thread, and its variables may hold objects that other threads cannot use.
-    Only its language and time zone are kept.
+    A plain hook runs in a thread, and its context variables may hold objects that other threads
+    cannot use. Only the locale of such a hook is therefore kept.
     """
     if inspect.iscoroutinefunction(hook):
         result = hook()
@@ -47,13 +53,18 @@ def _call_plain(hook: Callable[[], Any]) -> Any:
 
 
 def own_locale(_job: object = None) -> AbstractContextManager[None]:
-    """Activates the language and time zone of the start hooks, and afterwards the former ones."""
+    """Returns a context manager that activates the start hooks' locale, and restores the former one
+    at its exit. It accepts a job so that it can serve as a hook around a handler.
+    """
     _unshare_locals()
     return _using(_START_LOCALE.get(_active()))
 
 
 def with_active_locale(function: Callable[..., Any]) -> Callable[..., Any]:
-    """For a call in a thread that jobs share."""
+    """Wraps a function so that it runs with the caller's current locale.
+
+    The worker uses this for a job's calls to an executor, whose threads all jobs share.
+    """
     if (locale := _active()) is None:
         return function
     if isinstance(function, partial) and _enters_context(function):
@@ -75,13 +86,17 @@ def _call_in_copy(locale: _Locale, function: Callable[..., Any], /, *args: Any, 
 
 
 def _unshare_locals() -> None:
-    """In asgiref 3.8, all copies of a context share one dictionary. Later versions copy it."""
+    """Gives the current context its own copy of asgiref's dictionary.
+
+    In asgiref 3.8, all copies of a context share one dictionary. Later versions copy it themselves.
+    """
     for variable, value in copy_context().items():
         if variable.name == "asgiref.local" and type(value) is dict:
             variable.set(value.copy())
 
 
 def _enters_context(call: "partial[Any]") -> bool:
+    """Whether the call has the form `partial(context.run, function)`, as `to_thread` makes it."""
     return isinstance(getattr(call.func, "__self__", None), Context) and bool(call.args)
 
 
@@ -97,13 +112,14 @@ def _using(locale: _Locale | None) -> Iterator[None]:
 
 @contextmanager
 def _keeping_locale() -> Iterator[None]:
+    """Runs a block with the start hooks' locale, and keeps its changes as the new start locale."""
     with own_locale():
         yield
         _START_LOCALE.set(_active())
 
 
 def _active() -> _Locale | None:
-    """Returns None unless Django is configured."""
+    """Returns the active locale, or None if Django is not configured."""
     settings = getattr(sys.modules.get("django.conf"), "settings", None)
     if settings is None or not settings.configured:
         return None
@@ -116,7 +132,11 @@ def _active() -> _Locale | None:
 
 
 def _activate(locale: _Locale | None) -> None:
-    """Activates only what differs from the defaults, because a language needs the apps loaded."""
+    """Makes a locale the active one.
+
+    Only the parts that differ from Django's defaults are activated, because activating a language
+    needs Django's apps to be loaded.
+    """
     if _active() == locale:
         return
     translation, timezone = _django_modules()

@@ -1,4 +1,8 @@
-"""The options with which a handler is declared."""
+"""The options with which a task, workflow or consumer is declared, and the rules that follow.
+
+`job.Handler` completes `HandlerOptions` with the type of the function that takes a `Job`. The steps
+need only the options, so they import this file and do not depend on `Job`.
+"""
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
@@ -12,38 +16,52 @@ from .steps.rules import TASK, WORKFLOW, Rules
 
 
 class DeclaredHook(NamedTuple):
-    """A failure hook."""
+    """A failure hook: a function that is called after a job has died or has been cancelled."""
 
     function: Callable[[Any], object]
     compensates: bool
+    """Whether the hook undoes the job's steps, so that it and a retry must exclude each other."""
 
 
 @dataclass(frozen=True, eq=False)
 class HandlerOptions:
+    """The options of one handler. `App.task` and `App.workflow` document most of them.
+
+    All durations are in seconds.
+    """
+
     run: object
+    """The function that a worker calls with each job. `Handler` declares its type."""
     is_async: bool
     timeout: float
     task: str | None = None
+    """The task's name, or None for a consumer or the handler of failure hooks."""
     stores_result: bool = False
+    """Whether the broker keeps the return value of a tracked job."""
     retries: int | None = None
+    """The handler's own retry limit. With None, the queue's limit applies."""
     backoff: Backoff | None = None
     expires: float | None = None
     group: str | None = None
+    """The consumer group of a consumer."""
     is_workflow: bool = False
     interruptible: bool = False
     saves_failures: bool = True
     is_hook: bool = False
+    """Whether this is the handler that `notices.route` builds to call failure hooks."""
     at_most_once: bool = False
     mistakes: Mistakes | None = None
+    """Receives the warnings about the application's use of the library."""
     decode: Callable[[Any], Any] = dict
-    """Converts a task's arguments."""
+    """Converts a task's arguments from JSON to the types of its parameters."""
     find_job: Any = None
-    """Returns the handle for a queue and a job id."""
+    """`App.job`, with which the client restores a `JobHandle` that a step has saved."""
     retry_on: tuple[type, ...] = (BaseException,)
     no_retry_on: tuple[type, ...] = ()
     on_failure: list[DeclaredHook] = field(default_factory=list)
     batch: Batch | None = None
     guesses_races: bool = True
+    """Whether `steps.race_guessing` applies to the handler's jobs."""
     resume_priority: int = 0
     function: object = None
     """The application's function, which `run` calls."""
@@ -71,15 +89,20 @@ class HandlerOptions:
         return WORKFLOW if self.is_workflow else TASK
 
     def warn(self, text: str) -> None:
-        """Logs each text once."""
+        """Logs a warning that names the task. A repeated text is logged only once."""
         if self.mistakes:
             self.mistakes.warn(f"in task {self.task}, {text}" if self.task else text)
 
     def may_retry(self, error: BaseException) -> bool:
-        """An exception group is retried if its own class, or that of each member, allows that."""
+        """Whether `retry_on` and `no_retry_on` allow a retry after this error.
+
+        `Retry` and `ArgumentError` are always retried. An exception group is retried if `retry_on`
+        covers its own class, or the class of every member.
+        """
         retried = (*self.retry_on, StepOverrunError)
         return isinstance(error, (Retry, ArgumentError)) or not self.forbids_retry(error) and (
             isinstance(error, retried) or all(isinstance(each, retried) for each in leaves(error)))
 
     def forbids_retry(self, error: BaseException) -> bool:
+        """Whether `no_retry_on` covers the error, or any member of an exception group."""
         return any(isinstance(each, self.no_retry_on) for each in (error, *leaves(error)))

@@ -1,4 +1,8 @@
-"""The event that tells a handler to stop."""
+"""The reasons for which a running job is asked to stop, and the event that signals this.
+
+A handler sees the event as `Job.interrupted`. Writing `if job.interrupted:` is an easy mistake,
+because every Event is true, so the event logs a warning when its truth is tested.
+"""
 import logging
 import threading
 from functools import cache
@@ -11,9 +15,9 @@ Interruption = Literal["timeout", "lease_lost", "shutdown", "cancelled"]
 
 
 def new_event() -> threading.Event:
-    """Returns an event for `Job.interrupted`. It logs a warning if a program tests its truth.
+    """Returns an event for `Job.interrupted`, which logs a warning if a program tests its truth.
 
-    The library itself must therefore compare it with None.
+    The library itself must therefore compare such an event with None.
     """
     event: threading.Event = _warning_subclass(threading.Event)()
     return event
@@ -21,13 +25,20 @@ def new_event() -> threading.Event:
 
 @cache
 def _warning_subclass(base: type) -> type:
-    """gevent may replace `threading.Event` at any time, so the base is not chosen on import."""
+    """Returns the subclass of an Event class that warns when its truth is tested.
+
+    gevent may replace `threading.Event` at any time, so the base is not chosen on import.
+    """
     return type(base.__name__, (base,), {"__bool__": lambda _: _warn_and_return_true()})
 
 
 @cache
 def _warn_and_return_true() -> bool:
-    """Programs write `stop = stop or Event()`, so an event that is not set stays true."""
+    """Logs the warning once per process.
+
+    The result is true even if the event is not set, because programs write `stop = stop or
+    Event()`.
+    """
     log.warning("job.interrupted is an Event, which is always true; to see whether the job must "
                 "stop, call job.interrupted.is_set()")
     return True

@@ -1,4 +1,13 @@
-"""What a handler sees of its job, and what a worker knows of the handler."""
+"""The public `Job`, which a handler receives, and the `Handler` that a worker calls with it.
+
+A *tracked* job is one whose state the broker keeps under a `job_id`. Only such a job can have steps
+and output. Its methods for those delegate to `steps.steps.Steps` and `output.Output`, which are
+created at their first use, because most jobs need neither.
+
+Each method for steps exists twice, for plain and for async handlers, and both run the same
+coroutine. Members that begin with an underscore are for the rest of the library, such as the
+worker, whose `Delivery` is a subclass of `Job`.
+"""
 import json
 import math
 import threading
@@ -66,7 +75,7 @@ class Job:
     """The id that the producer chose. It is the same in every attempt, retry and replay."""
     queue: str
     partition: str
-    payload: Any = field(repr=False)  # an error tracker stores the jobs in log records
+    payload: Any = field(repr=False)  # error trackers store the repr of a logged job
     headers: Mapping[str, Any] = field(repr=False)
     attempt: int
     """The number of this delivery, from 1."""
@@ -83,12 +92,13 @@ class Job:
     _settings: QueueSettings = field(default=QueueSettings(), repr=False)
     _created_at: str = field(default="", repr=False)
     _message_id: str | None = field(default=None, repr=False)
-    """The broker's `transactionId`. The test mode has none."""
+    """The broker's `transactionId` of this message. It is None in the test mode."""
     _origin: str | None = field(default=None, repr=False)
-    """The broker's id of the job's first message."""
+    """The broker's id of the job's first message, from which idempotency keys are derived."""
     offset: int = 0
     """The position of the message in its partition, from 0. `Group.seek_partition` takes it."""
     _resets: Resets = field(default=Resets(), init=False, repr=False)
+    """How often the job's steps have been forgotten, which changes their idempotency keys."""
     interruption: Interruption | None = field(default=None, init=False)
     """Why the handler should stop."""
     stopping: Interruption | None = field(default=None, init=False)
@@ -100,9 +110,13 @@ class Job:
     batch: Sequence["Job"] = field(default=(), init=False, repr=False)
     """The jobs of a batch. Middleware and `current_job` get a copy of the first, with this list."""
     _attempt: Attempt | None = field(default=None, init=False, repr=False)
+    """The state of this call of the handler. It is None for an untracked job and in a batch."""
     _failure: BaseException | None = field(default=None, init=False, repr=False)
+    """The error that a batch handler has passed to `fail`."""
     _emitted: list[NewJob] | None = field(default=None, init=False, repr=False)
-    # With a factory, the constructor sets these. Adding an attribute later is slow.
+    """The messages that the handler has passed to `emit`."""
+    # These two have a factory so that the constructor sets them. A plain default would stay in the
+    # class, and adding the attribute to an instance later is slow.
     _is_in_batch: bool = field(default_factory=bool, init=False, repr=False)
     _has_ended: bool = field(default_factory=bool, init=False, repr=False)
 
@@ -123,6 +137,7 @@ class Job:
 
     @property
     def _attempt_interrupted(self) -> threading.Event:
+        """The event that is set when the whole attempt, and not just one step, is interrupted."""
         # Few jobs need an event, and it is expensive. With `setdefault`, all threads get the same.
         event: threading.Event | None = vars(self).get("_interrupted")
         if event is None:
@@ -172,17 +187,22 @@ class Job:
         return self.queue if self._settings.encrypted else None
 
     def _require_no_steps(self) -> None:
-        """A replay would skip the messages that a step has emitted."""
+        """Raises StepError if the job uses steps, and so cannot emit.
+
+        Emitted messages are sent only when the job completes. A replay skips the functions of saved
+        steps, so it would lose the messages that those have emitted.
+        """
         is_workflow = self._attempt and self._attempt.handler.is_workflow
         if is_workflow or self._steps and self._steps.branches.reached:
             raise StepError("a job with steps cannot emit; push the message in a step, with an id")
 
     def _time_in_payload(self, name: str) -> float | None:
+        """Returns a time from a task's payload in seconds since the epoch, if it has one."""
         return time_in(self.payload, name) if self.task else None
 
     @property
     def _is_invoked(self) -> bool:
-        """Whether a parent waits for the job's result or error."""
+        """Whether a parent has started the job with `invoke`, and waits for its result or error."""
         return bool(self.job_id and self.task and self.payload.get("invoked"))
 
     @property
@@ -192,15 +212,16 @@ class Job:
 
     @property
     def _steps(self) -> Steps | None:
-        """None until the job uses steps."""
+        """The steps of this attempt, or None until `_tracked` has created them."""
         return getattr(self, "_used_steps", None)  # `vars` would give every job a dictionary
 
     @property
     def _output(self) -> Output | None:
-        """None until the job has any."""
+        """The output of this attempt, or None until `_with_output` has created it."""
         return getattr(self, "_used_output", None)
 
     def _with_output(self) -> Output:
+        """Returns the job's output, and creates it if needed. Raises if the job cannot have any."""
         if self._is_in_batch or self.batch:
             raise StepError("a batch handler cannot write")
         if self._attempt is None:
@@ -211,6 +232,7 @@ class Job:
 
     @property
     def _mistakes(self) -> Mistakes | None:
+        """The object to which `@checked` reports a method's invalid keyword arguments."""
         return self._attempt.handler.mistakes if self._attempt else None
 
     @property
@@ -411,6 +433,7 @@ class Job:
         await self._tracked().wait(name, [name], time, True)
 
     def _tracked(self) -> Steps:
+        """Returns the job's steps, and creates them if needed. Raises if it cannot have any."""
         if self._is_in_batch or self.batch:
             raise StepError("a batch handler cannot have steps or report progress")
         if self._attempt is None:
@@ -422,7 +445,11 @@ class Job:
         return first
 
     def _count(self, handler: HandlerOptions, failures: int, deliveries: int) -> None:
-        """Applies the retry limits to what the job has used of them."""
+        """Sets `failures` and `last_attempt` from the failures and deliveries that the job has had.
+
+        The handler's retry limit replaces the queue's limits if the broker supports that.
+        Otherwise, both apply.
+        """
         settings, self.failures = self._settings, failures
         self.last_attempt = handler.retries is not None and failures >= handler.retries
         if handler.retries is None or not takes_retry_limit(settings.is_current):
@@ -430,7 +457,12 @@ class Job:
                                   or 0 < settings.max_deliveries <= deliveries)
 
     def _stop(self, reason: Interruption) -> None:
-        """Lets a workflow's running steps finish. Any thread may call this and `_interrupt`."""
+        """Asks the job to stop, without interrupting a step that is running.
+
+        A workflow then starts no further top-level step. If none of its operations is open, it is
+        interrupted at once, except at a shutdown. Any other job only gets `stopping`. Any thread
+        may call this.
+        """
         if self.stopping is None or reason == "cancelled":
             self.stopping = reason
         for job in self.batch:
@@ -441,6 +473,11 @@ class Job:
                 self._interrupt(reason)
 
     def _interrupt(self, interruption: Interruption) -> None:
+        """Interrupts the handler and its running steps. Only the first call has an effect.
+
+        This sets the events and halts the attempt. The caller cancels an async handler's task. Any
+        thread may call this.
+        """
         if self.interruption is None:
             self.interruption = interruption
             self.stopping = self.stopping or interruption
@@ -463,7 +500,9 @@ AnyJob = TypeVar("AnyJob", bound=Job)
 
 
 def as_batch(jobs: Sequence[AnyJob]) -> AnyJob:
-    """Returns the job that stands for one call of a batch handler."""
+    """Returns the job that stands for one call of a batch handler: a copy of the first job, with
+    all of them in its `batch`.
+    """
     call = copy(jobs[0])
     call.batch = jobs
     for job in jobs:
@@ -480,6 +519,7 @@ def current_job() -> Job:
 
 
 def _step_options(retries: int, backoff: Backoff, timeout: Duration | None) -> StepOptions:
+    """Validates the options of `Job.step`, and converts the timeout to seconds."""
     if not retries and timeout is None:
         return _NO_OPTIONS
     check_retries(retries, backoff)
@@ -489,17 +529,19 @@ def _step_options(retries: int, backoff: Backoff, timeout: Duration | None) -> S
 
 
 def time_in(envelope: Any, name: str) -> float | None:
-    """Reads a member of a task's payload that is in milliseconds, and returns seconds."""
+    """Reads a time in milliseconds from a task's payload. Returns seconds, or None if invalid."""
     value = envelope.get(name)
     return value / 1000 if type(value) in (int, float) and 0 <= value < 10**14 else None
 
 
 def task_name(payload: Any) -> str | None:
-    """Returns None if the payload is not a task."""
+    """Returns the name of the task that a payload calls, or None if the payload is not a task."""
     is_task = isinstance(payload, dict) and isinstance(payload.get("args"), dict)
     return name if is_task and isinstance(name := payload.get("task"), str) else None
 
 
 @dataclass(frozen=True, eq=False)
 class Handler(HandlerOptions):
+    """A task, workflow or consumer as a worker runs it: a function of a job, and its options."""
+
     run: Callable[[Job], object]

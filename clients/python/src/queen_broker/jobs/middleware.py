@@ -1,4 +1,9 @@
-"""Hooks around enqueueing and running, and the integrations that use them."""
+"""Runs the hooks that surround the enqueueing of a job and the call of its handler.
+
+An application declares such hooks with `App.around_enqueue` and `App.around_run`, usually as
+generator functions. The producer and the worker enter them with `around`. This file also adds the
+library's own hooks for OpenTelemetry, Django and Sentry. Failure hooks are in `notices`.
+"""
 import inspect
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
@@ -22,15 +27,19 @@ from .job import Job
 from .stored_log import capture_logs
 
 Hook = Callable[[Any], Any]
-"""Takes a NewJob or a Job, and returns a context manager, plain or async."""
+"""A function that takes a NewJob or a Job, and returns a context manager, plain or async."""
 Encode = Callable[[NewJob, bool, str | None], Awaitable[Message]]
-"""Applies the hooks around enqueueing to an emitted message. Takes whether they may be async,
-and the queue of the emitting job if that is encrypted."""
+"""A function that turns a job from `Job.emit` into a message, inside the hooks around enqueueing.
+
+Its other arguments are whether those hooks may be async, and the queue of the emitting job if that
+queue is encrypted.
+"""
 
 _NOTHING = nullcontext()
 
 
 def to_hook(function: Hook) -> Hook:
+    """Turns a generator function into a Hook. Any other plain function must already be one."""
     if inspect.isasyncgenfunction(function):
         return asynccontextmanager(_with_result(function))
     if inspect.iscoroutinefunction(function):
@@ -41,11 +50,12 @@ def to_hook(function: Hook) -> Hook:
 
 
 def _with_result(function: Hook) -> Hook:
+    """Wraps a generator function so that its `yield` evaluates to the job's result."""
     return wraps(function)(lambda job: _Resumed(function(job), job))
 
 
 class _Resumed:
-    """A generator whose `yield` returns the job's result. contextlib would send None."""
+    """A proxy that resumes a hook's generator with the job's result. contextlib would send None."""
 
     def __init__(self, generator: Any, job: object) -> None:
         self._generator = generator
@@ -62,7 +72,10 @@ class _Resumed:
 
 
 def around(hooks: Sequence[Hook], job: object, is_async: bool) -> AbstractAsyncContextManager[None]:
-    """Never suspends unless `is_async`."""
+    """Returns a context manager that enters the hooks in order, so the first is the outermost.
+
+    Without `is_async` it never suspends, and a plain caller can use it without an event loop.
+    """
     return _around(hooks, job, is_async) if hooks else _NOTHING
 
 
@@ -83,15 +96,22 @@ async def _around(hooks: Sequence[Hook], job: object, is_async: bool) -> AsyncIt
 
 @dataclass(frozen=True)
 class RunHooks:
+    """Everything that a worker applies around each call of a handler."""
+
     hooks: Sequence[Hook]
     encode: Encode
     stores_logs: bool
     scope: Callable[[Job], AbstractContextManager[object]] = nullcontext
-    """Surrounds the hooks and the log of a failure, which an error tracker turns into an event."""
+    """A context that surrounds both the hooks and the logging of a failure. An error tracker turns
+    that log record into an event, which needs the job's tags.
+    """
 
 
 def run_hooks(declared: Sequence[Hook], encode: Encode, stores_logs: bool = False) -> RunHooks:
-    """Adds the hooks for the libraries that the application uses."""
+    """Returns the declared hooks, after the library's own for the packages that are in use.
+
+    With `stores_logs`, it also begins to capture the log records of this process.
+    """
     hooks: list[Hook] = [tracing.process_span] if tracing.available() else []
     if (django := sys.modules.get("django.conf")) and django.settings.configured:
         hooks += [own_locale, import_module("..django.connections", __package__).CheckedConnections]
@@ -105,6 +125,7 @@ def run_hooks(declared: Sequence[Hook], encode: Encode, stores_logs: bool = Fals
 
 @contextmanager
 def _sentry_scope(job: Job) -> Iterator[None]:
+    """Gives the job a Sentry scope of its own, tagged with its queue and task."""
     sentry = sys.modules["sentry_sdk"]
     is_version_2 = hasattr(sentry, "isolation_scope")
     with sentry.isolation_scope() if is_version_2 else sentry.Hub(sentry.Hub.current):

@@ -1,4 +1,10 @@
-"""Failure hooks. The broker enqueues a notice for each job that dies or is cancelled."""
+"""Runs failure hooks, and defines the `FailedJob` that they receive.
+
+When a job dies or is cancelled, the broker enqueues a *notice*: a message that describes the job,
+in the queue `QUEUE$failures`. A worker consumes notices like any other jobs. For each one,
+`registry` calls `route`, which builds a handler that reads the failed job's steps and calls the
+hooks. In this file, `job` is therefore the delivery of the notice, and not the failed job.
+"""
 import inspect
 import logging
 import re
@@ -23,13 +29,16 @@ from .steps.race_names import is_late_record
 log = logging.getLogger(__name__)
 
 SUFFIX = "$failures"
-"""Of the queue that has another's notices."""
+"""Appended to a queue's name, it gives the name of the queue that holds its notices."""
 NO_HOOK = Handler(lambda _: None, False, DEFAULT_TIMEOUT)
+"""The handler for a notice to which no hook applies. It does nothing."""
 
-# About four hours. The TypeScript library has the same values.
+# A failing hook is retried for about four hours. The TypeScript library has the same values.
 _RETRIES = 15
 _BACKOFF = (1, 3600)
-_PAUSES = (0.1, 2)  # seconds, while a retry is in progress or children are stopping; a guess
+# The least and the most seconds by which a notice is postponed while a retry of its job is in
+# progress or the job's children are stopping. Both are guesses.
+_PAUSES = (0.1, 2)
 
 
 class InvokedChild(NamedTuple):
@@ -70,7 +79,7 @@ class FailedJob:
     _origin: str | None = field(default=None, repr=False)
     _resets: Resets = field(default=Resets(), repr=False)
     children: Mapping[str, InvokedChild] = field(default_factory=dict, repr=False)
-    """By the names of their steps. For a hook that compensates, all have stopped."""
+    """The children of `Job.invoke`, by step name. For a hook that compensates, all have stopped."""
 
     def idempotency_key(self, name: str) -> str:
         """Returns what `Job.idempotency_key` has returned in the job."""
@@ -92,15 +101,21 @@ FailureHook = Callable[[FailedJob], object]
 
 
 def failed_task(notice: Any) -> str | None:
+    """Returns the task name of the job that a notice describes, or None if that was not a task."""
     return task_name(notice.get("data")) if isinstance(notice, dict) else None
 
 
 def route(
     notice: Any, tasks: Mapping[str, Handler], of_app: Sequence[DeclaredHook], may_wait: bool
 ) -> Handler:
-    """Returns a handler that calls the hooks. Raises UnknownTask.
+    """Returns a handler that calls the failure hooks for one notice: the task's, then the App's.
 
-    may_wait: The App's hooks wait for a worker that knows the task, which may have hooks too.
+    Raises UnknownTask if this program does not know the task, and either has no hook to run or may
+    leave the notice to another worker.
+
+    of_app: The hooks that apply to every task of the App.
+    may_wait: Whether the App's hooks wait for a worker that knows the task, because the task may
+        have hooks too.
     """
     name = failed_task(notice)
     task = None if name is None else tasks.get(name)
@@ -112,7 +127,9 @@ def route(
     is_async = all(inspect.iscoroutinefunction(each.function) for each in hooks)
 
     async def call(job: Job) -> Any:
-        """A plain handler leaves the async hooks to the worker's event loop."""
+        """Calls the hooks. If any is plain, this runs without an event loop, and returns the async
+        hooks as a coroutine for the worker's loop to await.
+        """
         status = await _start(job, any(each.compensates for each in hooks), is_async)
         listing = await _read(job, compat.steps_query(job._settings.features), is_async)
         failed = replace(_to_job(notice, name, task, listing, status != "saved"),
@@ -140,7 +157,11 @@ def route(
 
 
 async def _start(job: Job, compensates: bool, is_async: bool) -> str:
-    """Reports the start of the hooks to the broker. Returns "saved", "superseded" or "retried"."""
+    """Reports the start of the hooks to the broker, and returns the state of the failed job.
+
+    The result is "superseded" if a newer job has its id, "retried" if it has been retried, and
+    otherwise "saved". Raises Postpone if the hooks cannot start yet.
+    """
     job_id = job.payload.get("jobId")
     is_recorded = compensates or compat.records_hooks(job._settings.features)
     if not (job_id and job._attempt and is_recorded):
@@ -156,6 +177,7 @@ async def _start(job: Job, compensates: bool, is_async: bool) -> str:
 
 
 async def _read_children(job: Job, listing: Any, is_async: bool) -> dict[str, InvokedChild]:
+    """Reads the outcome of each step that has exactly one child, as an `invoke` does."""
     if not compat.lists_children_for_hooks(job._settings.features):
         return {}
     children = {}
@@ -169,6 +191,7 @@ async def _read_children(job: Job, listing: Any, is_async: bool) -> dict[str, In
 
 
 async def _read(job: Job, query: str, is_async: bool) -> Any:
+    """Reads the steps or children of the failed job. An untracked job has none, and gives `{}`."""
     if not (job.payload.get("uid") and job._attempt):
         return {}
     listing = await result_of(job._attempt.link(job, "notice", query), is_async)
@@ -182,6 +205,7 @@ async def _read(job: Job, query: str, is_async: bool) -> Any:
 def _to_job(
     notice: Any, name: str | None, task: Handler | None, listing: Any, superseded: bool
 ) -> FailedJob:
+    """Builds the FailedJob from a notice and the broker's listing of the job's steps."""
     steps = {each["name"]: each["value"] for each in listing.get("steps", ())
              if each["kind"] not in (*FAILURES, "unstorable") and not is_late_record(each["name"])}
     chosen_id, origin = first_ids(notice)

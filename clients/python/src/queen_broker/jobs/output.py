@@ -1,4 +1,9 @@
-"""What one attempt adds to the log and the values of its job."""
+"""Sends a tracked job's output to the broker: its log lines, and the values of `Job.write`.
+
+The log has the handler's lines, which `stored_log` passes in, and the worker's own lines, which
+mark the start and end of each attempt and step. The worker's lines are held back until the handler
+logs or something fails, so that a quiet job that succeeds stores no log.
+"""
 import threading
 from time import monotonic, time
 from typing import Any, Protocol
@@ -10,15 +15,18 @@ from ..protocol.queues import QueueSettings
 from .steps.states import Attempt
 from .steps.steps import Steps
 
-# The broker's limits.
+# The broker's limits, in bytes, on one log line and on all values of a job.
 _MAX_LINE = 8192
 _MAX_BYTES = 16 * 2**20
 
 _CUT = "\n[... {} bytes cut ...]\n"
 _counting = threading.Lock()
+"""Guards the byte counts of every Output."""
 
 
 class OutputJob(Protocol):
+    """The members of `Job` that its Output uses. `job` imports this file, so it cannot be named."""
+
     attempt: int
     _settings: QueueSettings
 
@@ -30,19 +38,22 @@ class OutputJob(Protocol):
 
 
 class Output:
-    """Any thread may use it. Nothing here waits for the broker."""
+    """The output of one attempt. Any thread may use it, and no method waits for the broker."""
 
     def __init__(self, job: OutputJob, attempt: Attempt) -> None:
         self.stores_log = False
+        """Whether log lines are stored, which is between `start_attempt` and `end_attempt`."""
         self._job = job
         self._attempt = attempt
         self._bytes = 0
-        self._bytes_of: dict[str | None, int] = {}  # by step
+        self._bytes_of: dict[str | None, int] = {}  # the bytes that each step has written
         self._started_at: dict[str | None, float] = {}
+        """When each step has started. The key None stands for the attempt."""
         self._held: list[str] | None = []
-        """The worker's own lines, while the job has no log that they could add to."""
+        """The worker's own lines that are being held back, or None once lines are sent at once."""
 
     def write(self, value: object) -> None:
+        """Implements `Job.write`."""
         if "output" not in self._job._settings.features:
             raise StepError(too_old_for("write"))
         step = self._step()
@@ -61,20 +72,24 @@ class Output:
         self._attempt.link(self._job, "value", f"{to_json(step)}\n{text}")
 
     def log(self, level: str, text: str) -> None:
-        """Stores a line of the handler, unless that is replaying."""
+        """Stores a line of the handler.
+
+        A workflow that is replaying saved steps has logged the lines between them before, so those
+        are dropped.
+        """
         steps = self._job._steps
         if not (steps and steps.journal.ahead and not steps.replay.enclosing()):
             self._open_log()
             self._add(level, text, self._step())
 
     def resume(self, listing: Any) -> None:
-        """Takes the broker's listing of the job's steps."""
+        """Continues the output of earlier attempts, from the broker's listing of the steps."""
         self._bytes += listing.get("outputBytes", 0)
         if listing.get("hasLog"):
             self._open_log()
 
     def start_attempt(self) -> None:
-        """Begins to store the log."""
+        """Begins to store the log. Lines are held back only in a job's first attempt."""
         self.stores_log = True
         if self._job.attempt > 1 or self._job._is_replay:
             self._open_log()
@@ -85,6 +100,9 @@ class Output:
         self.stores_log = False
 
     def start_step(self, name: str) -> None:
+        """Notes a call of a step's function. If the step has written values in this attempt, the
+        broker is asked to discard them, because the function will write them again.
+        """
         if name in self._bytes_of:
             with _counting:
                 self._bytes -= self._bytes_of.pop(name)
@@ -101,6 +119,7 @@ class Output:
         self._add("info", f"{subject} started", step, f',"event":"{subject}Started"')
 
     def _end(self, subject: str, step: str | None, ending: str) -> None:
+        """Adds the line for the end of an attempt or step. `ending` is a verb such as "failed"."""
         if ending == "failed":
             self._open_log()
         ms = round((monotonic() - self._started_at[step]) * 1000)
@@ -108,6 +127,7 @@ class Output:
                   step, f',"event":"{subject}Ended","durationMs":{ms}')
 
     def _add(self, level: str, text: str, step: str | None, members: str = "") -> None:
+        """Sends or holds one line. `members` has further JSON members, each after a comma."""
         text = _fitted(text)
         if step is not None:
             members += f',"step":{to_json(step)}'
@@ -118,12 +138,13 @@ class Output:
             held.append(line)
 
     def _open_log(self) -> None:
+        """Sends the lines that were held back, and holds no more."""
         held, self._held = self._held, None
         for line in held or ():
             self._attempt.link(self._job, "line", line)
 
     def _step(self) -> str | None:
-        """The nearest step whose function has led to the current call."""
+        """Returns the name of the innermost step in whose function the caller runs, if any."""
         steps = self._job._steps
         step = steps.replay.enclosing() if steps else None
         while step and step.sort != "step":
@@ -132,9 +153,9 @@ class Output:
 
 
 def _fitted(text: str) -> str:
-    """Replaces lone surrogates, and cuts the middle of a long line.
+    """Returns a line that the broker accepts: without lone surrogates, and within its limit.
 
-    The end of a traceback names its error.
+    A long line loses its middle and not its end, because the end of a traceback names the error.
     """
     data = text.encode(errors="replace")
     if len(data) <= _MAX_LINE:

@@ -1,4 +1,10 @@
-"""Everything that an application declares."""
+"""Holds everything that an application declares: tasks, consumers, queues, schedules and hooks.
+
+Each `App` has one `Registry`, which its decorators fill. The client reads the queues and the hooks
+around enqueueing from it. A worker or the test mode reads its subscriptions, each of which finds
+the handler for the messages of one queue. A *notice* is the message with which the broker reports a
+dead or cancelled job to the failure hooks; see `notices`.
+"""
 import base64
 import inspect
 import re
@@ -20,11 +26,13 @@ _TIME_ZONE = re.compile(r"(CRON_)?TZ=|[A-Za-z]+/[A-Za-z]|UTC|GMT")
 
 @dataclass(frozen=True)
 class Schedule:
+    """A recurring job of a task. It has either a `cron` expression or an interval, `every`."""
+
     queue: str
     task: str
     name: str
     payload: str
-    """JSON."""
+    """The payload of each job, as JSON."""
     cron: str | None
     timezone: str | None
     every: float | None
@@ -42,6 +50,7 @@ class Schedule:
             check_name("a job id", self.job_id)
 
     def to_timer(self, timer_key: str) -> dict[str, object]:
+        """Returns the operation that stores the schedule in the broker as a recurring timer."""
         timer = {
             "op": "schedule",
             "queue": self.queue,
@@ -62,7 +71,11 @@ class Schedule:
 
 
 def to_cron(schedule: str, cron: str) -> str:
-    """Some libraries begin with a field for the seconds, or add a time zone."""
+    """Returns a cron expression without a field for seconds. `schedule` is the name for errors.
+
+    Other libraries accept a first field for the seconds, or a time zone in the expression. A first
+    field of 0 is dropped. Any other value, and a time zone, raises ValueError.
+    """
     fields = cron.split()
     subject = f"schedule {schedule}: the cron expression {cron!r}"
     if zone := next(filter(_TIME_ZONE.match, fields), None):
@@ -83,29 +96,36 @@ class Subscription:
     group: str | None = None
     consumer: Handler | None = None
     handlers: dict[str, Handler] = field(default_factory=dict)
+    """The handlers of the queue's tasks, by name and by alias."""
     source: str | None = None
-    """If this queue has failure notices, the queue of their jobs."""
+    """For a queue of notices, the name of the queue whose failed jobs they describe."""
     on_failure: list[DeclaredHook] = field(default_factory=list)
+    """For a queue of notices, the App's own failure hooks. A task's hooks are in its handler."""
     start: Mapping[str, str] = field(default_factory=dict)
-    """The parameters of a pop that say where a new group begins."""
+    """The parameters of a pop that say where a new consumer group begins."""
     has_batches: bool = False
     fallback: Handler | None = None
-    """For every message that has no other handler."""
+    """The handler for every message that no task takes."""
 
     @property
     def compensates(self) -> bool:
+        """Whether any failure hook of this subscription undoes the steps of its job."""
         of_tasks = (hook for each in self.handlers.values() for hook in each.on_failure)
         return any(hook.compensates for hook in (*self.on_failure, *of_tasks))
 
     def route(self, payload: object, may_wait: bool = False) -> Handler:
-        """Raises UnknownTask or PermanentError if the payload has no handler."""
+        """Returns the handler for a message's payload. `may_wait` is passed to `notices.route`.
+
+        Raises UnknownTask for a task without a handler, and PermanentError if the payload is not a
+        task.
+        """
         if self.consumer:
             return self.consumer
         if self.source:
             return notices.route(payload, self.handlers, self.on_failure, may_wait)
         if (name := task_name(payload)) is not None and name in self.handlers:
             return self.handlers[name]
-        if self.fallback:  # an ack carries the name, and cannot have a lone surrogate
+        if self.fallback:  # the ack will carry the task's name, which must be valid UTF-8
             return replace(self.fallback, task=name and name.encode(errors="replace").decode())
         if name is None:
             raise PermanentError(
@@ -116,34 +136,42 @@ class Subscription:
 
 @dataclass
 class Registry:
+    """The declarations of one App. It also rejects or reports those that come too late to apply."""
+
     name: str | None
     mistakes: Mistakes
     encode: Encode
     stores_logs: bool = False
     queues: dict[str, Declaration] = field(default_factory=dict)
     task_queues: dict[str, Subscription] = field(default_factory=dict)
+    """The queues whose tasks this program runs, by name."""
     consumers: list[Subscription] = field(default_factory=list)
     schedules: dict[tuple[str, str], Schedule] = field(default_factory=dict)
+    """The schedules, by queue and name."""
     around_enqueue: list[Hook] = field(default_factory=list)
     around_run: list[Hook] = field(default_factory=list)
     on_start: list[Callable[[], object]] = field(default_factory=list)
     on_stop: list[Callable[[], object]] = field(default_factory=list)
     on_failure: list[DeclaredHook] = field(default_factory=list)
+    """The failure hooks that apply to every task of the App."""
     remote_tasks: dict[str, list[tuple[str, Handler]]] = field(default_factory=dict)
-    """By queue, each with its name or an alias."""
+    """The tasks that another program runs, by queue. Each is listed under its name and aliases."""
     moves: list[tuple[str, str, str]] = field(default_factory=list)
-    """A task, a queue that it has left, and one that takes its new jobs."""
+    """The tasks with `former_queues`, as (task, former queue, current queue). The client warns if a
+    task has moved from an encrypted queue to one that is not.
+    """
     modules: dict[str, None] = field(default_factory=dict)
-    """Those whose import has declared something, in that order."""
+    """The names of the modules whose import has declared something, as an ordered set."""
     local_zone: str | None = None
-    """The time zone that the application's framework has, if that is not UTC."""
+    """The time zone of the application's framework, such as Django, if it is not UTC."""
     workers: int = 0
-    """How many are running in this process."""
+    """The number of this App's workers that are running in this process."""
     is_in_use: bool = False
     """Whether this process has enqueued a job, or runs handlers for a worker in another."""
 
     @property
     def subscriptions(self) -> list[Subscription]:
+        """Everything that a worker consumes: task queues, consumers and queues of notices."""
         return [*self.task_queues.values(), *self.consumers,
                 *filter(None, map(self.notices, list(self.queues)))]
 
@@ -151,7 +179,7 @@ class Registry:
         return run_hooks(self.around_run, self.encode, self.stores_logs)
 
     def notices(self, queue: str) -> Subscription | None:
-        """Returns None if the queue has no failure hook."""
+        """Returns the subscription to a queue's notices, or None if it has no failure hook."""
         local = self.task_queues.get(queue)
         tasks = {name: each for name, each in self.remote_tasks.get(queue, ()) if each.on_failure}
         tasks |= local.handlers if local else {}
@@ -167,9 +195,11 @@ class Registry:
         return job._settings.has_notices and self.notices(job.queue) is None
 
     def queue(self, name: str) -> Declaration:
+        """Returns the declaration of a queue, and creates it at the first call."""
         return self.queues.setdefault(name, Declaration(name))
 
     def add_task(self, queue: str, names: Iterable[str], handler: Handler, remote: bool) -> None:
+        """Declares a task under its name and its aliases. A `remote` task is not run here."""
         self.note_module()
         self.queue(queue).defaults = TASK_QUEUE
         if remote:
@@ -190,6 +220,7 @@ class Registry:
         tasks.fallback = handler
 
     def _task_queue(self, queue: str, subject: str) -> Subscription:
+        """Returns or creates the subscription to a task queue. `subject` names what is declared."""
         if self.workers and queue not in self.task_queues:
             self.mistakes.report(f"{subject} is declared after the worker has started, "
                                  f"so that worker does not consume its queue {queue}")
@@ -198,7 +229,9 @@ class Registry:
     def add_hook(
         self, hooks: list[DeclaredHook], hook: Callable[[Any], object] | None, compensates: bool
     ) -> Any:
-        """Returns the hook or, without one, a decorator."""
+        """Appends a failure hook to `hooks`, and returns it. Without a hook, it returns a decorator
+        that does so.
+        """
         if hook is None:
             return lambda function: self.add_hook(hooks, function, compensates)
         self.require_no_worker("a hook")
@@ -213,24 +246,30 @@ class Registry:
         self.schedules[schedule.queue, schedule.name] = schedule
 
     def require_no_worker(self, subject: str) -> None:
+        """Precedes a declaration that a running worker would miss, and raises if one is running."""
         if self.workers:
             raise RuntimeError(f"{subject} must be declared before the worker starts")
         self.note_module()
 
     def warn_if_in_use(self, subject: str) -> None:
-        """Strict mode allows this, because a worker may still start in this process."""
+        """Warns of a declaration that only workers apply, if it comes after the App's first job.
+
+        Strict mode does not make this an error, because a worker may still start in this process.
+        """
         if self.is_in_use:
             self.mistakes.warn(f"{subject} is declared after the App has begun to handle jobs; "
                                "only a worker applies it, so it must be in the code that workers "
                                "run before they start")
 
     def warn_if_working(self, subject: str) -> None:
+        """Like `require_no_worker`, but only logs a warning."""
         if self.workers:
             self.mistakes.warn(f"{subject} is declared after the worker has started, so that "
                                "worker does not run it")
         self.note_module()
 
     def warn_of_unused(self) -> None:
+        """Warns of declarations that have no effect. A worker calls this when it starts."""
         consumed = {each.source or each.queue for each in self.subscriptions}
         for name, each in self.queues.items():
             if each.concurrency is not None and name not in consumed:
@@ -240,7 +279,11 @@ class Registry:
             self.mistakes.warn("the App runs no task, so its failure hook has no effect")
 
     def note_module(self) -> None:
-        """A child process must import the module too, although its App's module may not."""
+        """Records the module whose import is making the current declaration.
+
+        A worker's child processes must import that module too, and importing the App's own module
+        may not do so.
+        """
         frame = inspect.currentframe()
         while frame and frame.f_code.co_name != "<module>":
             frame = frame.f_back

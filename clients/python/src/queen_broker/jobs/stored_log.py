@@ -1,9 +1,13 @@
-"""Passes what handlers log on to their jobs.
+"""Copies the records that a running job logs with `logging` into that job's stored log.
 
-A `logging.Handler` on the root logger would switch `basicConfig` off, be removed by `dictConfig`,
-and miss loggers that do not propagate. So this wraps the method that calls a record's handlers, as
-Sentry does. It stores only what one of those handlers has taken, so that their filters can remove
-secrets. Sentry passes every record to handlers of its own, which do not count.
+In this file, a handler is a `logging.Handler`. `middleware` calls `capture_logs` if the App stores
+logs, and the lines go to the current job's `Output`.
+
+A handler on the root logger would switch `basicConfig` off, be removed by `dictConfig`, and miss
+loggers that do not propagate. This file therefore wraps the method that calls a record's handlers,
+as Sentry does. A record is stored only if one of those handlers has *taken* it, which means that it
+has passed the handler's filters, because filters may remove secrets. Sentry passes every record to
+handlers of its own, which do not count.
 """
 import logging
 from collections.abc import Iterator
@@ -17,6 +21,7 @@ from ..base.private_names import takes, warn_of_change
 from .job import CURRENT_JOB
 
 _LIBRARY = __package__.rpartition(".")[0] + "."
+"""The prefix of the library's own loggers, whose records are not stored."""
 _formatter = logging.Formatter()
 
 
@@ -25,18 +30,25 @@ class _Takers:
 
     def __init__(self, record: logging.LogRecord) -> None:
         self.delegating: logging.Handler | None = None
-        """The handler whose own `handle` is running, and which may pass the record to another."""
+        """The running handler that overrides `handle`, and may pass the record to an inner one."""
         self._record = record
         self._content = _content(record)
         self._taken: dict[int, logging.LogRecord] = {}  # by the handler's id
 
     def note(self, handler: logging.Handler, version: logging.LogRecord) -> None:
-        """A `MemoryHandler` also passes earlier records on, which do not count."""
+        """Records that a handler has taken a version of the record.
+
+        Other records are ignored, such as the earlier ones that a `MemoryHandler` flushes.
+        """
         if (version.created, version.lineno) == (self._record.created, self._record.lineno):
             self._taken[id(self.delegating or handler)] = version
 
     def to_store(self, logger: logging.Logger) -> logging.LogRecord | None:
-        """A version that a filter has changed or copied wins, because it may lack a secret."""
+        """Returns the version of the record to store, or None if no handler has taken it.
+
+        A version that a filter has changed or copied is preferred, because it may lack a secret. A
+        logger without any handler has no such filters, so its record is stored as it is.
+        """
         if not logger.hasHandlers():
             return self._record
         taken = [self._taken[id(each)] for each in handlers_of(logger) if id(each) in self._taken]
@@ -46,6 +58,7 @@ class _Takers:
 
 
 _TAKERS: ContextVar[_Takers | None] = ContextVar("queen_broker.takers", default=None)
+"""Collects the takers of the record that is being logged in this context."""
 
 
 def handlers_of(logger: logging.Logger | None) -> Iterator[logging.Handler]:
@@ -57,6 +70,7 @@ def handlers_of(logger: logging.Logger | None) -> Iterator[logging.Handler]:
 
 @cache
 def capture_logs() -> None:
+    """Patches `logging`, once per process, so that records also reach the current job's log."""
     original: Any = getattr(logging.Logger, "callHandlers", None)
     original_handle = logging.Handler.handle
     if not (takes(original, 2) and takes(original_handle, 2)):
@@ -81,7 +95,8 @@ def capture_logs() -> None:
             original(self, record)
         finally:
             _TAKERS.reset(token)
-        with suppress(Exception):  # the handlers have reported a message that is malformed
+        # Formatting a malformed message raises, and the handlers have already reported that.
+        with suppress(Exception):
             if not record.name.startswith(_LIBRARY) and (taken := takers.to_store(self)):
                 output.log(_level(record.levelno), _text(taken))
 
@@ -91,7 +106,11 @@ def capture_logs() -> None:
 
 @cache
 def _watch_delegation(kind: Any) -> None:
-    """Credits a handler that overrides `handle`, as absl's does, with what its inner one takes."""
+    """Patches a handler class that overrides `handle` to call an inner handler, as absl's does.
+
+    Only the outer handler is attached to a logger, so a record that the inner one takes must count
+    as taken by the outer one.
+    """
     original = kind.handle
 
     def handle(self: logging.Handler, record: logging.LogRecord) -> Any:
@@ -108,6 +127,7 @@ def _watch_delegation(kind: Any) -> None:
 
 
 def _content(record: logging.LogRecord) -> tuple[object, ...]:
+    """Returns the parts of a record that a filter would replace to remove a secret."""
     return record.msg, record.args, record.exc_info
 
 

@@ -1,4 +1,9 @@
-"""Hooks that create spans, if the application has OpenTelemetry's API."""
+"""Creates OpenTelemetry spans for the enqueueing of a job, its handler and each of its steps.
+
+OpenTelemetry is optional. The producer and `middleware` use `send_span` and `process_span` as hooks
+only if `available` returns true. `process_span` leaves its trace context in the job's attribute
+`_trace`, and the other functions do nothing for a job without that attribute.
+"""
 import logging
 import os
 from collections.abc import Iterator, Mapping, Sequence
@@ -18,6 +23,8 @@ _NO_SPAN = nullcontext()
 
 
 class TracedJob(Protocol):
+    """The members of `Job` that spans use. `Job` itself depends on this file, through its steps."""
+
     id: str
     queue: str
     task: str | None
@@ -32,6 +39,7 @@ class TracedJob(Protocol):
 
 @cache
 def _api() -> Any:
+    """Returns OpenTelemetry's modules and the library's tracer, or None if they are unavailable."""
     try:
         api = SimpleNamespace(**{name: import_module(f"opentelemetry.{name}")
                                  for name in ("context", "propagate", "trace")})
@@ -50,7 +58,9 @@ def available() -> bool:
 
 @contextmanager
 def send_span(job: NewJob) -> Iterator[None]:
-    """Carries the trace context and the baggage in the job's headers."""
+    """A hook that puts a span around an enqueue, and passes the trace context and the baggage on in
+    the job's headers.
+    """
     with _span("send", _api().trace.SpanKind.PRODUCER, job):
         carrier: dict[str, object] = {}
         _api().propagate.inject(carrier)
@@ -60,8 +70,9 @@ def send_span(job: NewJob) -> Iterator[None]:
 
 @contextmanager
 def process_span(job: TracedJob) -> Iterator[None]:
+    """A hook that puts a span around a handler, as a child of the producer's span."""
     api = _api()
-    # A span has one parent, so that of a batch links to its producers instead.
+    # A span has only one parent, so the span of a batch links to its jobs' producers instead.
     producers = (api.trace.get_current_span(_context_of(each)).get_span_context()
                  for each in job.batch)
     links = [api.trace.Link(each) for each in producers if each.is_valid]
@@ -75,19 +86,20 @@ def process_span(job: TracedJob) -> Iterator[None]:
 
 
 def _context_of(job: TracedJob) -> Any:
+    """Returns the trace context that the producer has put in the job's headers."""
     carrier = {key: value for key, value in job.headers.items() if isinstance(value, str)}
     return _api().propagate.extract(carrier, _api().context.Context())
 
 
 def step_span(job: TracedJob, step: Operation) -> AbstractContextManager[None]:
-    """Encloses one call of a step's function. A replay makes no call, and has no span."""
+    """Returns the span for one call of a step's function. A replayed step has no span."""
     return _step_span(job, step) if "_trace" in vars(job) and step.sort == "step" else _NO_SPAN
 
 
 @contextmanager
 def _step_span(job: TracedJob, step: Operation) -> Iterator[None]:
     api = _api()
-    # A thread of the handler may lack its context.
+    # A thread that the handler has started may lack the trace context, and then uses the job's.
     has_parent = api.trace.get_current_span().get_span_context().is_valid
     with api.tracer.start_as_current_span(
         _name("step", job.task, step.name),
@@ -107,7 +119,10 @@ def _step_span(job: TracedJob, step: Operation) -> Iterator[None]:
 
 @contextmanager
 def in_trace_of(job: TracedJob) -> Iterator[None]:
-    """Gives a log record the ids of the job's span, which has ended by then."""
+    """Restores the job's trace context, so that a log record gets the ids of the job's span.
+
+    The worker needs this to log a failure, because the span has ended by then.
+    """
     token = _api().context.attach(context) if (context := vars(job).get("_trace")) else None
     try:
         yield
@@ -119,6 +134,11 @@ def in_trace_of(job: TracedJob) -> Iterator[None]:
 @contextmanager
 def _span(operation: str, kind: object, job: TracedJob | NewJob, batch_size: int = 0,
           links: Sequence[object] = ()) -> Iterator[None]:
+    """Opens a span with OpenTelemetry's attributes for messaging.
+
+    An exception marks the span as failed, unless it is a `Postpone` or comes from an interruption
+    other than the job's timeout.
+    """
     subject: dict[str, object] = ({"messaging.batch.message_count": batch_size} if batch_size
                                   else {"messaging.message.id": str(job.id)})
     attributes = {
@@ -145,12 +165,17 @@ def _span(operation: str, kind: object, job: TracedJob | NewJob, batch_size: int
 
 
 def _name(operation: str, subject: str | None, detail: str | None) -> str:
-    """OpenTelemetry's convention has few distinct names, and leaves the detail to attributes."""
+    """Returns the name of a span.
+
+    With `QUEEN_SPAN_NAMES=standard`, the name omits the detail, because OpenTelemetry's convention
+    is to have few distinct names and to leave details to attributes.
+    """
     is_standard = os.environ.get("QUEEN_SPAN_NAMES") == "standard"
     return " ".join(filter(None, (operation, subject, None if is_standard else detail)))
 
 
 def _mark(span: Any, error_type: str, description: str) -> None:
+    """Marks a span as failed."""
     trace = _api().trace
     span.set_attribute("error.type", error_type)
     span.set_status(trace.Status(trace.StatusCode.ERROR, description))

@@ -1,4 +1,9 @@
-"""Converts the arguments of a job that has run before, and reports what has changed since."""
+"""Converts a task's arguments for each attempt, and reports conversions that are not repeatable.
+
+A job with steps *wakes* after each wait or retry: its handler runs again from the top, and its
+arguments are converted from JSON again. A validator or default that depends on the time or on
+chance can then fail, or give other values than before. `App` creates one `Arguments` for each task.
+"""
 import logging
 from contextlib import suppress
 from copy import deepcopy
@@ -10,15 +15,19 @@ from .job import Job
 
 log = logging.getLogger(__name__)
 
-_MAX_COMPARED = 100  # jobs of a workflow in one process; a guess
+_MAX_COMPARED = 100  # how often a process checks the arguments of one workflow; a guess
 
 
 class Arguments:
+    """Converts the arguments of one task's jobs."""
+
     def __init__(self, signature: Signature, is_workflow: bool) -> None:
         self._signature = signature
         self._comparisons = _MAX_COMPARED if is_workflow else 0
+        """How many more times the arguments are converted twice, to compare the results."""
 
     def of(self, job: Job) -> dict[str, Any]:
+        """Returns the keyword arguments for the task's function. Raises ValidationError."""
         given = job.payload["args"]
         if not job.has_steps:
             return self._signature.arguments(given)
@@ -36,6 +45,7 @@ class Arguments:
         return arguments
 
     def _compare(self, job: Job, first: dict[str, Any], given: dict[str, Any]) -> None:
+        """Converts the arguments a second time, and warns once if the result is not `first`."""
         self._comparisons -= 1
         with suppress(Exception):  # the values cannot be compared
             second = self._signature.arguments(given)

@@ -1,4 +1,10 @@
-"""Follows the failures that the handler has seen: where each has led, and which ends the job."""
+"""Tracks the path that a handler takes through its steps, and above all after a step has failed.
+
+A handler may catch a step's error and go on to a fallback. The failure is then saved with the name
+of the operation that followed, and a replay must take the same branch. This file checks that. When
+the attempt fails, it reports the responsible step to the broker. `Steps` has one `Branches` for
+each attempt. The branches of `Job.race` are another matter; see `states.Branch`.
+"""
 import asyncio
 import logging
 from contextlib import suppress
@@ -15,26 +21,36 @@ log = logging.getLogger(__name__)
 
 
 class Branches:
+    """The operations that the handler has reached in this attempt, and the errors that it got."""
+
     def __init__(self, job: StepJob, journal: Journal, rules: Rules) -> None:
         self.reached: dict[str, Operation] = {}
+        """The operations that the handler has called, by name."""
         self.failed: list[Operation] = []
-        """Those whose error the handler has received."""
+        """The operations whose error the handler has received, in that order."""
         self.child_errors: dict[str, BaseException] = {}
-        """Those that `invoke` has raised, by its name. Every retry would get the same."""
+        """The errors that `invoke` has raised, by step name. A retry would get the same errors."""
         self.given_up: dict[str, list[Operation]] = {}
-        """For those of them whose child is owned: the last of `failed` at that time, if any."""
+        """For each failed `invoke` that owns its child, the last item of `failed` at that time, as
+        a list of at most one. It shows whether another step has failed since.
+        """
         self.ended_at: str | None = None
-        """The wait that has failed, unless a step has followed; or the interrupted step."""
+        """The operation to report if the attempt fails without a step's error: a wait that has
+        timed out or an `invoke` that has failed, unless a step has followed, or an interrupted
+        step.
+        """
         self.is_final = False
-        """Whether a retry would fail in the same way, because its cause is saved."""
+        """Whether a retry would fail in the same way, because the cause of the failure is saved."""
         self.advice = ""
-        """Follows the job's error."""
+        """A hint that the worker appends to the job's error message."""
         self._job = job
         self._journal = journal
         self._keeps = rules.keeps_failures
 
     def reset_inner(self, outer: Operation) -> None:
-        """Lets the next try of a step reach the operations in its function again."""
+        """Forgets the operations that a step's function has reached, so that a retry of that step
+        can reach them again.
+        """
         for operation in outer.inner or ():
             self.reset_inner(operation)
             self.reached.pop(operation.name, None)
@@ -43,11 +59,21 @@ class Branches:
         self.failed = [each for each in self.failed if each.parent is not outer]
 
     def saved_causes(self, error: BaseException, implicit: bool = False) -> list[Operation]:
+        """Returns the operations whose saved failure is `error` or one of its causes.
+
+        With `implicit`, an error that was being handled when another was raised is a cause too.
+        """
         chain = set(map(id, causes(error, implicit)))
         return [each for each in self.failed if id(each.error) in chain and each.is_saved]
 
     def deviation(self, failures: int | None = None) -> BaseException | None:
-        """Checks that the first so many failures have led to the same step as before."""
+        """Returns an error if a saved failure has not led to the same operation as it did before.
+
+        A workflow gets a StepError. A task gets a `Postpone` caused by the failure, so that it
+        forgets the failure and runs that step again.
+
+        failures: How many items of `failed` to check. The default is all.
+        """
         for operation in self.failed[:failures]:
             following = operation.is_saved and operation.entry["value"].get("next")
             has_deviated = following and following not in self.reached and not operation.parent
@@ -63,7 +89,11 @@ class Branches:
         return None
 
     async def record_failure(self, error: BaseException) -> None:
-        """Names the step at which the attempt has failed, and forgets what a task must repeat."""
+        """Reports to the broker at which step the attempt has failed, and sets `is_final`.
+
+        For a task, it also deletes the saved failures that have caused `error`, so that a retry
+        runs those steps again.
+        """
         direct = set(map(id, causes(error, False) if self._keeps else wrapped(error)))
         failed = [each for each in self.failed if id(each.error) in direct]
         invoked = [name for name, each in self.child_errors.items() if id(each) in direct]
@@ -74,9 +104,10 @@ class Branches:
         if kept and not self._keeps:
             self.advice = (f" (the failure of step {kept[0]} is saved; with save_failures=False, "
                            "a retry runs every failed step again)")
-        # The broker shows the last name.
+        # The job's status shows the name that is reported last.
         last: list[str | None] = [*(each.name for each in failed), *invoked] or [self.ended_at]
-        # A fallback that has failed may have had its effect, so the job has gone on from the child.
+        # If a step has failed after an owned child did, report that step last. It may be a fallback
+        # that has had its effect, and the broker would allow a retry of a child that is named last.
         latest = self.failed[-1:]
         if invoked and self.given_up.get(invoked[-1], latest) != latest:
             last += [each.name for each in latest if not each.is_saved]
@@ -86,7 +117,9 @@ class Branches:
             await self.report(name, forget)
 
     def explain(self, error: BaseException) -> None:
-        """Adds advice if the handler has read something that the copy of an error lacks."""
+        """Rewrites an AttributeError that comes from reading an attribute that a saved error has
+        lost, so that its message says what to do.
+        """
         for each in causes(error, implicit=True):
             for step in self.failed if isinstance(each, AttributeError) else ():
                 name = getattr(each, "name", "")
@@ -95,10 +128,12 @@ class Branches:
                     each.args = (advice_on_dropped(name),)
 
     async def report(self, name: str, forget: bool = False) -> None:
-        with suppress(QueenError, Unwind):  # the job's own error says more
+        """Names a failed step to the broker, and ignores errors. `forget` deletes its failure."""
+        with suppress(QueenError, Unwind):  # this must not replace the job's own error
             await self._journal.report_failure(name, forget)
 
     def warn_of_unreached(self) -> None:
+        """Warns of saved top-level operations that the job has ended without reaching."""
         records = {**self._journal.pending, **self._journal.unreached}
         if names := [name for name, each in records.items() if name != START_RECORD
                      and name not in self.reached and not each.get("parent")]:
@@ -106,6 +141,11 @@ class Branches:
                         self._job, ", ".join(names))
 
     def _to_repeat(self, error: BaseException, failed: list[Operation]) -> list[str]:
+        """Returns the names of the steps that a task's retry must run again.
+
+        These are the saved failures behind `error`. If there are any, or an asyncio timeout has
+        caused the error, the steps that the handler has cancelled are included.
+        """
         saved = ([each for each in failed if each.is_saved] if failed
                  else self.saved_causes(error, implicit=True))
         has_timed_out = not failed and any(

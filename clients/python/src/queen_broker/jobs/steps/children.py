@@ -1,4 +1,8 @@
-"""Creates the children of a step, and reports how they have finished."""
+"""Creates the child jobs of `Job.children` and `Job.invoke`, and presents their outcomes.
+
+`Steps` calls `create` to store the children in the broker, and then waits for them. That wait is
+called the *join*. `Children` and `ChildOutcome` are the public results.
+"""
 import uuid
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
 from dataclasses import dataclass, field
@@ -13,8 +17,9 @@ from .failures import rebuild
 from .journal import Journal
 
 COUNTS = ("total", "completed", "dead", "cancelled", "removed")
-_MAX_CHILDREN = 1000  # in a request; the broker's limit
-_MAX_BYTES = 2**20  # of a request; a guess
+"""The keys in the value of a finished join."""
+_MAX_CHILDREN = 1000  # the broker's limit for one request
+_MAX_BYTES = 2**20  # the size at which a request takes no further child; a guess
 
 
 @dataclass(frozen=True)
@@ -41,10 +46,11 @@ class Children:
     cancelled: int
     removed: int
     _read: Callable[[int], Awaitable[Any]] = field(repr=False, compare=False)
+    """Requests the page of outcomes that follows an index from the broker."""
 
     @property
     def failed(self) -> int:
-        """Those that have not completed."""
+        """The number of children that have not completed."""
         return self.total - self.completed
 
     def outcomes(self) -> Iterator[ChildOutcome]:
@@ -62,6 +68,7 @@ class Children:
                 yield each
 
     async def _page(self, after: int) -> tuple[list[ChildOutcome], int | None]:
+        """Returns the outcomes after an index, and the index for the next page or None."""
         page = await self._read(after)
         return [ChildOutcome(each["index"], each["queue"], each["jobId"], each["outcome"],
                              each.get("result"), each.get("error"))
@@ -69,7 +76,10 @@ class Children:
 
 
 def to_error(name: str, child: ChildOutcome) -> BaseException | None:
-    """Returns the error that `invoke` raises, if any."""
+    """Returns the error that `invoke` raises for a child, or None if the child has completed.
+
+    A child that died of an exception has stored it as its result, and the parent gets a copy.
+    """
     if child.state == "completed":
         return None
     if isinstance(child.result, dict) and "classes" in child.result:
@@ -82,18 +92,26 @@ async def create(
     journal: Journal, join: dict[str, Any], given: Iterable[Call[Any]], source: str | None,
     priority: int,
 ) -> int:
-    """Stores the list, unless another has won. Returns its length.
+    """Stores the children in as many requests as they need, and returns their number.
 
+    If an earlier attempt has stored a complete list for this step, the broker keeps that one.
+
+    join: The step's name and the options of its wait, which every request repeats.
     source: The parent's queue, if that is encrypted.
+    priority: The least priority that a child gets.
     """
     name, calls = join["name"], list(given)
     if not all(isinstance(each, Call) for each in calls):
         raise StepError("a child must be the result of a task's method call")
-    # With the older request, the broker says where an earlier attempt has ended.
+    # A list with an id starts only when it is complete. In the older form, without an id, each
+    # request starts its children at once, and the response says how far an earlier attempt got.
     as_list = journal.dialect.stores("join") and name not in journal.older_lists
     list_id = str(uuid.uuid4()) if as_list else None
 
     async def send(first: int, items: list[str]) -> int:
+        """Sends the children from index `first`, in halves if the request is too large. Returns the
+        index at which to continue.
+        """
         fields = {"list": list_id, "last": first + len(items) == len(calls)} if list_id else {}
         head = to_json(join | {"first": first} | fields)[:-1]
         request = journal.send("create", f'{head},"items":[{",".join(items)}]}}')

@@ -1,4 +1,8 @@
-"""Ends a run of a workflow, so that the broker starts the next one."""
+"""Implements `Job.continue_with`, which restarts a workflow with new arguments and no steps.
+
+The part of a job between two such restarts is a *run*. This file validates the call and builds the
+request that ends the run. `Replay` decides when it ends, and the broker starts the next one.
+"""
 import json
 from collections.abc import Container
 from typing import NoReturn
@@ -13,15 +17,20 @@ from .journal import Journal
 from .replay import Replay
 from .states import Halt
 
-_MAX_PAYLOAD = 2**20  # the broker's limit
+_MAX_PAYLOAD = 2**20  # bytes; the broker's limit
 
 
 async def continue_with(
     job: StepJob, handler: HandlerOptions, journal: Journal, replay: Replay,
     reached: Container[str], args: dict[str, object],
 ) -> NoReturn:
+    """Ends the run, or fails the attempt if the call is invalid. `reached` has the names of the
+    operations that the handler has called in this attempt.
+    """
     async def fail(text: str) -> NoReturn:
-        """A handler that caught the error could complete, and so lose its state."""
+        """Halts the attempt with an error that the handler cannot catch. A handler that caught it
+        could complete, and so lose the state that it meant to pass on.
+        """
         await replay.halt_at(CONTINUE, Halt("failed", StepError(text)))
 
     if not handler.is_workflow:
@@ -37,7 +46,9 @@ async def continue_with(
         await fail(f"the arguments of the next run are invalid: {describe(error)}")
 
     def to_halt() -> Halt:
-        # The arguments cannot include what the job has made of a message that it has not replayed.
+        """Returns how the attempt ends. `Replay` calls it once all other steps have finished."""
+        # An earlier attempt may have handled a message that this one has not replayed. The new
+        # arguments would lack its effect, and releasing it would make the next run handle it twice.
         unseen = journal.takes.unseen(reached)
         for name, entry in journal.unreached.items():
             if entry["kind"] == "message" and name not in unseen:

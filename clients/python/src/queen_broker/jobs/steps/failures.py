@@ -1,4 +1,9 @@
-"""Stores the error of a step as JSON, and rebuilds it from the classes that are loaded."""
+"""Converts an exception to JSON and back, so that a saved failure can be raised again.
+
+The JSON form, called a *failure*, has the error's class names, message, arguments and scalar
+attributes. The steps save it for a failed step, and the worker for a failed child of `Job.invoke`.
+Rebuilding imports nothing, and uses only the classes that are already loaded.
+"""
 import inspect
 import math
 import re
@@ -8,17 +13,18 @@ from typing import Any, NoReturn
 
 from ...errors import describe, members
 
-_MAX_TEXT = 10_000  # characters; a guess
-_MAX_MEMBERS = 20  # of an exception group; a guess
-_MAX_DROPPED = 50  # names; a guess
-# Where requests, httpx and botocore keep the status. Headers, URLs and bodies can hold credentials.
+_MAX_TEXT = 10_000  # the characters that are kept of a string; a guess
+_MAX_MEMBERS = 20  # the members that are kept of an exception group; a guess
+_MAX_DROPPED = 50  # how many names of dropped attributes are listed; a guess
+# The parts of an error's `response` in which requests, httpx and botocore keep the status. Nothing
+# else is saved, because headers, URLs and bodies can hold credentials.
 _RESPONSE_ATTRIBUTES = ("status_code", "status", "reason", "reason_phrase", "ok")
 _RESPONSE_KEYS = {"Error": ("Code", "Message"), "ResponseMetadata": ("HTTPStatusCode", "RequestId")}
 _URL = re.compile(r"(https?://)(?:[^\s/?]*@)?([^\s?'\"]*)(?:\?[^\s'\"]*)?")
 
 
 class _Response:
-    """What is left of an error's `response`."""
+    """The `response` of a rebuilt error. Reading an attribute that was not saved gives advice."""
 
     def __init__(self, attributes: dict[str, Any]) -> None:
         vars(self).update(attributes)
@@ -31,16 +37,20 @@ class _Response:
 
 
 class _ResponseKeys(dict[str, Any]):
+    """Like `_Response`, for botocore, whose `response` is a dictionary."""
+
     def __missing__(self, key: str) -> NoReturn:
         raise KeyError(advice_on_dropped(f"key {key} in its response"))
 
 
 def advice_on_dropped(name: str) -> str:
+    """Returns the message for a handler that reads a part of an error that was not saved."""
     return (f"the saved error of a step has no {name}; catch the error inside the step, and return "
             "or raise what the handler needs")
 
 
 def to_failure(error: BaseException) -> dict[str, Any]:
+    """Returns the JSON form of an error. Its `dropped` names the attributes that it lacks."""
     classes = [each for each in type(error).__mro__ if issubclass(each, BaseException)]
     # A slot such as OSError.filename changes the message once it is set, even to None.
     slots = {name: value for each in classes for name, slot in vars(each).items()
@@ -63,13 +73,17 @@ def to_failure(error: BaseException) -> dict[str, Any]:
 
 
 def _without_credentials(value: object) -> object:
-    """The message of a failed request has its URL, which loses its user, password and query."""
+    """Like `_scalar`, but removes the user, password and query from each URL in a string.
+
+    The message of a failed HTTP request often contains its URL.
+    """
     value = _scalar(value)
     return _URL.sub(r"\1\2", value) if isinstance(value, str) else value
 
 
 def _to_details(response: Any) -> dict[str, Any]:
-    with suppress(Exception):  # it is not the response of a request
+    """Returns the status from an error's `response`, or `{}` if that is not an HTTP response."""
+    with suppress(Exception):  # an unrelated object named `response` may raise anything
         if isinstance(response, dict):
             keys = {part: _scalars({name: response[part].get(name) for name in names})
                     for part, names in _RESPONSE_KEYS.items() if part in response}
@@ -81,21 +95,29 @@ def _to_details(response: Any) -> dict[str, Any]:
 
 
 def _from_details(stored: dict[str, Any]) -> object:
+    """Returns the stand-in for a `response` that `_to_details` has saved."""
     if "keys" in stored:
         return _ResponseKeys({part: _ResponseKeys(each) for part, each in stored["keys"].items()})
     return _Response(stored["attributes"])
 
 
 def rebuild(failure: dict[str, Any]) -> BaseException:
-    """Calls no constructor. A class that is not loaded is replaced by its nearest base."""
+    """Returns a copy of the error that a failure describes, without calling any constructor.
+
+    The copy has the original class if that is loaded, is unambiguous and gives the saved message.
+    Otherwise, it has a new class of the same name, derived from the nearest class that is loaded.
+    """
     names, message = failure["classes"], failure["message"]
-    if "modules" not in failure:  # it comes from JavaScript, and many modules have a class Error
+    # A failure without modules comes from JavaScript. Its base class `Error` must not match one of
+    # the many Python classes with that name.
+    if "modules" not in failure:
         names = [*(name for name in names if name != "Error"), "Exception"]
     errors = [rebuild(each) for each in failure.get("errors", ())]
     loaded = list(dict.fromkeys(_subclasses(BaseException)))
     for name, module in zip(names, failure.get("modules") or [None] * len(names)):
         named = [each for each in loaded if each.__name__ == name]
-        # The class may have moved, and a function that defines it does so in each call.
+        # The class may have moved to another module. Several may match, because a class that is
+        # defined in a function is created again by each call.
         bases = [each for each in named if each.__module__ == module] or named
         with suppress(Exception):  # the class is missing, or cannot be created in this way
             if len(bases) == 1 and name == names[0]:
@@ -109,6 +131,7 @@ def rebuild(failure: dict[str, Any]) -> BaseException:
 
 
 def _create(kind: Any, failure: dict[str, Any], errors: list[BaseException]) -> BaseException:
+    """Creates an instance of `kind` with the saved state. `errors` are the members of a group."""
     builtin = next(each for each in kind.__mro__ if each.__module__ == "builtins")
     error: BaseException = builtin.__new__(kind, *([failure["attributes"]["message"], errors]
                                                    if errors else []))
@@ -121,6 +144,7 @@ def _create(kind: Any, failure: dict[str, Any], errors: list[BaseException]) -> 
 
 
 def _subclasses(kind: type) -> Iterator[type]:
+    """Yields a class and its loaded descendants, except those that `rebuild` has created."""
     yield kind
     for each in type.__subclasses__(kind):
         if "_rebuilt" not in vars(each):
@@ -132,6 +156,7 @@ def _scalars(values: dict[str, Any]) -> dict[str, object]:
 
 
 def _scalar(value: object) -> object:
+    """Returns a string or a finite number in a form that can be stored, and otherwise None."""
     if isinstance(value, str):
         return value[:_MAX_TEXT].encode(errors="replace").decode()
     is_number = isinstance(value, int) or (isinstance(value, float) and math.isfinite(value))

@@ -1,4 +1,10 @@
-"""Calls the function of a step, with its span and its timeout."""
+"""Calls the application's function for a step, with its span, its timeout and its cancellation.
+
+`StepRunner` uses this for each try of a step, and `Steps` for the function that lists a fan-out's
+children. A step is *cut off* if its function is stopped before it ends, so that its effect is
+unknown. It is *detached* if the handler has cancelled it, but its function is left running so that
+its value can still be saved.
+"""
 import asyncio
 import inspect
 import threading
@@ -20,10 +26,12 @@ _STOP_TIME = 3  # seconds for a step to stop after its timeout, before the attem
 
 
 class Detached(asyncio.CancelledError):
-    """The handler has cancelled a step whose function is now in `Replay.detached`."""
+    """Raised when the handler has cancelled a step whose function goes on in `Replay.detached`."""
 
 
 class Functions:
+    """Calls and interrupts the functions of one attempt's steps."""
+
     def __init__(self, job: StepJob, attempt: Attempt, journal: Journal, replay: Replay) -> None:
         self._job = job
         self._attempt = attempt
@@ -31,16 +39,17 @@ class Functions:
         self._replay = replay
 
     def interrupted(self) -> threading.Event | None:
-        """Returns the event of the nearest enclosing step that has a timeout."""
+        """Returns the event of the innermost step around the caller that has a timeout, if any."""
         step = self._replay.enclosing()
         while step and step.interrupted is None:
             step = step.parent
         return step.interrupted if step else None
 
     def interrupt(self, within: Operation | None = None) -> None:
-        """Records running steps as cut off before they end, which they may never do.
+        """Signals the running steps to stop: all of them, or the step `within` and those inside it.
 
-        Any thread may call this.
+        They are recorded as cut off at once, because their functions may never end. Any thread may
+        call this.
         """
         for step in list(self._replay.operations):
             if step.state == "running" and within in (None, step, *step.ancestors()):
@@ -52,7 +61,11 @@ class Functions:
         self, step: Operation, function: Callable[[], Any], timeout: float | None = None,
         will_retry: bool = False,
     ) -> Any:
-        """Returns the function's value, or leaves its failure in the operation."""
+        """Calls the function once. Returns its value, or sets `step.error` and returns None.
+
+        will_retry: Whether the step has a retry left. A failure then waits for the inner steps that
+            still run, as it does after a timeout.
+        """
         step.error = step.timeout_error = step.inner = value = None
         step.move("running")
         timer = None if timeout is None else _Timer(self, step, timeout)
@@ -92,7 +105,11 @@ class Functions:
         return value
 
     def leave(self, step: Operation) -> None:
-        """Follows the function. Raises if the attempt has ended in it, whatever it has caught."""
+        """Moves a step out of the state `running` after its function has ended.
+
+        Raises Unwind if the attempt has ended at an operation inside the function. The function may
+        have caught that exception, but its outcome must not be saved.
+        """
         if step.inner:
             self._journal.drop_failures_in(step)
             if any(each.state == "stopped" and not each.has_lost for each in step.inner):
@@ -103,22 +120,27 @@ class Functions:
         step.move("active")
 
     def cut_off(self, step: Operation) -> None:
-        if not self._attempt.suspension:  # the step of a task may wait
+        """Moves a step out of the state `running` when its function has not reached its end."""
+        if not self._attempt.suspension:  # a task's step may suspend at a wait, and then runs again
             self._journal.record_cut_off(step)
         step.move("active")
 
     def time_out(self, step: Operation, error: Exception) -> None:
+        """Interrupts a step whose timeout has passed, and the steps inside it."""
         step.timeout_error = error
         self.interrupt(step)
         self._replay.changed()
 
     def give_up(self, step: Operation) -> None:
+        """Asks the worker to time out the whole attempt, because a step has ignored its timeout."""
         self._attempt.link(self._job, "overrun", f"{step.timeout_error}, and has not stopped")
 
     async def _join(self, step: Operation, error: BaseException) -> None:
-        """No retry or fallback may run beside the steps that the function has left behind.
+        """Waits for the inner steps that a failed function has left running, because no retry or
+        fallback may run beside them.
 
-        A branch may still go on from a failure that it has caught, which must then be saved.
+        The inner failures that have caused `error` are not saved, and after a timeout none is. Any
+        other stays, because a parallel part of the function may have caught it and may go on.
         """
         chain = set(map(id, causes(error, implicit=True)))
         fatal = {each.name for each in step.inner or () if id(each.error) in chain}
@@ -126,13 +148,20 @@ class Functions:
         await self._replay.join(step)
 
     def _runs_apart(self, step: Operation) -> bool:
-        """Whether a timeout or a sibling may cancel the function. Another task is expensive."""
+        """Whether an async function needs an asyncio task of its own.
+
+        It does if a timeout or a failing sibling may cancel it. Otherwise it is awaited directly,
+        because a task is expensive.
+        """
         return step.task is not None and step.sort == "step" and bool(
             step.interrupted is not None or self.interrupted() is not None
             or self._attempt.handler.rules.finishes_steps and step.task is not self._attempt.task)
 
     async def _await_apart(self, step: Operation, awaitable: Any, timer: "_Timer | None") -> Any:
-        """Runs the function in a task of its own, and decides what a cancellation does to it."""
+        """Runs the function in a task of its own, and returns its value.
+
+        A cancellation of the caller either detaches the step, or is passed on to the function.
+        """
         function, replay, is_cancelled = asyncio.ensure_future(awaitable), self._replay, False
         if timer:
             timer.function = function
@@ -156,17 +185,26 @@ class Functions:
             del function  # its error would form a cycle with this frame
 
     def _may_detach(self) -> bool:
-        """A TaskGroup cancels the siblings of a failed step. If the handler then fails, they must
-        finish, or its retry would repeat them."""
+        """Whether a cancelled step's function may go on, because another operation's outcome has
+        caused the cancellation in a workflow.
+
+        A TaskGroup cancels the siblings of a failed step. If the handler then fails, the siblings
+        must finish, or its retry would repeat them.
+        """
         return bool(self._attempt.handler.rules.finishes_steps and self._replay.reacting_to
                     and self._attempt.phase not in ("halted", "closed"))
 
 
 class _Timer:
-    """The timeout of one call. It interrupts the function, and later ends the attempt."""
+    """The timeout of one call of a step's function.
+
+    When it expires, it interrupts the function. If that still runs `_STOP_TIME` later, it ends the
+    attempt.
+    """
 
     def __init__(self, functions: Functions, step: Operation, seconds: float) -> None:
         self.function: asyncio.Future[Any] | None = None
+        """The task of an async function, which the timeout cancels."""
         self._functions = functions
         self._step = step
         self._seconds = seconds
@@ -177,6 +215,7 @@ class _Timer:
             self._pending = self._after(seconds, self._expire)
 
     def cancel_after(self, function: asyncio.Future[Any] | None) -> None:
+        """Cancels the timer now or, given the function of a detached step, when that ends."""
         if function:
             return function.add_done_callback(lambda _: self.cancel_after(None))
         with self._lock:
@@ -187,6 +226,7 @@ class _Timer:
     def _after(
         self, seconds: float, action: Callable[[], None]
     ) -> asyncio.TimerHandle | threading.Timer:
+        """Schedules an action in the running event loop or, without one, in a thread."""
         def run() -> None:
             with self._lock:
                 if self._pending:
@@ -209,12 +249,14 @@ class _Timer:
 
 
 def _ending_of(error: BaseException | None) -> str:
+    """Returns the words with which the job's log describes the end of a step."""
     if error is None:
         return "completed"
     return "was postponed" if isinstance(decisive(error), Postpone) else "failed"
 
 
 def _check_that_it_ran(step: Operation, function: object, value: object) -> None:
+    """Raises StepError if the call has only created a coroutine or a generator."""
     if inspect.iscoroutine(value):
         value.close()
         raise StepError(f"step {step.name} has returned a coroutine, which a plain handler cannot "
@@ -224,7 +266,10 @@ def _check_that_it_ran(step: Operation, function: object, value: object) -> None
 
 
 def _cancel_after_threads(function: asyncio.Future[Any]) -> None:
-    """Cancelling `to_thread` would leave its thread running, and lose its value."""
+    """Cancels a task as soon as it is not waiting for a thread.
+
+    Cancelling it during `to_thread` would leave that thread running, and lose its value.
+    """
     if thread := awaited_thread(function):
         thread.add_done_callback(lambda _: _cancel_after_threads(function))
     else:

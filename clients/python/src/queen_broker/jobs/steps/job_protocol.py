@@ -1,4 +1,8 @@
-"""The members of a job that its steps use."""
+"""Declares what the files of this package use of a job and of its output.
+
+`Job` and `Output` import the steps, so the steps cannot import those classes. They depend on these
+protocols instead. The classes themselves document the members.
+"""
 from typing import Any, Protocol
 
 from ...protocol.identity import Resets
@@ -9,6 +13,8 @@ from ..tracing import TracedJob
 
 
 class StepOutput(Protocol):
+    """The methods through which the steps report to `output.Output`."""
+
     def resume(self, listing: Any) -> None: ...
 
     def start_step(self, name: str) -> None: ...
@@ -17,6 +23,8 @@ class StepOutput(Protocol):
 
 
 class StepJob(TracedJob, Protocol):
+    """The members of `job.Job` that the steps use."""
+
     payload: Any
     last_attempt: bool
     stopping: Interruption | None

@@ -1,4 +1,13 @@
-"""What the broker has stored of a job's steps, and the requests that add to it."""
+"""Holds what the broker has stored of a job's steps, and makes the requests that add to it.
+
+The broker lists two kinds of records. An *entry* is the outcome of a finished operation, with its
+`name`, `kind`, `value` and `seq`, which numbers the entries in the order of their saves. A
+*pending* record is an unfinished wait, or a step between two of its retries. docs/api/steps.md has
+the formats.
+
+`Steps` creates one `Journal` for each attempt. Its requests go through the attempt's `Link`, which
+the worker or the test mode provides.
+"""
 import asyncio
 import json
 import math
@@ -19,37 +28,55 @@ from .race_names import labels_in
 from .states import Attempt, Halt, Operation
 from .takes import Takes
 
-MAX_NAMES = 1000  # of a job; the broker's limit
+MAX_NAMES = 1000  # the broker's limit on the steps and waits of a job
 FAILURES = ("failure", "abandoned")
+"""The kinds of entry for a step that has raised, and for one that the handler has cancelled."""
 OUTPUT_KINDS = ("line", "value")
+"""The kinds of `Link` request that carry a job's output. Nothing waits for their responses."""
 NO_RESPONSE: Future[Any] = Future()
-"""What a `Link` returns for those."""
+"""The finished future that a `Link` returns for a request of `OUTPUT_KINDS`."""
 NO_RESPONSE.set_result({})
 
 
 class Journal:
-    """An entry is a finished step as the broker lists it."""
+    """One attempt's view of the job's stored steps."""
 
     def __init__(self, job: StepJob, attempt: Attempt) -> None:
         self.dialect = StepDialect(job._settings.features)
+        """Says which records and requests this version of the broker supports."""
         self.unreached: dict[str, Any] = {}
         """The entries that the handler has not reached, by name."""
         self.pending: dict[str, Any] = {}
+        """The pending records, by name."""
         self.unreached_in_races: dict[str, list[str]] = {}
-        """The owned joins that the handler has not reached, and the labels of their races."""
+        """For each `invoke` in a race that owns its child and has not been reached, the labels of
+        its races. `OwnedChildren` finds the children of removed code here.
+        """
         self.ahead: set[str] = set()
-        """What a workflow has yet to replay. Until that is empty, its progress is old."""
+        """The names that a workflow has yet to replay. While any is left, the handler repeats
+        earlier work, so its progress and its log lines between steps are not sent.
+        """
         self.signals: set[str] = set()
+        """The names of the signals that the job had received when the attempt began."""
         self.takes = Takes()
         self.has_mail = False
-        """Whether the job has reached a receive, or has had unread messages."""
+        """Whether the job has reached a receive, or has had unread messages. If so, the worker
+        checks for unread messages after the job has completed.
+        """
         self.names: set[str] = set()
+        """The names of all stored or reached operations, which count towards `MAX_NAMES`."""
         self.older_lists: set[str] = set()
-        """The fan-outs that began with the older request, whose children start at once."""
+        """The fan-outs that began with the older form of request, and must go on with it. In that
+        form, children start before their list is complete.
+        """
         self.unsaved: list[Any] = []
-        """The failures and abandoned steps that the handler has seen, as entries."""
+        """The entries of the failed and cancelled steps that the handler has seen. They are saved
+        only if it goes on to another operation, so that otherwise a retry runs those steps again.
+        """
         self.requests: set[Future[Any]] = set()
+        """The requests that are in flight."""
         self.on_response: Callable[[], None] = lambda: None
+        """Called after each response, in any thread. `Replay` sets it."""
         self._job = job
         self._attempt = attempt
         self._handler = attempt.handler
@@ -57,13 +84,17 @@ class Journal:
         self._cutting_off = threading.RLock()
         self._mailboxes: dict[object, Mailbox] = {}
         self._seen = self._highest = 0
+        """The highest `seq` whose outcome the handler has received. `_highest` is the highest
+        known.
+        """
 
     @property
     def may_suspend(self) -> bool:
-        """For a back-off."""
+        """Whether the job can suspend for the back-off of a step, instead of keeping its worker."""
         return self.dialect.stores("attempt") and not self._job._settings.ordered
 
     async def load(self) -> None:
+        """Reads the job's records from the broker. The worker calls this before the handler."""
         listing = await self.request("read", self.dialect.listing_path)
         self._job._resets = Resets.of(listing)
         if listing.get("holderCancelled"):
@@ -74,7 +105,7 @@ class Journal:
             self._job._with_output().resume(listing)
         self.unreached = {each["name"]: {"seq": None, **each} for each in listing["steps"]}
         for each in () if self._handler.saves_failures else listing["steps"]:
-            if each["kind"] in FAILURES:  # it was saved before the task had that option
+            if each["kind"] in FAILURES:  # saved before the task had `save_failures=False`
                 await self.report_failure(each["name"], forget=True)
                 del self.unreached[each["name"]]
         self.pending = {each["name"]: each for each in listing.get("pending", ())}
@@ -93,30 +124,37 @@ class Journal:
                           if not each.get("parent") or name in self.unreached_in_races}
 
     def reach(self, operation: Operation) -> Any:
-        """Returns the operation's entry, if it has one."""
+        """Notes that the handler has called an operation, and returns its entry or None."""
         self.names.add(name := operation.name)
         self.unreached_in_races.pop(name, None)
-        # A wait may have finished after the last attempt, but a saved step has not.
+        # A wait may have finished after the last attempt, so the code that follows it may be new. A
+        # saved step stays in `ahead` until the handler has its outcome.
         if operation.sort != "step" or name in self.pending:
             self.ahead.discard(name)
         return self.unreached.pop(name, None)
 
     def times_forgotten(self, name: str) -> int:
+        """Returns how often a retry with `forget` has deleted the step."""
         return self._job._resets.forgotten.get(name, 0)
 
     def may_finish(self, wait: Any) -> bool:
-        """Whether a poll is likely to save the job a suspension."""
+        """Whether a wait may have finished already, so that a poll could spare a suspension."""
         return (wait["name"] in self.pending or wait.get("timeoutMs") == 0 or "until" in wait
                 or "topics" in wait or "stop" in wait
                 or not self.signals.isdisjoint(wait.get("signals", ())))
 
     def position(self, entry: Any) -> tuple[float, float]:
-        """A failure is saved later than it is seen, so its value has its place in the order."""
+        """Returns the key that sorts entries in the order in which the handler must see them.
+
+        A failure is saved later than it is seen, so its `seq` is too high. Its value has `after`
+        instead, the highest `seq` that the handler had seen before it.
+        """
         if entry["kind"] not in FAILURES:
             return entry.get("seq") or 0, 0
         return entry["value"].get("after", self._highest), entry.get("seq") or math.inf
 
     def note_seen(self, entry: Any) -> None:
+        """Notes that the handler has received an outcome, and adds a new failure to `unsaved`."""
         self.takes.deliver(entry.get("name"))
         if entry["kind"] not in FAILURES:
             self._seen = max(self._seen, entry.get("seq") or 0)
@@ -125,12 +163,16 @@ class Journal:
             self.unsaved.append(entry)
 
     def drop_failures_in(self, step: Operation, only: set[str] | None = None) -> None:
-        """The step's own outcome stands for those in its function."""
+        """Discards the unsaved failures from inside a step's function, or `only` those named.
+
+        The step's own outcome replaces them.
+        """
         self.unsaved = [each for each in self.unsaved if each.get("parent") != step.name
                         or (only is not None and each["name"] not in only)]
 
     def record_cut_off(self, step: Operation) -> None:
-        """Lists a step as uncertain for the failure hooks, until its value is saved.
+        """Records that a step was interrupted, so failure hooks see it as uncertain until it is
+        saved.
 
         Any thread may call this. The request is under way when it returns, so it precedes the ack.
         """
@@ -145,21 +187,31 @@ class Journal:
     def send_save(
         self, value: str, name: str, kind: str, parent: str | None = None, **numbers: int
     ) -> Future[Any]:
-        renews = self._handler.rules.resumes and kind != "attempt"  # or retries never end
+        """Starts to save a record whose `value` is JSON. Follow it with `saved` or `response`."""
+        # A workflow's save renews the job's retries. The record of a step's failed try must not, or
+        # the retries would never end.
+        renews = self._handler.rules.resumes and kind != "attempt"
         fields = self.dialect.save_fields(kind, parent, numbers, renews)
         return self.send("write", f'{{"op":"save","value":{value},"name":{to_json(name)}{fields}}}')
 
     async def saved(self, request: Future[Any], kind: str, value: str) -> Any:
-        """Returns the entry, with the value as every attempt gets it."""
+        """Waits for a save, and returns the entry with the value that every attempt will get.
+
+        If the step was saved before, the first write wins, and the response has that value.
+        """
         response = await self.response(request)
         self._highest = max(self._highest, response.get("seq") or 0)
-        if self._handler.rules.resumes:  # the save has renewed its retries
+        if self._handler.rules.resumes:  # the save has renewed the job's retries
             self._job._count(self._handler, 0, 1)
         return {"seq": None, **response} if "value" in response else {  # an earlier write has won
             "kind": kind, "seq": response.get("seq"), "value": json.loads(value)}
 
     async def save_failures(self, following: dict[str, str]) -> None:
-        """`following` names what is about to start or to wait."""
+        """Saves the entries in `unsaved`, because the handler has gone on to another operation.
+
+        `following` is that operation's `names`. A failure at the same level stores the name as
+        `next`, so that a replay can check that it takes the same branch.
+        """
         entries, self.unsaved = self.unsaved, []
         requests = []
         for entry in entries:
@@ -177,15 +229,20 @@ class Journal:
                 request.add_done_callback(self._answered)
 
     async def report_failure(self, name: str, forget: bool) -> None:
+        """Names the step at which the job has failed. `forget` also deletes its saved failure."""
         if self.dialect.stores("failure"):
             await self.request("write", to_json({"op": "fail", "name": name, "forget": forget}))
 
     async def release(self, wait: str) -> None:
-        """Lets another wait take the signal or message that this one has taken."""
+        """Deletes a finished wait, so that another can take its signal or message."""
         await self.request("write", to_json({"op": "release", "name": wait}))
 
     async def poll(self, waits: list[Any]) -> tuple[dict[str, Any], dict[str, float]]:
-        """Returns the entries of the finished waits, and the milliseconds that the others have."""
+        """Asks the broker to finish those waits that it can, without suspending the job.
+
+        Returns the entries of the finished waits and the remaining milliseconds of the others, both
+        by name. A wait that the broker rejects gets an entry of the kind "rejected".
+        """
         request = self.send("write", to_json({"op": "await", "waits": waits, "suspend": False}))
         try:
             response = await self.response(request)
@@ -205,11 +262,16 @@ class Journal:
         return await self.response(self.send(kind, text))
 
     def send(self, kind: str, text: str) -> Future[Any]:
-        """Follow it with `response`."""
+        """Starts a request. Pass the result to `response`, which removes it from `requests`."""
         self.requests.add(request := self._attempt.link(self._job, kind, text))
         return request
 
     async def response(self, request: Future[Any]) -> Any:
+        """Waits for a response, and acts on its status. Outside an event loop, it blocks.
+
+        Raises Unwind if the job must stop at once, as after the loss of its lease. Raises StepError
+        if the broker has rejected the request, and QueenError if the request has failed.
+        """
         try:
             if not request.done() and (loop := running_loop()):  # cheaper than asyncio.wrap_future
                 if loop not in self._mailboxes:
@@ -236,6 +298,7 @@ class Journal:
         return response
 
     def wait_for_key(self) -> NoReturn:
+        """Ends the attempt, because the broker lacks the key to decrypt the job's values."""
         self._attempt.halt(Halt("undecryptable"))
         raise Unwind(f"{self._job} waits for a decryption key")
 
@@ -259,7 +322,10 @@ def _wake(waiter: asyncio.Future[None]) -> None:
 
 
 def new_response() -> Future[Any]:
-    """A request cannot be taken back, so a cancelled handler does not cancel its response."""
+    """Returns a future for a response, which cannot be cancelled.
+
+    A request cannot be taken back, so its response must arrive even if the handler is cancelled.
+    """
     future: Future[Any] = Future()
     future.set_running_or_notify_cancel()
     return future

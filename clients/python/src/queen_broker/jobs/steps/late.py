@@ -1,10 +1,14 @@
-"""Ends a race in which a withdrawn branch has a completed owned child, or an unused message.
+"""Decides the winner of a race in which a losing branch has already received something.
 
-Such a branch is late. The race saves that, and the handler runs again. The late branches then take
-turns, in which they run steps but start no wait or child. One that ends in its turn wins. The
+When the first branch of `Job.race` ends, another may have a completed child that it owns, or a
+signal or message that it has not used. That would be lost if the branch simply stopped. Such a
+branch is *late*.
+
+`races` then saves a `Late` record, and the handler runs again. In that replay, the late branches
+take turns, in which they run steps but start no wait or child. One that ends in its turn wins. The
 branch that had ended first has the last turn, and does not see its last waits finish before that.
 
-Only the saved record enables this, so every later attempt takes the same course.
+Only the saved record starts these turns, so every later attempt takes the same course.
 """
 from collections.abc import Callable, Mapping
 from typing import TypedDict
@@ -13,24 +17,33 @@ from .states import SORTS, Branch
 
 
 class Late(TypedDict):
-    """The saved record."""
+    """The saved record of a race that has late branches."""
 
     turns: list[str]
-    """The late branches, and then the one that has ended first."""
+    """The names of the late branches, and then that of the branch that has ended first."""
     losers: list[str]
     """The late branches that cannot win, because another has a completed child and they do not."""
     waits: list[str]
-    """Those with which the first branch has ended."""
+    """The names of the waits that the first branch has reached after its last step or child."""
     stopped: list[str]
-    """The joins whose children the race has stopped. Their timeouts are not real."""
+    """The names of the invokes whose children the race has stopped. The broker lists those as
+    timeouts, which the branches must not see.
+    """
 
 
 class Turns:
+    """Gives the branches of a late race their turns, by setting what each `Branch` may start."""
+
     def __init__(self, late: Late, branches: Mapping[str, Branch], saved: str | None,
                  decide: Callable[[Branch], None]) -> None:
-        """`decide` receives the winner, when that has ended."""
+        """Begins the first turn.
+
+        saved: The winner, if an earlier attempt has saved one. No branch after it gets a turn.
+        decide: Called with the winning branch, once that has ended.
+        """
         names = [each for each in late["turns"] if each in branches]
         self._order = [branches[each] for each in names[:names.index(saved) + 1 if saved else None]]
+        """The branches that have yet to finish their turn. The first has the current turn."""
         self._losers = {branches[each] for each in late["losers"] if each in branches}
         self._waits = set(late["waits"])
         self._decide = decide
@@ -43,15 +56,17 @@ class Turns:
 
     @staticmethod
     def apply(late: Late, branches: Mapping[str, object], saved: str | None) -> bool:
-        """A deploy may have removed the branches."""
+        """Whether the record still applies to the race. A deploy may have removed its branches."""
         return any(each in branches and saved in (None, each) for each in late["turns"])
 
     def end(self, branch: Branch) -> None:
+        """Notes that a branch's function has ended. It can win only in its own turn."""
         self._ended.add(branch)
         if branch is self._order[0]:
             self._begin()
 
     def _begin(self) -> None:
+        """Begins the current turn or, if its branch has ended, lets that branch win or pass."""
         branch = self._order[0]
         must_lose = branch.is_known_loser or branch in self._losers and len(self._order) > 1
         if branch in self._ended and must_lose:
@@ -67,8 +82,11 @@ class Turns:
             branch.may_start = ("step",)
 
     def _pass(self) -> None:
+        """Passes the turn on, because the current branch cannot go on or cannot win."""
         self._order[0].on_stuck = None
-        if len(self._order) == 1:  # changed code awaits a child that was stopped
+        # The last branch has no successor. It is stuck only if changed code awaits a child that the
+        # race has stopped, so it gets that outcome after all.
+        if len(self._order) == 1:
             return self._order[0].free()
         self._order.pop(0)
         self._begin()

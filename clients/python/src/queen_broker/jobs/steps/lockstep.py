@@ -1,4 +1,9 @@
-"""Runs the branches of a plain handler's race in threads, of which only one runs at a time."""
+"""Runs the branches of a plain handler's race in threads, of which only one runs at a time.
+
+A plain function cannot be suspended, so each branch of `Job.race` needs a thread. Threads that ran
+freely would make a replay unpredictable. `races` therefore starts them through a `Lockstep`, and
+`Replay.pause` switches to another thread whenever a branch has to wait.
+"""
 import threading
 from collections.abc import Awaitable, Callable
 from contextvars import copy_context
@@ -9,23 +14,33 @@ _current = threading.local()
 
 
 class Lockstep:
-    """Each thread runs until it has to wait, so every attempt sees the same order of events."""
+    """A cooperative scheduler for threads.
+
+    Each thread runs until it has to wait, so every attempt sees the same order of events.
+    """
 
     def __init__(self, owner: object, line: Line) -> None:
         self.owner = owner
+        """The `Replay` of the job whose branches these are."""
         self.line = line
-        """Of the replay, for the paused operations of all branches."""
+        """The paused operations of all branches."""
         self._waiting: dict[threading.Semaphore, Callable[[], bool]] = {}
+        """For each waiting thread, the semaphore that wakes it and the condition for doing so."""
         self._idle = threading.Semaphore(0)
+        """Released when the running thread waits or ends, which lets `run` choose the next."""
         self._is_abandoned = False
 
     @staticmethod
     def current(owner: object) -> "Lockstep | None":
-        """Returns the one whose thread is calling. In the test mode, a step can run another job."""
+        """Returns the Lockstep that runs the calling thread, if it belongs to `owner`.
+
+        The owner may differ in the test mode, where a step can run another job in its thread.
+        """
         found: Lockstep | None = getattr(_current, "lockstep", None)
         return found if found and found.owner is owner else None
 
     def start(self, function: Callable[[], object]) -> None:
+        """Creates a thread for a function, which begins when `run` chooses it."""
         def run() -> None:
             _current.lockstep = self
             turn.acquire()
@@ -39,7 +54,10 @@ class Lockstep:
         threading.Thread(target=copy_context().run, args=[run], daemon=True).start()
 
     def wait_until(self, condition: Callable[[], bool]) -> None:
-        """Lets the other branches run meanwhile. After `abandon`, it returns at once."""
+        """Blocks the calling thread, and lets the others run, until the condition holds.
+
+        After `abandon`, it returns at once.
+        """
         turn = threading.Semaphore(0)
         self._waiting[turn] = condition
         self._idle.release()
@@ -47,7 +65,10 @@ class Lockstep:
             turn.acquire()
 
     async def run(self, when_all_wait: Callable[[], Awaitable[None]]) -> None:
-        """Blocks until every thread has ended."""
+        """Runs the threads in turn, and blocks until all have ended.
+
+        When no thread can go on, it calls `when_all_wait`, which must eventually let one do so.
+        """
         while self._waiting:
             if turn := next((each for each, is_due in self._waiting.items() if is_due()), None):
                 del self._waiting[turn]
@@ -57,7 +78,7 @@ class Lockstep:
                 await when_all_wait()
 
     def abandon(self) -> None:
-        """Frees the threads after an exception in `run`."""
+        """Lets all threads run freely after an exception in `run`, so that they can end."""
         self._is_abandoned = True
         for turn in list(self._waiting):
             turn.release()

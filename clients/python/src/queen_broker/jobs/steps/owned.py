@@ -1,8 +1,12 @@
-"""Stops the children that `invoke` owns before the handler goes on without them.
+"""Stops the children that a job owns before its handler goes on without them.
 
-The broker does that by itself for a child that fails or times out, and when the job ends. Only the
-library knows that an `invoke` has lost a race, that a deploy has removed it from one, or that the
-handler has cancelled it.
+A job *owns* a child that it has started with `invoke(cancel_on_timeout=True)`. Such a child must
+never run after its parent has gone on, for example to a fallback. The operation that waits for the
+child is its *join*.
+
+The broker stops the child by itself if the child fails or times out, and when the job ends. Only
+the library knows that an `invoke` has lost a race, that a deploy has removed it from one, or that
+the handler has cancelled it. `Steps` and `Races` call this file for those cases.
 """
 import asyncio
 import logging
@@ -20,32 +24,45 @@ log = logging.getLogger(__name__)
 
 
 class OwnedChildren:
+    """Tracks and stops the owned children of one attempt."""
+
     def __init__(self, job: StepJob, attempt: Attempt, journal: Journal, replay: Replay) -> None:
         self.joins: dict[str, Operation] = {}
-        """Those whose child the broker may have, until the handler has its outcome."""
+        """The joins whose child may exist in the broker, by name. Each stays until its outcome is
+        known.
+        """
         self.ended_races: set[str] = set()
-        """Those that this attempt has decided."""
+        """The names of the races that have been decided in this attempt."""
         self._job = job
         self._attempt = attempt
         self._journal = journal
         self._replay = replay
 
     def finish(self, join: Operation, entry: Any) -> bool:
-        """Follows the end of a child. Returns whether it has completed."""
+        """Notes the end of a join, also in its race's branches. Returns whether the child
+        completed.
+        """
         self.joins.pop(join.name, None)
         for branch in join.branches if _has_completed(entry) else ():
             branch.has_completed_child = True
         return _has_completed(entry)
 
     async def stop_losers(self, losers: list[Branch]) -> list[str]:
-        """Returns the joins whose child has not completed instead."""
+        """Stops the children of a race's losing branches, and returns the names of their joins.
+
+        A child that completes before it can be stopped is left out.
+        """
         joins = [each for each in self.joins.values()
                  if not each.will_lose and any(branch in losers for branch in each.branches)]
         completed = await self._stop_all(joins)
         return [each.name for each in joins if each not in completed]
 
     async def stop_before(self, name: str, owns: bool = False) -> None:
-        """Precedes each operation. `owns` says that it is an `invoke` that owns its child."""
+        """Stops the children that the handler has left behind, before it begins the operation
+        `name`.
+
+        owns: Whether that operation is an `invoke` that owns its child.
+        """
         if self.joins:
             await self._stop_cancelled()
         if self._journal.unreached_in_races and name not in self._journal.names:
@@ -54,8 +71,11 @@ class OwnedChildren:
     async def _stop_removed(self, races: list[str]) -> None:
         """Stops the children that these races own, if the handler has not reached their `invoke`.
 
-        Any new step is too early for that while the race is open, because the `invoke` may follow.
-        So is the race's error, unless the handler goes on, because a retry may reach the `invoke`.
+        A deploy has then removed that `invoke`. If its child has completed, the attempt fails.
+
+        The caller passes an open race only before another owned child starts. An ordinary new step
+        is too early, because the `invoke` may still follow. So is an error of the race, unless the
+        handler goes on from it, because a retry may reach the `invoke`.
         """
         journal, replay, labels = self._journal, self._replay, set(map(label, races))
         may_wait = self._attempt.handler.rules.waits_in_steps or not replay.enclosing()
@@ -65,7 +85,7 @@ class OwnedChildren:
             return
         turn = replay.open(joins[0].name, "fan-out")
         try:
-            await replay.start(turn)  # when the other branches have been replayed
+            await replay.start(turn)  # returns when the other branches have been replayed
         finally:
             replay.close(turn)
         joins = self._unreached(labels)
@@ -77,7 +97,10 @@ class OwnedChildren:
             journal.unreached_in_races.pop(join.name, None)
 
     async def _stop_cancelled(self) -> None:
-        """An operation in a step cannot wait for this."""
+        """Stops the children whose `invoke` the handler has cancelled.
+
+        Inside a step it does nothing, because stopping a child is a wait, and a step cannot wait.
+        """
         replay = self._replay
         if self._attempt.ended or replay.enclosing():
             return
@@ -90,25 +113,29 @@ class OwnedChildren:
                             "job.race, that branch would have won", self._job, join.name)
 
     def _unreached(self, labels: set[str]) -> list[Operation]:
-        """Returns stand-ins for the joins in these races whose child may run, or has completed."""
+        """Returns stand-in operations for the unreached joins of the races with these labels.
+
+        Only the joins whose child may still run, or has completed, are included.
+        """
         entries = self._journal.unreached
         joins = [Operation(name, "fan-out", None, None, 0, 0, None, entry=entries.get(name))
                  for name, races in self._journal.unreached_in_races.items() if labels & {*races}]
         return [each for each in joins if not each.entry or _has_completed(each.entry)]
 
     async def _stop_all(self, joins: list[Operation]) -> list[Operation]:
-        """Returns those whose child has completed instead."""
+        """Stops the joins' children, and returns the joins whose child has completed instead."""
         if len(waits := [_to_wait(each) for each in joins if not each.entry]) > 1:
-            with suppress(StepError):  # so that none runs on while another is awaited
+            # Ask for all stops in one request, so that no child runs on while another is awaited.
+            with suppress(StepError):
                 await self._journal.poll(waits)
         return [each for each in joins if self.finish(each, await self._stop(each))]
 
     async def _stop(self, join: Operation) -> Any:
-        """Returns the join's entry in its turn."""
+        """Stops one child, waits for its end, and returns the join's entry in replay order."""
         replay = self._replay
         stop = replay.open(join.name, "fan-out")
         try:
-            await replay.wait_for_function(join)  # it may still be storing the child
+            await replay.wait_for_function(join)  # the join may still be creating the child
             stop.entry = join.entry
             if not stop.entry:
                 await replay.start(stop)
@@ -122,13 +149,18 @@ class OwnedChildren:
 
 
 def _to_wait(join: Operation) -> dict[str, Any]:
+    """Returns the wait that makes the broker stop a join's child."""
     return {**join.names, "join": True, "stop": True}
 
 
 def _has_completed(entry: Any) -> bool:
+    """Whether a join's entry says that its child has completed."""
     return bool(entry["kind"] == "children" and entry["value"]["completed"])
 
 
 def _has_failed(join: Operation) -> bool:
-    """Such an entry takes the place of the join, and the broker then stops any child."""
+    """Whether the join has failed or was cancelled by the handler.
+
+    The entry of such a failure replaces the join in the broker, which then stops any child itself.
+    """
     return join.entry is not None and join.entry["kind"] in FAILURES

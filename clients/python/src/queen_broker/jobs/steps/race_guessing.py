@@ -1,5 +1,11 @@
-"""Guesses which receives have lost a race that does not use `Job.race`, so that they take no
-message. `App(guess_races=False)` switches this off."""
+"""Guesses which receives have lost a race that does not use `Job.race`.
+
+A handler can race `Job.receive` against a sleep with `asyncio.wait`. If the sleep wins, the receive
+is still pending, and would take the next message although nobody reads it. `Replay` therefore
+leaves such receives out of its requests. `App(guess_races=False)` switches this off.
+
+A *turn* here is the number of top-level outcomes that the handler has received so far.
+"""
 from collections.abc import Callable
 
 from ...base.asyncio_internals import is_awaited
@@ -7,14 +13,17 @@ from .states import Operation
 
 
 class RaceGuesser:
+    """Watches the receives of one attempt."""
+
     def __init__(self, warn: Callable[[str], None]) -> None:
         self._warn = warn
         self._turns: dict[str, int] = {}
-        """By topic, the turn in which the handler has reached its last receive."""
+        """For each topic, the turn in which the handler has last called a receive of it."""
         self._was_awaited: dict[Operation, bool] = {}
         """For each open receive, whether another task has ever waited for its task."""
 
     def add(self, receive: Operation, topics: list[str]) -> None:
+        """Begins to watch a receive. One in a branch of `Job.race` needs no guess."""
         self._turns |= dict.fromkeys(topics, receive.turn)
         if receive.task and not receive.branch:
             self._was_awaited[receive] = False
@@ -23,7 +32,9 @@ class RaceGuesser:
         self._was_awaited.pop(operation, None)
 
     def observe(self) -> None:
-        """Call it before each completion, which may decide a race."""
+        """Notes which receives are being awaited. Call it before the handler gets each outcome,
+        because that outcome may decide a race.
+        """
         for receive in list(self._was_awaited):
             if is_awaited(receive.task):
                 self._was_awaited[receive] = True

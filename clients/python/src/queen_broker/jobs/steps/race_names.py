@@ -1,22 +1,33 @@
-"""The names under which a race stores more than its winner. TypeScript derives the same."""
+"""Builds and parses the names under which a race stores more than its winner.
+
+A race may save a step that lists its late branches; see `late`. An `invoke` that owns its child
+stores the races around it as its `parent`, so that `owned` can find the child after a deploy has
+removed that code. These names are in saved histories, and the TypeScript library derives the same.
+"""
 import re
 from collections.abc import Iterable
 from hashlib import sha256
 
 _LATE = "$late"
 _RACE = "$race "
-_MAX_DEPTH = 5  # so many labels fit the 255 bytes of a name
+_MAX_DEPTH = 5  # the number of labels that fit into the 255 bytes of a name
 
 
 def label(race: str) -> str:
-    """Returns a short form of the race's name, without `>`."""
+    """Returns a form of a race's name that is short and has no `>`, which separates labels.
+
+    A name of up to 45 printable ASCII characters is its own label. Any other is hashed.
+    """
     if re.fullmatch(r"[ -=?-~]{1,45}", text := str(race)):
         return text
     return sha256(text.encode(errors="replace")).hexdigest()[:16]
 
 
 def late_record(race: str, times_forgotten: int) -> str:
-    """Returns the name of the step that lists the late branches. `forget` makes it a new one."""
+    """Returns the name of the step that lists a race's late branches.
+
+    The name changes each time that a retry forgets the race, so that the old record is not used.
+    """
     return f"{_LATE}{times_forgotten or ''} {label(race)}"
 
 
@@ -25,10 +36,10 @@ def is_late_record(name: str) -> bool:
 
 
 def to_parent(races: Iterable[str]) -> str:
-    """Returns the `parent` of an owned join in these races, of which the outermost is first."""
+    """Returns the `parent` to store for an owned `invoke` in these races, the outermost first."""
     return _RACE + " > ".join([label(each) for each in races][:_MAX_DEPTH])
 
 
 def labels_in(parent: str | None) -> list[str]:
-    """Returns nothing if the `parent` is an enclosing step."""
+    """Returns the labels in a `parent` from `to_parent`, or `[]` for the name of a step or None."""
     return parent.removeprefix(_RACE).split(" > ") if parent and parent.startswith(_RACE) else []

@@ -1,7 +1,11 @@
-"""Runs the branches of `Job.race`.
+"""Implements `Job.race`: runs its branches, saves the winner, and stops the losers.
 
-A replay runs the losers too, as far as their steps are saved, because they may have changed the
-handler's variables.
+The winner's name is saved as a step with the race's name, so that every attempt has the same
+winner. A replay runs the losers too, as far as their steps are saved, because they may have changed
+the handler's variables.
+
+A loser is *withdrawn*: its waits end, and it starts no further step. It is *late* if it has already
+received something that would be lost. `late` describes how such a race is decided.
 """
 import asyncio
 import inspect
@@ -30,12 +34,16 @@ class Winner(NamedTuple):
 
 
 class Races:
-    """Stores how races have ended, and stops the children that their losers own."""
+    """Runs a race and stores how it has ended. It also stops the children that the losers own."""
 
     def __init__(self, attempt: Attempt, journal: Journal, replay: Replay, owned: OwnedChildren,
                  save: Callable[[str, object], Awaitable[object]],
                  reach: Callable[[str], None]) -> None:
-        """`save` runs a step with a value, and `reach` passes a saved one without taking a turn."""
+        """`Steps` provides the two functions.
+
+        save: Runs a step with this name that returns this value.
+        reach: Marks a saved step as reached, without waiting for its place in the replay's order.
+        """
         self._attempt = attempt
         self._journal = journal
         self._replay = replay
@@ -44,6 +52,10 @@ class Races:
         self._reach = reach
 
     async def run(self, name: str, functions: Mapping[str, Callable[[], object]]) -> Winner:
+        """Returns the winner, or raises its error.
+
+        If the race turns out to have late branches, this saves them and ends the attempt instead.
+        """
         if not (isinstance(functions, Mapping) and functions and all(
                 isinstance(key, str) and callable(each) for key, each in functions.items())):
             raise StepError(f"the race {name} needs a dictionary of names and functions")
@@ -79,11 +91,12 @@ class Races:
 
 
 class Race:
-    """One run of the branches."""
+    """One execution of a race's branches, as asyncio tasks or as threads."""
 
     def __init__(self, replay: Replay, attempt: Attempt, name: str,
                  functions: Mapping[str, Callable[[], object]], saved: str | None,
                  late: Late | None) -> None:
+        """`saved` is the saved winner and `late` the saved record of late branches, if any."""
         step = replay.enclosing()
         self.branches = {
             each: Branch(attempt, name, step, replay.branch_in(step), saved not in (None, each))
@@ -91,7 +104,9 @@ class Race:
         self._replay = replay
         self._functions = functions
         self._endings: dict[Branch, Winner | BaseException] = {}
+        """In a late race, the result or error of each branch that has ended."""
         self._outcome: Winner | BaseException | None = None
+        """The winner's result or error, once the race is decided."""
         self._decided = asyncio.Event()
         self._turns = (Turns(late, self.branches, saved, self._let_win)
                        if late and Turns.apply(late, functions, saved) else None)
@@ -102,13 +117,18 @@ class Race:
 
     @property
     def goes_on(self) -> bool:
-        """Whether the handler can continue after the race in this attempt."""
+        """Whether the handler can continue after the race in this attempt.
+
+        It can after a result or an ordinary error, but not after a `Postpone`, a cancellation or
+        the end of the attempt.
+        """
         outcome = self._outcome
         return isinstance(outcome, Winner) or (
             isinstance(outcome, Exception) and not isinstance(decisive(outcome), Postpone))
 
     @property
     def winner(self) -> str | None:
+        """The name of the winning branch of a decided race, or None if the race was cancelled."""
         return next((name for name, each in self.branches.items() if not each.is_withdrawn), None)
 
     @property
@@ -116,7 +136,13 @@ class Race:
         return [each for each in self.branches.values() if each.is_withdrawn]
 
     def find_late(self, stopped: list[str], may_release: bool) -> Late | None:
-        """Call it when the losers' children have stopped."""
+        """Returns the record to save if any losing branch is late, and otherwise None.
+
+        Call it when the losers' children have stopped.
+
+        stopped: The names of the invokes whose children the race has stopped.
+        may_release: Whether the broker can release a taken signal, which a late race needs.
+        """
         if (first := self.winner) is None or not may_release:
             return None
         completed = [name for name, each in self.branches.items() if each.has_completed_child]
@@ -145,6 +171,7 @@ class Race:
             raise
 
     async def _run_threads(self) -> None:
+        """Runs the branches of a plain handler. A nested race joins the outer race's Lockstep."""
         outer = Lockstep.current(self._replay)
         lockstep = outer or Lockstep(self._replay, Line())
         for name in self.branches:
@@ -159,6 +186,7 @@ class Race:
             raise
 
     async def _run_branch(self, name: str) -> None:
+        """Calls a branch's function. If the branch may win, its outcome decides the race."""
         BRANCH.set(branch := self.branches[name])
         outcome: Winner | BaseException
         try:
@@ -179,6 +207,7 @@ class Race:
         self._decide(branch, self._endings[branch])
 
     def _decide(self, winner: Branch | None, outcome: Winner | BaseException) -> None:
+        """Sets the outcome and withdraws the other branches. Only the first call counts."""
         if self._outcome is None:
             self._outcome = outcome
             for branch in self.branches.values():

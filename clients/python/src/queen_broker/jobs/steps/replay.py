@@ -1,10 +1,12 @@
-"""Drives the state machine: decides when operations start and finish, and when the job suspends.
+"""Decides when operations start, when the handler gets their outcomes, and when the job suspends.
 
-An operation pauses whenever its next move depends on the others. One decision is then made each
-time that the handler can do nothing more. The handler thus sees one completion at a time, in the
-stored order, and has reacted to a failure before anything else starts.
+An operation, such as a step or a wait, pauses whenever its next move depends on the others. It then
+waits in a `Line`. One decision is made each time that the handler can do nothing more. The handler
+thus sees one outcome at a time, in the stored order, and has reacted to a failure before anything
+else starts. That is why every attempt takes the same path. `states` has the states.
 
-Outside an event loop, the coroutines block instead of suspending, and each caller decides alone.
+In an event loop, a task makes the decisions. Outside one, the coroutines block instead of
+suspending, and each paused caller makes the decisions itself.
 
 A workflow never suspends while a step's function runs, because nothing shows what effects that
 function has had or has in flight. Only a task's step may wait, and its function then runs again.
@@ -45,26 +47,33 @@ from .states import (
 )
 from .stopping import StopPolicy
 
-# All are guesses.
-_MAX_REST = 1  # seconds of back-off for which a job keeps its worker
-_POLL_INTERVAL = 0.5  # seconds, for the waits beside a running step
-_MAX_TURNS = 50  # of the event loop, for the handler to react to a completion
+# These three values are guesses.
+_MAX_REST = 1  # the longest back-off, in seconds, for which a job keeps its worker
+_POLL_INTERVAL = 0.5  # seconds between polls of the waits while a step runs
+_MAX_TURNS = 50  # the most iterations of the event loop for the handler to react to an outcome
 
 
 class Replay:
+    """Schedules the operations of one attempt, both saved and new ones."""
+
     def __init__(self, job: StepJob, attempt: Attempt, journal: Journal) -> None:
         self.operations: set[Operation] = set()
+        """The operations that are open: the handler has called them, and they have not returned."""
         handler = attempt.handler
         self.guesser = RaceGuesser(handler.warn) if handler.guesses_races else None
         self.stops = StopPolicy(job, attempt)
         self.branch_tasks: set[asyncio.Task[None]] = set()
-        """An event loop does not keep its tasks, and the loser of a race may still be in a step."""
+        """References to the tasks of races' branches. An event loop does not keep its tasks alive,
+        and the loser of a race may still be in a step.
+        """
         self.reacting_to: Operation | None = None
-        """The completion to which the handler is reacting. Otherwise, a timer has woken it."""
+        """The operation to whose outcome an async handler is reacting. If the handler cancels
+        something while this is None, a timer has caused that, which a replay may not repeat.
+        """
         self.detached: dict[Operation, asyncio.Future[Any]] = {}
-        """The steps that the handler has cancelled, and their functions, which still run."""
+        """The steps that the handler has cancelled, each with its function that still runs."""
         self.cancelled_late: set[object] = set()
-        """The tasks whose cancellation came after their step had run."""
+        """The tasks that were cancelled after their step had run. See `despite_timers`."""
         self._job = job
         self._attempt = attempt
         self._journal = journal
@@ -72,32 +81,39 @@ class Replay:
         self._lines: dict[asyncio.AbstractEventLoop, Line] = {}
         self._counter = itertools.count()
         self._turn = 0
+        """How many top-level outcomes the handler has received."""
         self._to_next_run: Callable[[], Halt] | None = None
+        """After `Job.continue_with`, the function that returns the Halt for it."""
         self._watchers: set[Future[None]] = set()
+        """The futures on which callers of `_until` wait for a change."""
         journal.on_response = self.changed
 
     def enclosing(self) -> Operation | None:
-        """In the test mode, a step's function can run another job."""
+        """Returns the step of this attempt in whose function the caller runs, if any.
+
+        The context may name another job's step, because in the test mode a step can run a job.
+        """
         step = ENCLOSING.get()
         return step if step in self.operations else None
 
     def branch_in(self, step: Operation | None) -> Branch | None:
-        """Returns the caller's branch, if its race runs directly in this step or the handler."""
+        """Returns the caller's branch if its race runs directly in `step`. None is the handler."""
         branch = BRANCH.get()
         return branch if branch and (branch.attempt, branch.step) == (self._attempt, step) else None
 
     def races(self) -> list[str]:
-        """Returns the races in which the caller is, the outermost first."""
+        """Returns the names of the races in which the caller runs, the outermost first."""
         branch = self.branch_in(self.enclosing())
         return [each.race for each in branch.with_outer()][::-1] if branch else []
 
     def withdraw_losers(self) -> None:
-        """Ends their paused operations. Any other ends when it pauses."""
+        """Stops the paused operations of losing branches. Any other stops when it pauses."""
         for operation in list(self.operations):
             if operation.has_lost and is_paused(operation):
                 resume(operation, "stopped")
 
     def open(self, name: str, sort: Sort) -> Operation:
+        """Creates an operation for the caller, who must `close` it."""
         task = asyncio.current_task() if running_loop() else None
         step = self.enclosing()
         operation = Operation(
@@ -106,6 +122,7 @@ class Replay:
         return operation
 
     def close(self, operation: Operation) -> None:
+        """Removes an operation. A cancelled workflow is interrupted when its last one closes."""
         self.operations.remove(operation)
         if self.guesser:
             self.guesser.discard(operation)
@@ -114,24 +131,27 @@ class Replay:
         self.changed()
 
     async def defer(self, operation: Operation) -> None:
-        """Returns when the operation's branch may go on with it."""
+        """Returns when a late race lets the operation's branch go on with it; see `late`."""
         if operation.is_deferred:
             await self.pause(operation, "deferred")
 
     async def start(self, operation: Operation) -> None:
-        """Returns when the operation may do something new."""
+        """Returns when the operation may begin new work, after all outcomes that are due."""
         journal = self._journal
         if journal.unreached or journal.unsaved or not self._is_alone():
             await self.pause(operation, "blocked" if self.stops.must_stop(operation) else "queued")
         journal.ahead.clear()
 
     async def wait(self, operation: Operation) -> None:
-        """Returns when the wait has its entry."""
+        """Returns when the broker has finished the wait. Raises if the job suspends instead."""
         operation.due = 0 if self._journal.may_finish(operation.wait) else monotonic()
         await self.pause(operation, "waiting")
 
     async def finish(self, operation: Operation) -> None:
-        """Returns when the handler may see the operation's outcome."""
+        """Returns when the handler may see the operation's outcome.
+
+        A lone operation skips the pause if no other code of the handler can be about to run.
+        """
         task = operation.task
         is_next = operation.state == "active" and self._is_alone() and not is_abandoned(operation)
         if is_next and (not task or (task is self._attempt.task and not self._journal.unreached)
@@ -141,21 +161,25 @@ class Replay:
             await self.pause(operation, "ready")
 
     async def pause(self, operation: Operation, state: State) -> None:
-        """Returns when it is the operation's turn. Raises if the attempt is over."""
-        if operation.state != state:  # or `despite_timers` repeats the call
+        """Pauses an operation in this state, and returns when a decision resumes it.
+
+        Raises Unwind if the attempt ends first. An operation that has lost its race raises Unwind
+        too, or CancelledError in an event loop.
+        """
+        if operation.state != state:  # it has the state already if `despite_timers` calls again
             operation.move(state)
         lockstep = None if operation.task else Lockstep.current(self)
         line = lockstep.line if lockstep else self._line() or Line()
         if operation.has_lost:
             operation.stop()
         elif state == "ready":
-            # A request is not stored, so every attempt gives it the next turn.
+            # A request has no stored position, so every attempt delivers it before any entry.
             position = ((-1, operation.number) if operation.sort == "request"
                         else self._journal.position(operation.entry))
             heappush(line.ready, (position, next(self._counter), operation))
         elif state == "deferred":
             line.deferred.append(operation)
-        elif not operation.will_lose:  # or else only the end of its race resumes it
+        elif not operation.will_lose:  # a known loser stays paused until its race ends
             line.paused.append(operation)
         if lockstep:
             lockstep.wait_until(lambda: operation.state not in PAUSED)
@@ -171,14 +195,19 @@ class Replay:
             raise Unwind(f"the attempt ends at {operation.name}")
 
     async def decide_or_sleep(self, line: Line) -> None:
-        """Blocks."""
+        """Makes one decision for blocking callers, and sleeps briefly if no other is due."""
         if (delay := await self._decide(line)) > 0:
             time.sleep(min(delay, _POLL_INTERVAL))
 
     async def despite_timers(
         self, operation: Operation, run: Callable[..., Awaitable[Any]], *arguments: object
     ) -> Any:
-        """A step that has run must not seem to have timed out, because a replay would differ."""
+        """Awaits `run(*arguments)`, and calls it again if a timer cancels the caller's task.
+
+        A step that has run must not seem to have timed out, as in `asyncio.wait_for`, because a
+        replay would return its value. The task is put in `cancelled_late` instead, and its next
+        operation raises the cancellation if that is still requested.
+        """
         while True:
             try:
                 return await run(*arguments)
@@ -189,7 +218,7 @@ class Replay:
                 self.cancelled_late.add(operation.task)
 
     def changed(self) -> None:
-        """Any thread may call this."""
+        """Wakes everything that waits for a change of state. Any thread may call this."""
         for line in list(self._lines.values()) if self._lines else ():
             if wake := line.wake:
                 line.wake = None
@@ -199,14 +228,14 @@ class Replay:
                 watcher.set_result(None)
 
     async def drain(self) -> None:
-        """Returns when the running steps have finished and have been saved."""
+        """Follows the handler. Returns when the running steps have finished and are saved."""
         if self._attempt.ended == "returned":
             self._cancel_detached(list(self.detached))
         if self.operations or self._journal.requests:
             await self._until(lambda: not self._journal.requests and not self._alive())
 
     async def join(self, step: Operation) -> None:
-        """Returns when the steps that a step's function has left behind have finished."""
+        """Returns when the steps that a step's function has left running have finished."""
         await self._until(lambda: not any(
             step in each.ancestors() and each.state != "waiting" for each in self._alive()))
 
@@ -220,15 +249,20 @@ class Replay:
         await self.halt_at(step, Halt("suspended", suspension=(step, write)))
 
     async def halt_at(self, name: str, halt: Halt) -> NoReturn:
+        """Halts the attempt, and unwinds the caller once the running steps have finished."""
         self._attempt.halt(halt)
         await self._stop_at(name, "blocked")
 
     async def end_run(self, to_halt: Callable[[], Halt]) -> NoReturn:
-        """Halts when the steps of other branches have finished. Their waits take nothing more."""
+        """Ends the run for `Job.continue_with`, once the steps of parallel branches have finished.
+
+        Their waits take no signal or message meanwhile. `to_halt` then says how the attempt ends.
+        """
         self._to_next_run = to_halt
         await self._stop_at(CONTINUE, "continuing")
 
     async def _stop_at(self, name: str, state: State) -> NoReturn:
+        """Pauses the caller in a state that only the end of the attempt leaves."""
         operation = self.open(name, "wait")
         try:
             await self.pause(operation, state)
@@ -239,7 +273,7 @@ class Replay:
     async def abort(self) -> None:
         """Cancels the running steps, and returns when they have ended and all saves are stored.
 
-        The job's ack would let a retry, a hook or the job's parent run beside such a step.
+        The job's ack must wait for this, because it lets a retry, a hook or the job's parent run.
         """
         for operation in list(self.operations):
             if task := operation.task:
@@ -250,11 +284,15 @@ class Replay:
             await result_of(request, bool(running_loop()))
 
     def _is_alone(self) -> bool:
+        """Whether the caller's operation is the only activity, so that nothing needs ordering."""
         return len(self.operations) == 1 and self._attempt.phase == "open" and not (
             self._lines or self._journal.requests or BRANCH.get())
 
     def _is_busy(self) -> bool:
-        """Whether an operation is under way that can finish in this attempt."""
+        """Whether an operation is under way that can finish in this attempt.
+
+        A running step does not count if an operation inside it must stop, or will suspend the job.
+        """
         operations = list(self.operations)
         busy = {each for each in operations if each.state not in (*PAUSED, "stopped")}
         for each in set(operations) - busy:
@@ -263,14 +301,19 @@ class Replay:
         return bool(busy)
 
     def _suspends_in_steps(self, operation: Operation) -> bool:
+        """Whether this is a task's wait, which suspends the job even from inside a step."""
         return operation.state == "waiting" and self._rules.waits_in_steps
 
     def _alive(self) -> list[Operation]:
-        """A plain handler may have left operations in an event loop that has ended."""
+        """Returns the open operations, without those whose event loop has ended.
+
+        A plain handler can leave such operations behind after `asyncio.run`.
+        """
         return [each for each in list(self.operations)
                 if not each.task or each.task.get_loop().is_running()]
 
     async def _until(self, condition: Callable[[], bool]) -> None:
+        """Waits until the condition holds, and checks it after each call of `changed`."""
         while True:
             self._watchers.add(change := new_response())
             try:
@@ -281,7 +324,7 @@ class Replay:
                 self._watchers.discard(change)
 
     def _line(self) -> Line | None:
-        """Returns the line of the running event loop, and sees to it that a task serves it."""
+        """Returns the line of the running event loop, if any. A new line gets its own task."""
         if (loop := running_loop()) and loop not in self._lines:
             line = self._lines[loop] = Line()
             line.task = loop.create_task(self._serve(loop, line))
@@ -289,6 +332,10 @@ class Replay:
         return self._lines[loop] if loop else None
 
     async def _serve(self, loop: asyncio.AbstractEventLoop, line: Line) -> None:
+        """Makes the decisions for an event loop's line, until that is empty.
+
+        Before each decision, it lets the handler's tasks run until they are idle.
+        """
         await asyncio.sleep(0)  # the task may start eagerly
         while True:
             for _ in range(_MAX_TURNS):
@@ -308,7 +355,10 @@ class Replay:
                 timer.cancel()
 
     def _served(self, task: asyncio.Task[None]) -> None:
-        """The end of `asyncio.run` cancels the task, and then waits for the operations."""
+        """Stops a line's operations if the task that serves it was cancelled or has failed.
+
+        The end of `asyncio.run` cancels that task, and then waits for the operations' own tasks.
+        """
         if task.cancelled() or task.exception():
             line = self._lines.pop(task.get_loop())
             if not task.cancelled():
@@ -318,8 +368,13 @@ class Replay:
                 resume(operation, "stopped")
 
     async def _decide(self, line: Line) -> float:
-        """Makes one decision. Returns the seconds for which there is no other to make."""
-        if line.task and self._journal.requests:  # a response may have an earlier completion
+        """Makes one decision, and returns the seconds to wait before the next, unless woken
+        earlier.
+
+        It does the first of these that is possible: moves a late race on, delivers an outcome,
+        starts operations, polls or waits, and ends the attempt.
+        """
+        if line.task and self._journal.requests:  # a response may bring an outcome that goes first
             return math.inf
         if line.deferred and self._pass_turn(line):
             return 0
@@ -345,7 +400,11 @@ class Replay:
         return 0
 
     def _pass_turn(self, line: Line) -> bool:
-        """Moves a late race on, the innermost first. Returns whether it has done anything."""
+        """Moves a late race on, and returns whether it has done anything.
+
+        It resumes the deferred operations that may now go on. If there is none, it ends the turn of
+        a branch that is stuck, in the innermost race first.
+        """
         line.deferred = [each for each in line.deferred
                          if each.state == "deferred" and is_paused(each)]
         if freed := [each for each in line.deferred if not each.is_deferred]:
@@ -357,13 +416,19 @@ class Replay:
         for branch in sorted(turns, key=lambda each: -len([*each.with_outer()])):
             if branch.on_stuck and all(
                     is_stuck(each) for each in list(self.operations) if branch in each.branches):
-                self.reacting_to = line.deferred[0] if line.task else None  # and not to a timer
+                # What the handler cancels when the race ends must not count as cancelled by a
+                # timer.
+                self.reacting_to = line.deferred[0] if line.task else None
                 branch.on_stuck()
                 return True
         return False
 
     def _deliver_next(self, line: Line) -> float | None:
-        """Returns None if no outcome is due."""
+        """Gives the handler the next outcome, and returns 0. Returns None if there is none.
+
+        If the next is a step that an earlier attempt has cancelled, it returns the seconds that the
+        handler has left to cancel it again. After that time, the attempt fails.
+        """
         while line.ready:
             operation = line.ready[0][2]
             if is_paused(operation) and not self.stops.must_stop(operation):
@@ -388,7 +453,12 @@ class Replay:
         resume(operation, "delivered")
 
     async def _start_next(self, live: list[Operation]) -> bool:
-        """Starts what is due, or prepares that. Returns whether it has done anything."""
+        """Starts the operations that are due, and returns whether it has done anything.
+
+        Two things come first, each as a decision of its own: cancelling the detached steps that the
+        handler has gone on without, and saving the failures that it has survived. `live` has the
+        paused operations that need not stop.
+        """
         goes_on_without_detached = self.detached and not self._attempt.ended and any(
             self.detached.keys().isdisjoint(each.ancestors()) for each in live)
         if goes_on_without_detached:
@@ -411,6 +481,12 @@ class Replay:
         return bool(starting)
 
     async def _wait_or_end(self, line: Line, live: list[Operation]) -> float:
+        """Decides what to do when nothing can start, and returns a delay as `_decide` does.
+
+        It polls the waits if one may have finished. The job stays on its worker while a step runs
+        or a back-off is short. Otherwise, it saves the failures that the handler has survived, and
+        then ends the attempt.
+        """
         journal, attempt, now = self._journal, self._attempt, monotonic()
         waits = sorted((each for each in live if each.state == "waiting"), key=lambda it: it.number)
         if self.guesser:
@@ -418,16 +494,18 @@ class Replay:
         polled: list[Operation] = journal.dialect.pollable(waits)
         rest = min((each.due - now for each in live if each.state == "resting"
                     and not self.stops.is_held_back(each)), default=math.inf)
-        # The blocking wait of a task may be in a step, also in a thread that lacks its context.
+        # A task's blocking wait does not stay for a running step, because it may be inside that
+        # step. A thread that lacks the step's context would not show that.
         may_stay = line.task or attempt.phase == "stopping" or any(
             not self._suspends_in_steps(each) for each in live)
         stays = bool(may_stay) and self._is_busy()
         stays |= rest <= _MAX_REST or (rest < math.inf and not journal.may_suspend)
-        # Only a poll fixes the deadlines if the job is postponed instead of suspended.
+        # A postponed job sends no suspension, so only a poll fixes the deadlines of its waits.
         postpones = any(each.state == "postponed" for each in live)
         if yielding := [each for each in live
                         if not self.stops.is_held_back(each) and yields_to(each, polled)]:
-            # A receive takes no message in a poll in which another wait has finished before it.
+            # Poll until no wait finishes, because a receive takes no message in a poll in which
+            # another wait has finished before it.
             has_finished = await self._poll(waits)
             for operation in yielding:
                 operation.has_checked_rivals = not has_finished
@@ -442,7 +520,7 @@ class Replay:
         return 0
 
     async def _poll(self, waits: list[Operation]) -> bool:
-        """Returns whether any has finished."""
+        """Polls the waits and resumes the finished ones. Returns whether any has finished."""
         entries, remaining = await self._journal.poll([each.wait for each in waits])
         for each in filter(is_paused, waits):
             left = remaining.get(each.name, 0) / 1000
@@ -453,7 +531,11 @@ class Replay:
         return bool(entries)
 
     def _end(self, line: Line, live: list[Operation], waits: list[Operation]) -> None:
-        """Nothing more can happen in this attempt."""
+        """Closes the attempt and stops its paused operations, because nothing more can happen in
+        it.
+
+        Unless the attempt has another reason to end, this suspends or postpones the job.
+        """
         attempt, job = self._attempt, self._job
         handler_runs = not (attempt.ended or attempt.phase == "closed" or job.interruption)
         if attempt.phase == "stopping" and job.stopping and (
@@ -462,8 +544,8 @@ class Replay:
         elif live and not attempt.ended:
             attempt.halt(self._to_halt(live, waits))
         attempt.enter("closed")
-        # An exception would end only the branches that wait for a step, and `asyncio.wait` would
-        # report these as done.
+        # An async workflow is cancelled as a whole. An exception would end only the tasks that wait
+        # for an operation, and `asyncio.wait` would report those as done.
         handler = attempt.task if line.task and not self._rules.catches_halts else None
         for operation in line.paused:
             if handler and operation.resume:
@@ -474,9 +556,13 @@ class Replay:
         line.paused = []
 
     def _to_halt(self, live: list[Operation], waits: list[Operation]) -> Halt:
+        """Returns how the job leaves its worker: postponed, or suspended until a wait or delay
+        ends.
+        """
         timed = sorted((each for each in live if not each.wait), key=lambda each: each.due)
         errors = [each.error for each in timed if each.state == "postponed" and each.error]
-        # Only an ack can hold a key, so the waits are checked again after the hold.
+        # `Throttled` holds back the job's key or queue, which an ack can do but a suspension
+        # cannot. The job is therefore postponed, and its waits are checked again after the hold.
         if throttled := [each for each in errors if isinstance(decisive(each), Throttled)]:
             return Halt("postponed", throttled[-1])
         if errors and (len(errors) == len(live) or not self._journal.may_suspend):
@@ -487,6 +573,7 @@ class Replay:
         return Halt("suspended", suspension=((waits or live)[0].name, write))
 
     def _cancel_detached(self, steps: list[Operation]) -> None:
+        """Cancels the functions that detached steps have left running."""
         for function in filter(None, (self.detached.pop(each, None) for each in steps)):
             with suppress(RuntimeError):  # its loop is closed
                 function.get_loop().call_soon_threadsafe(function.cancel)

@@ -1,4 +1,10 @@
-"""Lets a stored signal or message win a race before another branch starts new work."""
+"""Lets a stored signal or message win a race before another branch starts new work.
+
+Suppose that one branch sends mails, and another waits for the signal "unsubscribe". If that signal
+arrived while the job was not running, no further mail may be sent. Before `Replay` starts a step or
+a child in a race, it therefore asks `yields_to`. The other branches of the same race are the
+operation's *rivals*.
+"""
 from collections.abc import Iterable
 
 from .states import Branch, Operation
@@ -7,7 +13,7 @@ WAITS = ("wait", "receive")
 
 
 def yields_to(operation: Operation, others: Iterable[Operation]) -> bool:
-    """Whether a queued step or child must let one of the others go first."""
+    """Whether a queued step or fan-out must let one of `others`, in a rival branch, go first."""
     if operation.sort in WAITS or operation.state != "queued":
         return False
     branches = [each for each in operation.branches if not _must_go_on(each, operation)]
@@ -17,14 +23,23 @@ def yields_to(operation: Operation, others: Iterable[Operation]) -> bool:
 
 
 def _must_go_on(branch: Branch, operation: Operation) -> bool:
-    """A branch uses what it has received, and nothing comes between its consecutive steps."""
+    """Whether a branch may start the operation without regard to its rivals.
+
+    A step may if it follows a signal, a message or a completed child, which the branch must use, or
+    follows another step of this attempt. A fan-out may only after a signal or a message, and not if
+    it owns its child.
+    """
     if operation.sort == "step":
         return branch.has_taken or branch.has_completed_child or branch.has_run_step
     return branch.has_taken and not operation.owns
 
 
 def _precedes(other: Operation, rival: Branch, operation: Operation) -> bool:
-    """A rival's wait may have finished. The steps with which it then ends go first too."""
+    """Whether `other`, an operation of the branch `rival`, goes before `operation`.
+
+    A wait does until a poll has shown that it has not finished, but a sleep holds back only an
+    owned child. A step does if it follows a signal or message that the rival has taken.
+    """
     if other.sort == "step":
         return rival.has_taken and other.state not in ("resting", "postponed", "blocked")
     if other.sort not in WAITS or other.state not in ("queued", "waiting"):

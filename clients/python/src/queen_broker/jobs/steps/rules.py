@@ -1,20 +1,28 @@
-"""The rules in which the steps of a workflow differ from those of a tracked task."""
+"""The rules in which the steps of a workflow differ from those of a tracked task.
+
+The other files test one of these flags, so that each test says which difference it is about.
+docs/reference/workflows.md explains the rules, and the TypeScript library has the same.
+"""
 from typing import NamedTuple
 
 
 class Rules(NamedTuple):
-    """docs/reference/workflows.md explains them. The TypeScript library has the same."""
+    """How steps behave for one kind of handler. `TASK` and `WORKFLOW` are the only two values."""
 
     waits_in_steps: bool
-    """A step's function may wait, and then runs again."""
+    """Whether a step's function may wait. The job then suspends, and the function runs again."""
     catches_halts: bool
-    """A wait, a `Postpone` and a misuse reach the handler as errors that it can survive."""
+    """Whether a wait, a `Postpone` and a misuse reach the handler as errors that it can catch."""
     finishes_steps: bool
-    """A running step finishes and is saved, also if the job must stop or the handler has ended."""
+    """Whether a running step finishes and is saved if the job must stop or the handler ends."""
     keeps_failures: bool
-    """A saved failure is final, and the handler gets a copy of its error from the first time on."""
+    """Whether a saved failure is final. The handler then gets a copy of a step's error even the
+    first time, so that every attempt sees the same.
+    """
     resumes: bool
-    """A replay is no new attempt: it writes no progress, and each new step renews the retries."""
+    """Whether a replay continues the job, instead of counting as a new try. It then writes no
+    progress while it replays, and each newly saved step renews the job's retries.
+    """
 
 
 TASK = Rules(waits_in_steps=True, catches_halts=True, finishes_steps=False, keeps_failures=False,

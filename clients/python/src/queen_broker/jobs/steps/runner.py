@@ -1,4 +1,9 @@
-"""Runs a step that has no saved outcome, retries it, and saves its value."""
+"""Runs a step that has no saved outcome: calls its function, retries it, and saves its value.
+
+`Steps` passes such a step to `StepRunner.run`, which gives the operation its *entry*, the outcome
+in the form in which the broker lists it. `Steps` then delivers that entry like a saved one. Waits
+and fan-outs use the other public methods to start, fail and be cancelled in the same way.
+"""
 import asyncio
 import logging
 import math
@@ -20,15 +25,20 @@ from .replay import Replay
 from .states import Attempt, Halt, Operation
 
 log = logging.getLogger(f"{__package__}.steps")
+"""The logger of `steps.steps`, which applications may have configured by that name."""
 
 
 class StepOptions(NamedTuple):
+    """The validated options of `Job.step`. The timeout is in seconds, for each call."""
+
     retries: int = 0
     backoff: Backoff = (1, 60)
     timeout: float | None = None
 
 
 class StepRunner:
+    """Runs the new steps of one attempt."""
+
     def __init__(self, job: StepJob, attempt: Attempt, journal: Journal, replay: Replay,
                  functions: Functions, branches: Branches, owned: OwnedChildren) -> None:
         self._job, self._attempt, self._rules = job, attempt, attempt.handler.rules
@@ -36,7 +46,12 @@ class StepRunner:
         self._branches, self._owned = branches, owned
 
     def note_cancellation(self, operation: Operation) -> None:
-        """The end of the attempt, or else the handler, has cancelled an operation."""
+        """Records that an operation was cancelled, by the end of the attempt or by the handler.
+
+        If the handler has cancelled it, as `asyncio.wait_for` does, later attempts must take the
+        same course. The operation then gets an entry of the kind "abandoned". A wait that is
+        cancelled in reaction to another outcome needs none, because a replay repeats that outcome.
+        """
         if self._job.interruption:
             self._branches.ended_at = operation.name
             self._attempt.enter("closed")
@@ -53,6 +68,11 @@ class StepRunner:
             self._journal.note_seen(operation.entry)
 
     async def start(self, operation: Operation) -> None:
+        """Returns when the operation may begin new work.
+
+        Halts the attempt instead if a saved failure has led to another operation than it did
+        before.
+        """
         failures = len(self._branches.failed)
         await self._replay.start(operation)
         if failures and (error := self._branches.deviation(failures)):
@@ -61,7 +81,11 @@ class StepRunner:
     async def run(
         self, step: Operation, function: Callable[[], Any], options: StepOptions
     ) -> None:
-        """Gives the operation its entry."""
+        """Calls a step's function until it returns or has no retry left, and sets `step.entry`.
+
+        If the job was suspended during a back-off, the count of tries and the remaining time come
+        from the broker's pending record.
+        """
         record = self._journal.pending.get(step.name, {})
         attempts = record.get("attempts") or 0
         rest = record.get("remainingMs") if attempts else None
@@ -84,7 +108,7 @@ class StepRunner:
             if not (error := step.error):
                 return await self.save(step, value, started_at)
             await self.check_failure(step, error)
-            if isinstance(postponed := decisive(error), Postpone):  # in a step of a workflow
+            if isinstance(postponed := decisive(error), Postpone):  # only inside another step
                 rest = postponed.delay * 1000
             elif (attempts := attempts + 1) <= options.retries and self._may_retry(error):
                 log.warning("step %s of %s failed in attempt %d: %s", step.name, self._job,
@@ -95,7 +119,12 @@ class StepRunner:
             self._branches.reset_inner(step)
 
     async def check_failure(self, operation: Operation, error: BaseException) -> None:
-        """Raises if the function's error is not a failure of its own."""
+        """Returns if the function's error is the operation's own, and otherwise raises.
+
+        It is not its own if the job is interrupted, an enclosing step has timed out, or the error
+        is a `Postpone` that ends the attempt. A workflow's `Postpone` inside another step does
+        return, and the caller waits out its delay.
+        """
         if self._job.interruption:
             raise error if self._rules.catches_halts else Unwind()
         if operation.overrun:
@@ -103,16 +132,21 @@ class StepRunner:
         if isinstance(postponed := decisive(error), Postpone):
             if self._rules.catches_halts:
                 raise error
-            if operation.parent not in self._replay.operations:  # or that would run again
+            # Postponing the job would run an enclosing step's function again.
+            if operation.parent not in self._replay.operations:
                 operation.due = monotonic() + postponed.delay
                 await self._replay.pause(operation, "postponed")
 
     def _may_retry(self, error: BaseException) -> bool:
+        """Whether a step's retries apply to this error. A saved inner failure would recur."""
         return not (is_permanent(decisive(error)) or self._attempt.handler.forbids_retry(error)
                     or self._branches.saved_causes(error))
 
     def _detach(self, step: Operation, started_at: float) -> None:
-        """Saves a cancelled step if it returns before the handler goes on without it."""
+        """Takes over a step that the handler has cancelled while its function still runs.
+
+        A new task saves the value if the function returns before the handler goes on without it.
+        """
         function = self._replay.detached[step]
 
         async def finish() -> None:
@@ -131,6 +165,7 @@ class StepRunner:
         step.task.add_done_callback(lambda _: self._replay.close(step))
 
     async def save(self, operation: Operation, value: object, started_at: float) -> None:
+        """Saves a value and sets the operation's entry. Halts the attempt if that fails."""
         journal, name, parent = self._journal, operation.name, operation.parent
         try:
             text = to_stored(value, journal.dialect.max_value)
@@ -151,7 +186,10 @@ class StepRunner:
         operation.move("active")
 
     async def _save_unstorable(self, step: Operation, cause: str, started_at: float) -> NoReturn:
-        """Records that the step has run."""
+        """Fails the attempt because a step's value cannot be stored.
+
+        It first records that the step has run, so that a retry does not repeat its effect.
+        """
         cause = cause[:500].encode(errors="replace").decode()
         is_recorded = self._journal.dialect.stores("unstorable")
         error = unstorable_error(step.name, cause, is_recorded)
@@ -166,7 +204,7 @@ class StepRunner:
         self, step: Operation, error: BaseException, started_at: float, attempts: int,
         backoff: Backoff,
     ) -> int:
-        """Returns the milliseconds for which the step must rest."""
+        """Records a failed try of a step, and returns the milliseconds until its next try."""
         rest = retry_delay(backoff, attempts - 1)
         if self._journal.dialect.stores("attempt"):
             request = self._journal.send_save(
@@ -179,6 +217,11 @@ class StepRunner:
         return rest
 
     def fail(self, operation: Operation, error: BaseException, started_at: float) -> None:
+        """Gives the operation the entry of a failure, which is not saved yet.
+
+        A workflow gets a copy of the error, as it will in a replay. An error that an inner
+        operation has raised is such a copy already.
+        """
         value, operation.error = to_failure(error), error
         operation.entry = {**_fields(operation, "failure", started_at), "value": value}
         if self._rules.keeps_failures and all(
@@ -187,7 +230,11 @@ class StepRunner:
             operation.error.__cause__ = error.__cause__
 
     async def halt(self, operation: Operation, error: BaseException) -> NoReturn:
-        """An `app.task` may catch the error, but can start no further step."""
+        """Ends the attempt with an error at this operation.
+
+        A workflow's handler is unwound without seeing the error. A task's handler may catch it,
+        unless it is a `Postpone`, but can start no further step.
+        """
         self._attempt.halt(Halt("failed", error))
         operation.error = error
         self._branches.failed.append(operation)
@@ -197,13 +244,18 @@ class StepRunner:
 
 
 def unstorable_error(name: str, cause: str, is_recorded: bool = True) -> StepError:
+    """Returns the error for a value that cannot be stored. `is_recorded` says that the broker knows
+    that the step has run.
+    """
     advice = "; the step has run, and runs again only if the job is retried with `forget`"
     return StepError(f"the value of step {name} cannot be stored: {cause}{advice * is_recorded}")
 
 
 def _fields(operation: Operation, kind: str, started_at: float) -> dict[str, Any]:
+    """Returns the fields of a step's record, apart from its value."""
     return {**operation.names, "kind": kind, "durationMs": _since(started_at)}
 
 
 def _since(started_at: float) -> int:
+    """Returns the milliseconds since a monotonic time."""
     return round((monotonic() - started_at) * 1000)

@@ -1,4 +1,8 @@
-"""The state machine of an attempt and its operations.
+"""The state of an attempt, of its operations, and of the branches of its races.
+
+An *attempt* is one call of a tracked job's handler. An *operation* is one call in it that the
+handler can await, such as a step or a wait. This file has their data and their allowed moves, and
+`replay` decides when they move. The worker and the test mode create the `Attempt`.
 
 docs/internals/worker-contract.md has the diagrams. The TypeScript library has the same states.
 """
@@ -13,12 +17,28 @@ from typing import Any, Literal, NamedTuple, get_args
 from ..handler_options import HandlerOptions
 
 Link = Callable[[Any, str, str], Future[Any]]
-"""Makes a request for a job from any thread: "write" or "create" with a JSON object, or "read" with
-the end of a path; "notice" reads the steps for a failure hook; "overrun" makes the worker time the
-attempt out with this error; "progress" is a write whose response does not wait for the broker.
-"line" adds a JSON object to the log, and "value" has a step and a value as two lines of JSON;
-without a value, the step restarts. Nothing waits for those two.
-A failure is a response too, with a `status` and an `error`."""
+"""A function that makes a request for a job, from any thread. It takes the job, a kind and a text.
+
+The worker or the test mode provides it. The future holds the response, and a failure is a response
+too, with a `status` and an `error`. The kinds are:
+
+- "write": applies one JSON item, such as a save, to the job's steps.
+
+- "create": stores children, which the text lists as JSON.
+
+- "read": reads the job's steps or children. The text is the end of the path.
+
+- "notice": like "read", but for the failed job that a failure hook handles.
+
+- "progress": like "write", but the response does not wait for the broker.
+
+- "overrun": makes the worker time the attempt out, with the text as its error.
+
+- "line": adds a JSON object to the job's log. Nothing waits for the response.
+
+- "value": adds a value to the job's output. The text has the step and the value as two lines of
+  JSON. Without a value, it says that the step restarts. Nothing waits for the response.
+"""
 
 Phase = Literal[
     "open",  # anything may start
@@ -27,30 +47,35 @@ Phase = Literal[
     "halted",  # the attempt ends whatever its handler does
     "closed",  # the paused operations have been given up
 ]
-"""An attempt only moves down this list."""
+"""How far an attempt is from its end. It only moves down this list, and may skip phases."""
 
 State = Literal[
     "active",  # the library is working on it
-    "deferred",  # its branch of a late race may not go on with it, or not yet
+    "deferred",  # it waits for its branch's turn in a late race; see `late`
     "queued",  # it waits for its turn to start
     "running",  # its function has been called
     "saving",  # its value is on its way to the broker
-    "resting",  # it is between two of its own attempts
+    "resting",  # it is a step in the back-off between two of its own tries
     "waiting",  # it needs a signal, a message, a deadline or its children
     "continuing",  # it starts the job's next run, once all others are waiting
     "postponed",  # its function has asked for a later attempt of the job
     "blocked",  # it cannot go on in this attempt
     "ready",  # it has an outcome, which waits for its turn
     "delivered",  # the handler has its outcome
-    "stopped",  # the attempt has ended at it
+    "stopped",  # it has ended without an outcome, with the attempt or its race
 ]
+"""The state of an operation. `_MOVES` has the allowed changes."""
 
 Sort = Literal["step", "wait", "receive", "fan-out", "request"]
+"""What an operation is. A "wait" is for a signal or a time, and a "receive" for a message. A
+"fan-out" creates children and waits for them. A "request", such as a progress report, is not
+stored.
+"""
 SORTS: tuple[Sort, ...] = get_args(Sort)
 
 PAUSED: set[State] = {"deferred", "queued", "resting", "waiting", "continuing", "postponed",
                       "blocked", "ready"}
-"""Only the replay moves an operation out of these."""
+"""The states in which an operation waits for `Replay` to resume it."""
 _PHASES = get_args(Phase)
 _MOVES: dict[State, set[State]] = {
     "active": {*PAUSED, "running", "saving", "delivered", "stopped"},
@@ -72,12 +97,17 @@ _changing_phase = threading.RLock()
 
 
 class Halt(NamedTuple):
-    """Why an attempt has halted, unless its job is interrupted."""
+    """The reason why an attempt ends, whatever its handler does afterwards.
+
+    An interruption of the job also halts the attempt, but has no Halt.
+    """
 
     reason: Literal["suspended", "postponed", "failed", "undecryptable"]
     error: BaseException | None = None
     suspension: tuple[str, dict[str, Any]] | None = None
-    """The first name for which the job waits, and the write that becomes its ack."""
+    """For a suspended job, the name of its first wait, and the request that suspends it. The worker
+    sends that request in place of the job's ack.
+    """
 
 
 @dataclass(eq=False, slots=True)
@@ -88,14 +118,18 @@ class Attempt:
     handler: HandlerOptions
     phase: Phase = "open"
     ended: Literal["returned", "failed"] | None = None
-    """How the handler has ended."""
+    """How the handler has ended, or None while it runs."""
     halted: Halt | None = None
     on_change: Callable[[], None] | None = None
+    """Wakes `Replay` after a change of phase. It is None until the job uses steps."""
     began_at: float = 0
+    """The monotonic time at which the attempt began."""
     task: asyncio.Task[Any] | None = None
-    """Of an async handler."""
+    """The asyncio task of an async handler."""
     hooks_task: object = False
-    """The task, or None, in which middleware may use steps after the handler has ended."""
+    """The asyncio task in which middleware may still use steps after the handler has ended. It is
+    None without an event loop, and False until then, so that it matches no operation's task.
+    """
 
     @property
     def suspension(self) -> tuple[str, dict[str, Any]] | None:
@@ -103,10 +137,11 @@ class Attempt:
 
     @property
     def lacks_key(self) -> bool:
+        """Whether the attempt has halted because the broker cannot decrypt the job's values."""
         return self.halted is not None and self.halted.reason == "undecryptable"
 
     def enter(self, phase: Phase) -> None:
-        """Any thread may call this."""
+        """Moves on to a phase, unless the attempt is already past it. Any thread may call this."""
         with _changing_phase:
             if _PHASES.index(phase) > _PHASES.index(self.phase):
                 self.phase = phase
@@ -114,17 +149,23 @@ class Attempt:
             self.on_change()
 
     def halt(self, halt: Halt) -> None:
-        """The first reason counts, but a step in another thread can still fail a suspended job."""
+        """Halts the attempt.
+
+        The first reason stays, with two exceptions. A suspension can be replaced, because a step in
+        another thread may still fail. A missing decryption key replaces any reason.
+        """
         if not self.halted or self.suspension or halt.reason == "undecryptable":
             self.halted = halt
         self.enter("halted")
 
     def end(self, how: Literal["returned", "failed"]) -> None:
+        """Notes that the handler has ended."""
         if not self.ended:
             self.ended = how
             self.enter("draining")
 
     async def watch(self, handler: Awaitable[Any]) -> Any:
+        """Awaits an async handler, and notes its task and its end."""
         self.task = asyncio.current_task()
         try:
             result = await handler
@@ -137,36 +178,50 @@ class Attempt:
 
 @dataclass(eq=False, slots=True)
 class Branch:
-    """One side of `Job.race`."""
+    """One of the functions of `Job.race`, in one attempt.
+
+    `races` decides the winner. `rivals` and `late` read what the branch has received and done, so
+    that the end of the race loses no signal, message or completed child.
+    """
 
     attempt: Attempt
     race: str
+    """The name of the race."""
     step: "Operation | None"
-    """The step in whose function the race runs."""
+    """The step in whose function the race runs, if any."""
     outer: "Branch | None"
+    """The branch of another race in which this race runs, if any."""
     is_known_loser: bool
-    """An earlier attempt has saved that it cannot win."""
+    """Whether an earlier attempt has saved that this branch cannot win."""
     is_withdrawn: bool = False
+    """Whether the race has been decided against this branch in this attempt."""
     has_completed_child: bool = False
-    """A child that it owns has completed, and it has reached no wait since."""
+    """Whether a child that it owns has completed, and it has reached only steps since."""
     last_waits: list[str] = field(default_factory=list)
-    """The waits that it has reached since its last step or child."""
+    """The names of the waits that it has reached since its last step or child."""
     has_taken: bool = False
-    """Its last finished wait has taken a signal or a message, and no child has ended since."""
+    """Whether its last finished wait took a signal or message, and no child has ended since."""
     has_unused_take: bool = False
-    """It has neither begun a step nor reached a wait or a child since it took that."""
+    """Whether it has taken a signal or a message, and has neither begun a step nor reached a wait
+    or a child since.
+    """
     inner_records: set[str] = field(default_factory=set)
-    """The steps in which its inner races are saved. They use no signal or message."""
+    """The names of the steps that save its inner races. They do not count as using a take."""
     has_run_step: bool = False
-    """In this attempt."""
+    """Whether it has started a new step in this attempt."""
     may_start: tuple[Sort, ...] = SORTS
-    """In a late race, its other new operations are deferred."""
+    """The sorts of new operation that it may start. A late race defers the others."""
     withheld: set[str] = field(default_factory=set)
-    """The finished operations that are deferred too."""
+    """The names of the finished operations whose outcomes a late race defers."""
     on_stuck: Callable[[], None] | None = None
-    """Is called when all of its operations are deferred."""
+    """During its turn in a late race, the function to call when it cannot go on."""
 
     def reach(self, operation: "Operation", is_new: bool) -> None:
+        """Notes that the branch has called an operation. `is_new` says that nothing of it is
+        stored.
+
+        A new step uses a taken signal or message only when it starts, which `start_step` notes.
+        """
         self.has_completed_child &= operation.sort == "step"
         if operation.sort != "step" or not is_new:
             self._use_take(operation)
@@ -181,14 +236,17 @@ class Branch:
         self.has_unused_take &= operation.name in self.inner_records
 
     def defers(self, operation: "Operation") -> bool:
+        """Whether a late race keeps the branch from going on with this operation."""
         if operation.entry:
             return operation.name in self.withheld
         return operation.sort not in self.may_start
 
     def free(self) -> None:
+        """Removes the restrictions of a late race."""
         self.may_start, self.withheld, self.on_stuck = SORTS, set(), None
 
     def with_outer(self) -> Iterator["Branch"]:
+        """Yields this branch and those around it, from the innermost outwards."""
         yield self
         if self.outer:
             yield from self.outer.with_outer()
@@ -196,42 +254,54 @@ class Branch:
 
 @dataclass(eq=False, slots=True)
 class Operation:
-    """A call that the handler can await."""
+    """One call that the handler can await: a step, a wait, a receive, a fan-out or a request."""
 
     name: str
     sort: Sort
     parent: "Operation | None"
-    """The step in whose function it was reached."""
+    """The step in whose function the operation was called, if any."""
     task: asyncio.Task[Any] | None
+    """The asyncio task that awaits the operation, or None for a blocking caller."""
     number: int
-    """Orders the operations as the handler has reached them."""
+    """A counter that orders the operations as the handler has called them."""
     turn: int
-    """How many completions the handler had received by then."""
+    """How many top-level outcomes the handler had received when it made this call."""
     branch: Branch | None
-    """None in the function of a branch's step, because that step finishes whoever wins."""
+    """The innermost branch of a race that has made the call. It is None inside the function of a
+    branch's step, because that step finishes whoever wins.
+    """
     state: State = "active"
     entry: Any = None
-    """How it has finished, as the broker lists it."""
+    """The outcome in the form in which the broker lists it, or None. It has a `seq` once saved."""
     error: BaseException | None = None
     resume: asyncio.Future[None] | None = None
+    """The future that the task awaits while the operation is paused."""
     wait: Any = None
-    """For the broker's `await`."""
+    """The JSON object that describes the wait to the broker, once the operation waits."""
     due: float = 0
-    """When its back-off ends, its abandonment is overdue, or its wait is polled beside a running
-    step. A wait with 0 may have finished, and is polled before the job suspends."""
+    """A monotonic time, whose meaning depends on the operation.
+
+    For a resting or postponed step, it is the end of the delay. For a step that an earlier attempt
+    has abandoned, it is when the handler must have cancelled it again. For a wait, it is the next
+    poll beside a running step. A wait with 0 may have finished, and is polled before the job
+    suspends.
+    """
     inner: "list[Operation] | None" = None
-    """What the last call of its function has reached."""
+    """The operations that the latest call of this step's function has reached."""
     interrupted: threading.Event | None = None
-    """Stands in for the job's event, in the function of a step with a timeout."""
+    """For a step with a timeout, the event that `Job.interrupted` returns inside its function."""
     timeout_error: Exception | None = None
-    """Set when that timeout has passed."""
+    """The error with which the step fails, once its timeout has passed."""
     owns: bool = False
-    """It is a join that owns its child."""
+    """Whether this is an `invoke` that owns its child; see `owned`."""
     has_checked_rivals: bool = False
-    """No wait has finished in a poll since it was queued."""
+    """Whether a poll since it was queued has found no wait finished. It then no longer yields to
+    the waits of its race's other branches; see `rivals`.
+    """
 
     @property
     def names(self) -> dict[str, str]:
+        """The fields that identify the operation in a request: its name, and that of its parent."""
         parent = {"parent": self.parent.name} if self.parent else {}
         return {"name": self.name, **parent}
 
@@ -246,14 +316,17 @@ class Operation:
 
     @property
     def branches(self) -> Iterable[Branch]:
+        """The branches of all races around the operation, from the innermost outwards."""
         return self.branch.with_outer() if self.branch else ()
 
     @property
     def has_lost(self) -> bool:
+        """Whether a race around the operation has been decided against its branch."""
         return self.branch is not None and any(each.is_withdrawn for each in self.branches)
 
     @property
     def will_lose(self) -> bool:
+        """Whether an earlier attempt has saved that a branch around the operation loses."""
         return self.branch is not None and any(each.is_known_loser for each in self.branches)
 
     @property
@@ -270,11 +343,14 @@ class Operation:
         self.state = state
 
     def stop(self) -> None:
+        """Moves the operation to `stopped`, if its state allows that."""
         if "stopped" in _MOVES[self.state]:
             self.move("stopped")
 
 
 ATTEMPT: ContextVar[Attempt | None] = ContextVar("queen_broker.attempt", default=None)
+"""The attempt whose handler has led to the current call."""
 BRANCH: ContextVar[Branch | None] = ContextVar("queen_broker.branch", default=None)
+"""The innermost branch of a race that has led to the current call."""
 ENCLOSING: ContextVar[Operation | None] = ContextVar("queen_broker.step", default=None)
-"""The step whose function has led to the current call."""
+"""The innermost step whose function has led to the current call."""

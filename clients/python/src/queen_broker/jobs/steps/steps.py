@@ -1,6 +1,11 @@
-"""The operations of one attempt. `Job` has the public methods, and `Replay` orders them.
+"""Implements the steps, waits, races and children of a job. `Job` has the public methods.
 
-Each operation is one coroutine for plain and async handlers. Outside an event loop it blocks
+Each call of the handler becomes an `Operation`, and follows the same course. If the journal has its
+*entry*, the outcome that an earlier attempt has saved, that entry is used. Otherwise the operation
+runs or waits until it has one. `Replay` then decides when the handler gets the outcome, so that
+every attempt sees the same order.
+
+Each operation is one coroutine for both plain and async handlers. Outside an event loop it blocks
 instead of suspending, so `blocking` can run it to its end.
 """
 import asyncio
@@ -38,18 +43,26 @@ from .waits import to_wait
 _MARGIN = 2  # seconds by which a replay may be late in cancelling an abandoned step; a guess
 _KINDS = {"step": ("step", "unstorable"), "wait": ("signal", "timeout"),
           "receive": ("message", "timeout"), "fan-out": ("children", "timeout")}
+"""For each sort of operation, the kinds of entry that it can have, apart from failures."""
 _NO_CHILDREN = dict.fromkeys(children.COUNTS, 0)
-# Handlers catch it as either class. Its name is the job's error type, which hooks and metrics show.
+# The error for invalid arguments of a wait. Handlers catch it as either class. It is named
+# StepError because the name becomes the job's error type, which hooks and metrics show.
 _InvalidWait = type("StepError", (StepError, ValueError), {})
 
 
 class JoinTimeout(NamedTuple):
+    """The options of the wait for a step's children, which is called their join."""
+
     length: Duration | None
     cancels: bool
+    """Whether the timeout cancels the unfinished children."""
     owns: bool = False
+    """Whether the job owns the one child, which then never runs after the job has gone on."""
 
 
 class Steps:
+    """The operations of one attempt, and the parts that they share."""
+
     def __init__(self, job: StepJob, attempt: Attempt) -> None:
         self._job = job
         self._attempt = attempt
@@ -64,7 +77,11 @@ class Steps:
             job, attempt, self.journal, self.replay, self.functions, self.branches, self._owned)
 
     def free_frames(self) -> None:
-        """Follows the attempt. An asyncio task has its own reference to its error's traceback."""
+        """Drops the tracebacks and tasks that keep the handler's variables alive after the attempt.
+
+        The tasks must go too, because an asyncio task has its own reference to its error's
+        traceback.
+        """
         for error in (self._raised, *self.branches.child_errors.values()):
             drop_tracebacks(error)
         for operation in list(self.branches.reached.values()):
@@ -73,7 +90,12 @@ class Steps:
                 operation.task = None
 
     async def end(self, error: BaseException | None) -> BaseException | None:
-        """Follows the handler. Returns the error with which the attempt ends."""
+        """Finishes the attempt after the handler has returned, or has raised `error`.
+
+        It waits for the running steps, and reports a failed step to the broker. Returns the error
+        with which the attempt ends, or None if the job completes, suspends or lacks a decryption
+        key.
+        """
         self._raised = error
         job, attempt, branches = self._job, self._attempt, self.branches
         # A task may catch the error of a halt and return, unless it has tried another step.
@@ -81,7 +103,7 @@ class Steps:
         halt = attempt.halted if error or not catches or attempt.phase == "closed" else None
         await self._drain(error)
         if not catches and attempt.halted and isinstance(attempt.halted.error, StepError):
-            halt = attempt.halted  # of a step that was running
+            halt = attempt.halted  # a step that was still running has halted the attempt
         if attempt.suspension and attempt.suspension[0] == CONTINUE:
             await self._release_unseen(TAKEN)
         if attempt.lacks_key or attempt.suspension:
@@ -95,7 +117,7 @@ class Steps:
             branches.explain(error)
             await branches.record_failure(error)
         else:
-            await self._release_unseen(("message",))  # a signal does not outlast its job
+            await self._release_unseen(("message",))  # signals end with their job anyway
         ends_job = not error or branches.is_final or job.last_attempt or is_permanent(error)
         if ends_job:
             branches.warn_of_unreached()
@@ -104,6 +126,7 @@ class Steps:
     async def step(
         self, name: str, function: Callable[[], Any], options: StepOptions, returns: Any
     ) -> Any:
+        """Runs or replays a step, and returns its value converted to the type `returns`."""
         await self._owned.stop_before(name)
         with self._operation(name, "step") as operation:
             if operation.branch:
@@ -116,7 +139,11 @@ class Steps:
             return as_annotated(function, returns, (await self._result(operation))["value"])
 
     async def wait(self, name: str, signals: list[str], until: Any, is_sleep: bool) -> Any:
-        """Returns the entry. `until` is a datetime or a duration."""
+        """Waits for one of the signals, and returns the wait's entry.
+
+        `until` is a time or a duration. When it passes, a sleep returns, and any other wait raises
+        StepTimeoutError.
+        """
         await self._owned.stop_before(name)
         with self._operation(name, "wait") as operation:
             await self._wait(operation, signals, until, {"sleep": True} if is_sleep else {})
@@ -124,7 +151,7 @@ class Steps:
                 f"the signal {' or '.join(signals)} has not arrived in time"))
 
     async def receive(self, name: str, topics: list[str], timeout: Duration) -> Any:
-        """Returns the entry."""
+        """Waits for a message of one of the topics, and returns the wait's entry."""
         self.journal.has_mail = True
         await self._owned.stop_before(name)
         with self._operation(name, "receive") as operation:
@@ -146,7 +173,8 @@ class Steps:
         return await races.run(name, branches)
 
     async def invoke(self, name: str, call: Call[Any], timeout: JoinTimeout) -> Any:
-        if isinstance(call, Call):  # or else `children` rejects it
+        """Runs a call as a fan-out of one child, and returns its result or raises its error."""
+        if isinstance(call, Call):  # anything else is rejected when the child is created
             call = replace(call, is_invoked=True)
         if timeout.cancels and self.journal.dialect.owns_children(self._attempt.handler.warn):
             timeout = timeout._replace(owns=True)
@@ -162,6 +190,7 @@ class Steps:
         return call.decode(outcomes[0].result)
 
     async def children(self, name: str, calls: Any, timeout: JoinTimeout) -> children.Children:
+        """Creates the children unless an earlier attempt has, and waits until all have finished."""
         await self._owned.stop_before(name, timeout.owns)
         with self._operation(name, "fan-out") as operation:
             await self.replay.defer(operation)
@@ -186,6 +215,7 @@ class Steps:
                             self.branches.reached, args)
 
     async def progress(self, value: object, wait: bool) -> None:
+        """Reports progress. While a workflow replays, the value is old and is not sent."""
         is_in_step = self._rules.finishes_steps and self.replay.enclosing()
         if self._job.interruption or (self._attempt.suspension and not is_in_step):
             raise Unwind(f"{self._job} must stop")
@@ -196,27 +226,38 @@ class Steps:
         await self._request("write" if wait else "progress", None if self.journal.ahead else text)
 
     async def _release_unseen(self, kinds: tuple[str, ...]) -> None:
+        """Releases the waits that have taken a signal or message that the handler has never seen.
+
+        `kinds` says which of the two to release. See `takes`.
+        """
         for name, kind in self.journal.takes.unseen(self.branches.reached).items():
             if kind in kinds:
                 self.journal.has_mail = True
                 try:
                     await self.journal.release(name)
                 except QueenError as error:
-                    self._attempt.halt(Halt("failed", error))  # instead of the continuation
+                    self._attempt.halt(Halt("failed", error))  # instead of any continuation
                     raise
 
     async def _request(self, kind: str, text: str | None) -> Any:
-        """Without `text`, it only takes the turn that the request took in an earlier attempt."""
+        """Makes a request that is not stored as a step, and returns its response in the replay's
+        order.
+
+        Without `text`, nothing is sent. The call then only takes the place in that order that the
+        request had in an earlier attempt.
+        """
         operation = self.replay.open(kind, "request")
         try:
-            if operation.task:  # the response may be immediate
+            # Always yield to the event loop, because the response may be immediate.
+            if operation.task:
                 await asyncio.sleep(0)
             response = text and await self.journal.request(kind, text)
             if not operation.parent:
                 await self.replay.finish(operation)
             return response
         except QueenError as error:
-            # A handler that caught this would take a branch that a replay does not.
+            # A failed read halts a workflow. If its handler caught the error, it would take a
+            # branch that a replay does not take.
             if kind == "read" and not (self._rules.catches_halts or operation.parent):
                 self._attempt.halt(Halt("failed", error))
             raise
@@ -224,9 +265,14 @@ class Steps:
             self.replay.close(operation)
 
     async def _drain(self, error: BaseException | None) -> None:
+        """Waits for the steps that still run after the handler has ended, or cancels them if the
+        job is interrupted.
+        """
         job, journal, replay = self._job, self.journal, self.replay
         operations = list(replay.operations)
-        if error:  # a step that still runs may have survived a failure in its function
+        # A handler that has raised does not go on from its failures, so they are not saved. Those
+        # inside a running step are kept, because its function may have caught them.
+        if error:
             running = {each.name for each in operations}
             journal.unsaved = [each for each in journal.unsaved if each.get("parent") in running]
         owes_steps = not error and any(
@@ -248,6 +294,11 @@ class Steps:
 
     @contextmanager
     def _operation(self, name: str, sort: Sort) -> Iterator[Operation]:
+        """Opens an operation for the length of a block, and records it if it is cancelled.
+
+        A cancellation that was held back during the task's previous step is raised here instead.
+        See `Replay.despite_timers`.
+        """
         operation, replay = self._reach(name, sort), self.replay
         try:
             if (task := operation.task) in replay.cancelled_late:
@@ -262,10 +313,11 @@ class Steps:
             raise
         finally:
             self.journal.ahead.discard(name)
-            if operation.task is task:  # or else the task of `_detach` has taken it over
+            if operation.task is task:  # the new task of a detached step closes it itself
                 replay.close(operation)
 
     def _reach(self, name: str, sort: Sort) -> Operation:
+        """Validates a call of the handler, and returns its new operation with any saved entry."""
         journal, branches = self.journal, self.branches
         if self._rules.resumes:
             journal.dialect.require_workflows()
@@ -296,16 +348,21 @@ class Steps:
         return operation
 
     def _check_kind(self, entry: Any, name: str, sort: Sort) -> None:
+        """Raises StepError if a name was saved for another sort of operation, as after a deploy."""
         if entry["kind"] in ("failure", "abandoned", *_KINDS[sort]):
             return
-        if sort == "fan-out" and entry["value"] == _NO_CHILDREN:  # as an older library saves it
+        # An empty fan-out is saved as a plain step by older libraries, and with older brokers.
+        if sort == "fan-out" and entry["value"] == _NO_CHILDREN:
             return
         if sort == "fan-out" or self.journal.dialect.kind_of(entry):
             raise StepError(f"{name} is a {sort} now, but is saved as a {entry['kind']}")
 
     async def _start_wait(self, operation: Operation) -> None:
-        """No handler catches the error of a wait in a step, because it might take that for a
-        timeout. A wait that the job began as a task keeps the worker instead."""
+        """Returns when a wait or fan-out may begin. Inside a workflow's step, it halts the attempt.
+
+        It halts instead of raising, because a handler might take that error for a timeout. A wait
+        that the job began while it was still declared as a task is allowed, and keeps the worker.
+        """
         if operation.parent and not (
                 self._rules.waits_in_steps or operation.name in self.journal.pending):
             await self._runner.halt(operation, StepError(
@@ -314,7 +371,11 @@ class Steps:
         await self._runner.start(operation)
 
     async def _create(self, operation: Operation, calls: Any, timeout: JoinTimeout) -> None:
-        """Stores the children, or else gives the operation its entry."""
+        """Creates the children of a fan-out.
+
+        If listing or storing them fails, the operation gets the entry of a failure. With a broker
+        that has no joins, an empty list is saved as the result at once.
+        """
         journal = self.journal
         with self._checking(operation):
             head = {"name": operation.name} | journal.dialect.join_timeout(*timeout)
@@ -336,7 +397,7 @@ class Steps:
         count = await self.functions.call(operation, create)
         if error := operation.error:
             await self._runner.check_failure(operation, error)
-            if type(error) is QueenError:  # the list may have won
+            if type(error) is QueenError:  # the request failed, but the list may be stored
                 await self._runner.halt(operation, error)
             self._runner.fail(operation, error, started_at)
         elif not count and journal.dialect.stores("join"):
@@ -346,17 +407,20 @@ class Steps:
 
     @contextmanager
     def _checking(self, operation: Operation) -> Iterator[None]:
-        """Encloses the checks of a wait's arguments."""
+        """Encloses the checks of a wait's arguments, and turns ValueError into StepError."""
         try:
             yield
         except ValueError as error:
-            if self._rules.catches_halts:  # it may try again with another duration
+            if self._rules.catches_halts:  # a task may catch this and use the name again
                 del self.branches.reached[operation.name]
             raise _InvalidWait(str(error)) from None
 
     async def _wait(
         self, operation: Operation, sources: list[str], until: Any, fields: dict[str, bool]
     ) -> None:
+        """Gives a wait or a receive its entry, unless it has one. `fields` are added to its
+        request.
+        """
         await self.replay.defer(operation)
         if not operation.entry:
             with self._checking(operation):
@@ -365,13 +429,18 @@ class Steps:
             await self._await(operation, wait)
 
     async def _await(self, operation: Operation, wait: dict[str, Any]) -> None:
+        """Pauses until the broker has finished a wait. A wait that it rejects becomes a failure."""
         operation.wait = wait
         await self.replay.wait(operation)
         if operation.entry["kind"] == "rejected":
             self._runner.fail(operation, StepError(operation.entry["value"]), monotonic())
 
     async def _result(self, operation: Operation, timeout: str | None = None) -> Any:
-        """Returns the entry in its turn, or raises its error. `timeout` is the text of one."""
+        """Waits until the handler may see the outcome, and returns the entry or raises its error.
+
+        timeout: The message of the StepTimeoutError for a wait that has timed out. Without it, a
+            timeout is an ordinary result.
+        """
         entry, replay = operation.entry, self.replay
         if operation.is_saved and entry["kind"] != "abandoned":
             await replay.despite_timers(operation, replay.finish, operation)
@@ -388,7 +457,7 @@ class Steps:
         if entry["kind"] == "timeout" and timeout:
             self.branches.ended_at = operation.name
             raise StepTimeoutError(timeout)
-        if operation.parent:  # another try of that step needs it unchanged
+        if operation.parent:  # a retry of the enclosing step needs the entry unchanged
             return deepcopy(entry)
         operation.entry = None
         return entry

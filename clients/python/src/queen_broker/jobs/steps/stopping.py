@@ -1,9 +1,17 @@
-"""Decides which operations may go on while an attempt is ending."""
+"""Decides which operations may still go on once an attempt is ending.
+
+An attempt ends when its job is asked to stop, when its handler returns or raises, or when it halts,
+as at a suspension. A workflow still finishes its running steps then, and those may need the steps
+inside them. `Replay` consults this file before it starts an operation or delivers an outcome.
+`states.Phase` lists the phases.
+"""
 from .job_protocol import StepJob
 from .states import Attempt, Operation
 
 
 class StopPolicy:
+    """The tests for one attempt. They only read the state of the job and the attempt."""
+
     def __init__(self, job: StepJob, attempt: Attempt) -> None:
         self._job = job
         self._attempt = attempt
@@ -32,7 +40,7 @@ class StopPolicy:
             attempt.phase == "closed" or not may_finish)
 
     def is_held_back(self, operation: Operation) -> bool:
-        """Whether a request to stop keeps the operation from starting."""
+        """Whether a step or wait of a workflow may not start, because the job was asked to stop."""
         return bool(self._job.stopping and self._rules.finishes_steps
                     and not _is_in_step(operation)
                     and operation.state in ("queued", "resting"))
@@ -43,4 +51,5 @@ class StopPolicy:
 
 
 def _is_in_step(operation: Operation) -> bool:
+    """Whether the operation belongs to a step whose function is still running."""
     return operation.parent is not None and operation.parent.state == "running"

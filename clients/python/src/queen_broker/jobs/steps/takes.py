@@ -1,19 +1,28 @@
 """Finds the signals and messages that a wait has taken, but the handler has never seen.
 
-That happens to the loser of a race, and to a wait that new code no longer reaches.
+The broker gives each signal or message to only one wait, which *takes* it. The handler never sees
+it if that wait has lost a race, or if new code no longer reaches the wait. Before a job completes
+or continues, `Steps` releases those waits, so that their messages are not lost.
 """
 from collections.abc import Container, Iterable
 from typing import Any
 
 TAKEN = ("signal", "message")
+"""The kinds of entry for a wait that has taken something."""
 _WAITS = (*TAKEN, "timeout", "wait", "receive")
+"""The kinds of record that belong to waits. Any other, a step or children, counts as work."""
 
 
 class Takes:
+    """Tracks the taken signals and messages of one attempt. `Journal` keeps it up to date."""
+
     def __init__(self) -> None:
         self._undelivered: dict[str, Any] = {}
+        """The entries that have taken something and that the handler has not received, by name."""
         self._worked_until = 0
+        """The highest `seq` of the work that had finished before this attempt."""
         self._unfinished_work: list[str] = []
+        """The names of the work that earlier attempts have begun, but not finished."""
 
     def load(self, entries: list[Any], pending: Iterable[Any]) -> None:
         self.add(entries)
@@ -28,8 +37,12 @@ class Takes:
         self._undelivered.pop(name or "", None)
 
     def unseen(self, reached: Container[str]) -> dict[str, str]:
-        """Returns the kinds by the waits' names. If this attempt has not reached a wait, only the
-        steps and children that follow it show that an earlier attempt has seen its outcome."""
+        """Returns the kind of each take that no attempt has seen, by the name of its wait.
+
+        `reached` has the operations that the handler has called in this attempt. For a wait that is
+        not among them, an earlier attempt may have seen the outcome. That is assumed if work has
+        finished after the wait, or if unfinished work has not been reached either.
+        """
         has_left_work = any(name not in reached for name in self._unfinished_work)
         return {name: each["kind"] for name, each in self._undelivered.items() if name in reached
                 or not has_left_work and (each.get("seq") or 0) > self._worked_until}

@@ -1,4 +1,8 @@
-"""Describes waits to the broker."""
+"""Validates the arguments of a wait, a sleep or a receive, and converts them for the broker.
+
+`Steps` keeps the result in `Operation.wait`. It becomes one of the `waits` in the requests that
+poll for it or suspend the job; see docs/api/steps.md.
+"""
 from datetime import datetime
 from typing import Any
 
@@ -8,13 +12,17 @@ from ...protocol.message import check_name
 from .journal import Journal
 from .states import Operation
 
-_MAX_SOURCES = 100  # the signals or topics of a wait; the broker's limit
+_MAX_SOURCES = 100  # the broker's limit on the signals or topics of one wait
 
 
 def to_wait(
     journal: Journal, operation: Operation, sources: list[str], until: Duration | Time
 ) -> dict[str, Any]:
-    """`sources` are signals, or the topics of a receive. Raises StepError or ValueError."""
+    """Returns the JSON object that describes a wait. Raises StepError or ValueError.
+
+    sources: The names of the signals or, for a receive, the topics.
+    until: The wait's timeout, or the time at which a sleep ends.
+    """
     name, noun = operation.name, "topic" if operation.sort == "receive" else "signal"
     if not 0 < len(sources) <= _MAX_SOURCES:
         raise StepError(f"the wait {name} needs 1 to {_MAX_SOURCES} {noun}s")
@@ -28,6 +36,6 @@ def to_wait(
         if until.utcoffset() is None:
             raise ValueError("the time of a sleep needs a time zone")
         return wait | journal.dialect.deadline(until)
-    if name in journal.pending:  # its deadline is fixed
+    if name in journal.pending:  # an earlier attempt has fixed the wait's deadline
         return wait
     return wait | journal.dialect.timeout(until)
