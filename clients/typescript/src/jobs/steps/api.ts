@@ -1,4 +1,6 @@
-// What a handler sees of steps.
+// The public types of steps: the methods that a tracked job offers its handler, with their options and results.
+// `Attempt` implements the methods, and the manual's reference is generated from the comments. For how steps work,
+// start with steps.ts.
 import type { Saved } from '../../base/arguments.js';
 import type { Duration, Time } from '../../base/durations.js';
 import type { Table } from '../../base/options.js';
@@ -25,6 +27,7 @@ export interface Call<Result = unknown> {
   encode(isEncrypted?: () => Promise<boolean>, leastPriority?: number, source?: string): Promise<Message>;
 }
 
+/** The children of `job.children`: a list of calls, or a function that returns one. */
 export type Calls = Iterable<Call> | (() => Iterable<Call> | PromiseLike<Iterable<Call>>);
 
 /** The options of `job.progress`. */
@@ -35,7 +38,7 @@ export interface ProgressOptions {
 
 /** The number of children that have finished in each way. */
 export interface Children extends ChildCounts {
-  /** Those that have not completed. */
+  /** The number of children that have not completed. */
   readonly failed: number;
   /** Yields the outcomes in the order of the calls, and reads them page by page. */
   outcomes(): AsyncIterable<ChildOutcome>;
@@ -47,13 +50,16 @@ export interface StepOptions {
   retries?: number;
   /** The delay before the first retry, which then doubles, and the longest delay. The default is 1 s and a minute. */
   backoffMs?: readonly [first: Duration, longest: Duration];
-  /** `job.signal`, as the step's function reads it, then aborts. If the function throws, that is a `StepOverrunError`. */
+  /**
+   * Limits each call of the step's function. After this time, `job.signal` aborts inside that function. If the function
+   * then throws, the step fails with a `StepOverrunError`.
+   */
   timeoutMs?: Duration;
 }
 
 /** The options of a workflow's waits. */
 export interface WaitOptions {
-  /** The wait then rejects with a `StepTimeoutError`. The default is 90 days, and the limit ten years. */
+  /** After this time, the wait rejects with a `StepTimeoutError`. The default is 90 days, and the limit ten years. */
   timeoutMs?: Duration;
 }
 
@@ -91,7 +97,10 @@ export interface ReceivedMessage<Topic extends string = string, Value = unknown>
 export interface JobSteps {
   /** Calls `run` unless an earlier attempt has saved its result. Returns the result as it is after a trip through JSON. */
   step<Value>(name: string, run: () => Value | PromiseLike<Value>, options?: StepOptions): Promise<Saved<Value>>;
-  /** Creates the children once, and waits until all have finished in any way. A function is not called again then. */
+  /**
+   * Creates the children, and waits until all have finished in any way. Once they are stored, later attempts neither
+   * create them again nor call a function that was given as `calls`.
+   */
   children(name: string, calls: Calls, options?: JoinOptions): Promise<Children>;
   /**
    * Runs a task as a child, and returns its result or rejects with a copy of its error.
@@ -120,6 +129,7 @@ export interface JobSteps {
   sleepUntil(name: string, time: Time): Promise<void>;
 }
 
+// These tables give `checkOptions` the type of each option.
 export const STEP: Table<StepOptions> = { retries: 'number', backoffMs: 'msPair', timeoutMs: 'ms' };
 
 export const WAIT: Table<WaitOptions> = { timeoutMs: 'ms' };

@@ -1,22 +1,38 @@
-// Follows the failures of steps that the handler has seen: which are saved, and which of them an error comes from.
+// Tracks the failures of steps and waits that the handler has seen in this attempt. A branch is here the path that the
+// handler takes after it has caught such a failure. It is unrelated to the class `Branch`, which is one side of a race.
+//
+// A failure is saved only if the handler goes on to another operation, whose name is stored as the failure's `next`. A
+// later attempt then gets the same error, and must follow the same branch by reaching `next` again. A failure that ends
+// the handler is not saved, so its step runs again in the retry.
+//
+// `Lifecycle` adds the failures, and `Replay` decides when to save them. `Steps` asks which of them have caused the
+// handler's error.
 import { chainOf } from '../../base/errors.js';
 import type { Failure, Operation } from './states.js';
 
+/** Whether this attempt or an earlier one has saved the failure. */
 export function isSaved({ state }: Failure): boolean {
   return state === 'saved' || state === 'stored';
 }
 
+/** The failures that the handler has seen in one attempt. */
 export class Branches {
-  /** What `invoke` has thrown, and its name. Every retry would get the same. */
+  /**
+   * Maps each error that an `invoke` has thrown to the name of that `invoke`. The child has finished, so a retry of the
+   * parent would get the same error.
+   */
   readonly childErrors = new Map<unknown, string>();
-  /** For those of them whose child is owned: the last failure at that time. */
+  /** For each `invoke` whose owned child has failed, by name: the handler's latest failure at that time, if any. */
   readonly #givenUp = new Map<string | undefined, Failure | undefined>();
+  /** Every failure, in the order in which the handler has received them. */
   readonly #all: Failure[] = [];
   readonly #write: (failure: Failure) => Promise<unknown>;
+  /** The new failures that must be saved before anything else starts. */
   #unsaved: Failure[] = [];
-  /** The stored failures whose `next` this attempt has not reached. */
+  /** The failures of earlier attempts whose `next` this attempt has not reached yet. */
   #unfollowed: Failure[] = [];
 
+  /** `write` saves one failure in the broker. */
   constructor(write: (failure: Failure) => Promise<unknown>) {
     this.#write = write;
   }
@@ -37,6 +53,9 @@ export class Branches {
     return this.#all.at(-1);
   }
 
+  /**
+   * Records a failure that the handler is about to get. `isReached` says whether the attempt has reached an operation.
+   */
   add(failure: Failure, isReached: (name: string) => boolean): void {
     const { state, value } = failure;
     this.#all.push(failure);
@@ -44,41 +63,54 @@ export class Branches {
     else if (value.next != null && !isReached(value.next)) this.#unfollowed = [...this.#unfollowed, failure];
   }
 
-  /** `next` stays within the enclosing step, because a replay does not enter a step that is saved. */
+  /**
+   * Records that the handler has reached an operation. That becomes the `next` of the unsaved failures in the same
+   * function. It cannot be the `next` of a failure in another one, because a replay does not enter a saved step.
+   */
   reach({ name, parent }: Operation): void {
     for (const { operation, value } of this.#unsaved) if (operation.parent === parent) value.next ??= name;
     if (this.#unfollowed.length > 0) this.#unfollowed = this.#unfollowed.filter(({ value }) => value.next !== name);
   }
 
+  /** Saves the unsaved failures, and resolves when their requests have ended. */
   save(): Promise<unknown> {
     const failures = this.#unsaved.splice(0);
     for (const failure of failures) failure.state = 'saved';
     return Promise.all(failures.map(this.#write));
   }
 
-  /** Drops the failures within a function that has ended: that of a step, or else the handler. */
+  /** Drops the unsaved failures of a function that has ended: that of `step`, or without it the handler. */
   leave(step?: Operation): void {
     this.#unsaved = this.#unsaved.filter(({ operation }) => operation.parent !== step);
     if (step) this.#unfollowed = this.#unfollowed.filter(({ operation }) => operation.parent !== step);
   }
 
+  /** Drops the unsaved failures that have caused `error`, so that their steps run again in a retry. */
   dropOriginsOf(error: unknown): void {
     const origins = this.originsOf(error);
     this.#unsaved = this.#unsaved.filter((failure) => !origins.includes(failure));
   }
 
-  /** Returns the failures that are `error` or its causes. If several steps have thrown one value, the last counts. */
+  /**
+   * Returns the failures whose error is `error` or one of its causes, and the failures of nested steps behind them. If
+   * several steps have thrown the same value, the last one counts.
+   */
   originsOf(error: unknown, causesOf: (error: unknown) => Set<unknown> = chainOf): Failure[] {
     const byError = new Map(this.#all.map((failure) => [failure.error, failure]));
     const direct = lookUp(byError, error, causesOf);
     return [...new Set(direct.flatMap((failure) => [...failure.origins, failure]))];
   }
 
+  /** Records that the handler has got the error of an owned child. `child` is the name of the `invoke`. */
   giveUp(child: string): void {
     this.#givenUp.set(child, this.last);
   }
 
-  /** Returns a step that has failed since. It may have had its effect, so the job has gone on from the child. */
+  /**
+   * Returns the name of a step that has failed since the handler got this owned child's error, unless that failure is
+   * saved. Such a fallback may have had its effect. The job must then be reported as failed at that step, because
+   * naming the child would let an operator retry the child.
+   */
   fallbackOf(child?: string): string | undefined {
     const { last } = this;
     const follows = this.#givenUp.has(child) && this.#givenUp.get(child) !== last;
@@ -91,6 +123,7 @@ export class Branches {
   }
 }
 
+/** Returns the values that `byError` has for an error and its causes. */
 function lookUp<Value>(
   byError: Map<unknown, Value>,
   error: unknown,

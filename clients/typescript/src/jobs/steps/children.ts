@@ -1,4 +1,5 @@
-// Sends the children of a step, and reads their outcomes.
+// The requests behind `job.children` and `job.invoke`, for `Steps`. A child is a tracked job that another job, its
+// parent, starts and waits for. This file sends a list of children to the broker, and later reads their outcomes.
 import { randomUUID } from 'node:crypto';
 import { ChildFailedError, StepError } from '../../base/errors.js';
 import { MAX_CHARACTERS, MAX_ITEMS, takeBatch } from '../../protocol/request-size.js';
@@ -7,11 +8,15 @@ import { members, type ChildRow, type StepRequest, type StepResponse } from '../
 import type { Call } from './api.js';
 import type { SavedError } from './saved-error.js';
 
+/** Sends a request for the parent's steps. */
 type Send = (...request: StepRequest) => Promise<StepResponse>;
 
 /**
- * No child of a list starts until its last chunk has arrived. Without `asList`, which is how older libraries and
- * brokers work, each chunk starts at once, and the broker says where an earlier attempt has ended.
+ * Stores the children, in chunks that fit into a request. `head` has the fields that every chunk repeats.
+ *
+ * With `asList`, no child starts until the last chunk has arrived, and the first complete list wins. Without it, which
+ * is how older libraries and brokers work, each chunk starts at once. The response then says how many children the
+ * broker has, so this continues where an earlier attempt has stopped.
  */
 export async function sendChildren(
   send: Send,
@@ -27,13 +32,13 @@ export async function sendChildren(
   let encrypted: Promise<boolean> | undefined;
   const isEncrypted = () => (encrypted ??= send('read', '').then((job) => job.encrypted === true));
   const source = parent.isEncrypted ? parent.queue : undefined;
-  /** The calls from `first` on that have been encoded, and their size. */
+  /** The JSON of the calls from index `first` on that are encoded but not yet stored. `size` is their total length. */
   const encoded: string[] = [];
   let size = 0;
   let first = 0;
   let maxItems = MAX_ITEMS;
   for (;;) {
-    // A call passes the middleware once, however its chunk is split.
+    // Encoding runs the enqueue middleware, so each call is encoded only once, even if its chunk has to be split.
     while (first + encoded.length < calls.length && encoded.length < maxItems && size <= MAX_CHARACTERS) {
       const call = calls[first + encoded.length]!;
       const { json } = await call.encode(asList ? isEncrypted : undefined, parent.resumePriority, source);
@@ -56,7 +61,10 @@ export async function sendChildren(
   }
 }
 
-/** Returns the error with which `invoke` rejects for a child that has not completed. */
+/**
+ * Returns the error with which `invoke` rejects for a child that has not completed. That is a copy of the child's own
+ * error if its ack has saved one, and otherwise a `ChildFailedError`.
+ */
 export function toError(name: string, child: ChildOutcome, rebuild: (saved: SavedError) => unknown): unknown {
   const { state, jobId, error, result } = child;
   if ('classes' in Object(result)) return rebuild(result as SavedError);
@@ -64,6 +72,7 @@ export function toError(name: string, child: ChildOutcome, rebuild: (saved: Save
   return new ChildFailedError(text, state as ChildFailedError['state']);
 }
 
+/** Yields the outcomes of the children of step `name`, and reads them page by page. */
 export async function* readOutcomes(send: Send, name: string): AsyncIterable<ChildOutcome> {
   for (let after: StepResponse['next'] = -1; after != null;) {
     const page = await send('read', `/children?name=${encodeURIComponent(name)}&after=${after}&limit=100`);

@@ -1,4 +1,5 @@
-// Ends a run of a workflow, so that the broker starts the next one.
+// Implements `job.continueWith`, for `Steps`. It ends the current run of a workflow. The broker then deletes the job's
+// steps, and delivers it again with new arguments as its next run.
 import { describe, StepError, Suspended } from '../../base/errors.js';
 import { tooOldFor } from '../../protocol/compat.js';
 import { toStored } from '../../protocol/message.js';
@@ -15,17 +16,20 @@ export interface Run {
   readonly workflow?: Workflow;
   readonly replay: Replay;
   readonly journal: Journal;
+  /** The operations that the handler has reached in this attempt, by name. */
   readonly reached: ReadonlyMap<string, unknown>;
-  /** Of the caller. */
+  /** The step or the branch of a race from which the handler has called `continueWith`. */
   readonly scope?: Scope;
 }
 
+/** Validates the new arguments, lets the running steps finish, and halts the attempt. The promise never resolves. */
 export async function continueWith(
   { job, workflow, replay, journal, reached, scope }: Run,
   args: object,
 ): Promise<never> {
   if (!workflow) throw new StepError('only a workflow can continue; declare its task with app.workflow');
-  // The handler may not await the call, and must not complete then.
+  // A misuse halts the attempt with a dead letter instead of throwing. The handler may not await this call, and its job
+  // must not complete then.
   const fail = (text: string) =>
     replay.halt(new StepError(text), { status: 'dlq', error: text, errorType: 'StepError' });
   const operation = replay.open(CONTINUE, 'wait');
@@ -42,7 +46,8 @@ export async function continueWith(
     return replay.blockAt(CONTINUE, scope);
   }
   return replay.endRun(operation, () => {
-    // The arguments cannot include what the job has made of a message that it has not replayed.
+    // A message that no handler has seen becomes unread again. One that an earlier attempt has handled, but this one
+    // has not replayed, would be lost, because the new arguments cannot include its effect.
     const unseen = replay.takes.unseen(reached);
     const missed = [...journal.entries.values()].find(
       (each) => each.kind === 'message' && !reached.has(each.name) && !unseen.includes(each),

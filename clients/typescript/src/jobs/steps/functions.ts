@@ -1,4 +1,6 @@
-// Calls the function of a step, with its span and its timeout.
+// Calls the application's functions for `Steps` and for races: a workflow's handler, the branches of a race, and the
+// functions of steps. Each runs in a scope, which follows its asynchronous calls, so that a later call on the job can
+// be traced to its step or branch. A step's function also gets its timeout, its span and its lines in the log.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { clearTimeout, setTimeout } from 'node:timers';
 import { isPostpone, StepError, StepOverrunError } from '../../base/errors.js';
@@ -17,9 +19,10 @@ import type { StepJob } from './step-job.js';
 /** How long a step may take to stop after its timeout, before the attempt ends. A guess. */
 const STOP_MS = 3000;
 
-/** The workflow's handler, or the step, whose function has led to the current call. */
+/** The scope of the handler, branch or step whose function has led to the current call. */
 const scopes = new AsyncLocalStorage<Scope & { job: StepJob }>();
 
+/** Calls and interrupts the functions of one attempt. */
 export class Functions {
   readonly #job: StepJob;
   readonly #replay: Replay;
@@ -35,13 +38,18 @@ export class Functions {
     this.#warn = warn;
   }
 
-  /** Undefined outside this job's functions. In the test mode, a step's function can run another job. */
+  /**
+   * The scope of the current call, or `undefined` outside this job's functions. The job is compared because, in the
+   * test mode, a step's function can run another job.
+   */
   get scope(): Scope | undefined {
     const scope = scopes.getStore();
     return scope?.job === this.#job ? scope : undefined;
   }
 
-  /** Whether the caller is a workflow's handler that has yet to reach where it has been before. */
+  /**
+   * Whether the current call comes from a workflow's handler, outside any step, that is still replaying saved steps.
+   */
   get isReplaying(): boolean {
     return this.#journal.ahead.size > 0 && !this.scope?.step;
   }
@@ -61,6 +69,10 @@ export class Functions {
     return scopes.run({ job: this.#job, step: this.scope?.step, branch }, async () => await run());
   }
 
+  /**
+   * Calls the function of a step once, and returns its value. It also calls a function that lists children. `willRetry`
+   * says that the step has a retry left if this call fails.
+   */
   async call<Value>(step: Operation, run: () => Value, timeoutMs?: number, willRetry = false): Promise<Awaited<Value>> {
     const job = this.#job;
     const startedAt = now();
@@ -88,7 +100,10 @@ export class Functions {
     }
   }
 
-  /** Records running steps as cut off before they end, which they may never do. */
+  /**
+   * Records the running steps as cut off, and aborts the signals of those with a timeout. It does not wait for their
+   * functions, which may never end. With `within`, only that step and the steps inside it are affected.
+   */
   interrupt(reason: unknown, within?: Operation): void {
     for (const step of [...this.#replay.operations]) {
       const isOutside = within && step !== within && !step.isWithin(within);
@@ -98,11 +113,16 @@ export class Functions {
     }
   }
 
-  /** No retry or fallback may run beside the steps that the function has left behind. */
+  /**
+   * Returns the error for a function that has thrown, which is the step's timeout if that has passed. Before a retry
+   * and after a timeout, it first waits for the inner steps that are still running, because no retry or fallback may
+   * run beside them.
+   */
   async #toFailure(step: Operation, cause: unknown, willRetry: boolean): Promise<unknown> {
     const { timeoutError } = step;
     if (step.inner && (willRetry || timeoutError)) {
-      // A branch may still go on from a failure that it has caught, which must then be saved.
+      // Without a timeout, only the failures behind this error are dropped. Parallel code in the function may still go
+      // on from another failure that it has caught, which must then be saved.
       if (timeoutError) this.#branches.leave(step);
       else this.#branches.dropOriginsOf(cause);
       this.#replay.leave(step);
@@ -111,6 +131,10 @@ export class Functions {
     return timeoutError && timeoutError !== cause ? Object.assign(timeoutError, { cause }) : cause;
   }
 
+  /**
+   * Drops the unsaved failures and the waits that a step's function has left behind. If the attempt has halted inside
+   * the function with an error, the step is recorded as cut off.
+   */
   #leave(step: Operation): void {
     if (!step.inner) return;
     this.#branches.leave(step);
@@ -118,7 +142,10 @@ export class Functions {
     if (step.containsStop && !this.#replay.halted?.outcome) this.#journal.recordCutOff(step);
   }
 
-  /** Interrupts the function, and later ends the attempt. Returns a function that cancels this. */
+  /**
+   * Starts a step's timeout, and returns a function that cancels it. The timeout interrupts the step's function. If
+   * that is still running `STOP_MS` later, the worker is asked to end the attempt.
+   */
   #startTimer(step: Operation, timeoutMs: number): () => void {
     const text = `step ${step.name} timed out after ${timeoutMs / 1000} s`;
     step.controller = new AbortController();
@@ -128,7 +155,8 @@ export class Functions {
       this.interrupt(new Interrupted('timeout'), step);
       this.#replay.schedule();
     }, timeoutMs);
-    // The attempt may end inside the function, which then never returns.
+    // The attempt may end while the function is paused at an inner operation. It then never returns to cancel the
+    // timer.
     void this.#replay.closed.then(() => clearTimeout(timer));
     return () => {
       clearTimeout(timer);

@@ -1,4 +1,8 @@
-// What the broker has stored of a job's steps, and the requests that add to it.
+// The journal is an attempt's copy of what the broker has stored for the job's steps, with the requests that add to it.
+// `Steps` loads it before the handler starts, and the other parts of the attempt share it.
+//
+// The broker has two types of record, both identified by name. An entry is a finished step or wait, with its value or
+// failure. A pending record is a wait that has begun, a stored list of children, or a step between its retries.
 import { describe, StepError } from '../../base/errors.js';
 import { toStored } from '../../protocol/message.js';
 import { MAX_STEP_BYTES, members, RENEW, type Entry, type Pending, type StepResponse } from '../../protocol/steps.js';
@@ -10,33 +14,49 @@ import { toSaved } from './saved-error.js';
 import type { Failure, Operation } from './states.js';
 import type { StepJob } from './step-job.js';
 
+/** The members of a save besides its name and value. Without `kind`, it saves the value of a step. */
 interface Fields {
   kind?: Entry['kind'] | 'attempt';
   attempts?: number;
   timeoutMs?: number;
 }
 
+/** The stored records of one job, as one attempt knows them. */
 export class Journal {
-  /** What earlier attempts have stored, and the entries that the retry of an enclosing step may reach again. */
+  /**
+   * The entries of earlier attempts. Of this attempt's entries, it has only those inside a step, because a retry of
+   * that step reaches them again.
+   */
   readonly entries = new Map<string, Entry>();
+  /** The pending records of earlier attempts. */
   readonly pending = new Map<string, Pending>();
-  /** The names that count against the broker's limit. */
+  /** The names of all stored or started operations. They count against the broker's limit for one job. */
   readonly names = new Set<string>();
-  /** What a workflow has yet to replay. Until that is empty, its progress is old. */
+  /**
+   * The names of the records that a workflow has yet to replay. While there are any, the handler repeats what an
+   * earlier attempt has done, so its progress and its log lines are not stored.
+   */
   readonly ahead = new Set<string>();
-  /** The owned joins that the handler has not reached, and the labels of their races. */
+  /**
+   * The stored `invoke` calls that own their child in a race, and that the handler has not reached in this attempt.
+   * Each name maps to the labels of the enclosing races. owned.ts stops those children if a deploy has removed the
+   * call.
+   */
   readonly unreachedInRaces = new Map<string, string[]>();
   /** How often an operator has made the job forget each step. */
   forgotten = new Map<string, number>();
-  /** The lists of children that the broker has, in whole or in part. */
+  /** The names of the lists of children that the broker has, in whole or in part. */
   lists: string[] = [];
-  /** Whether the job has reached a receive, or has had unread messages. */
+  /**
+   * Whether the job may have unread messages: it had some at the start, has reached a receive, or has released a wait.
+   */
   hasMail = false;
-  /** The step whose value cannot be stored. */
+  /** The name of the step whose value cannot be stored, if that has halted the attempt. */
   unstorable?: string;
   readonly #job: StepJob;
   readonly #handler: Handler;
   readonly #replay: Replay;
+  /** The requests that `recordCutOff` has sent, by the name of the step. */
   readonly #cutOff = new Map<string, Promise<unknown>>();
 
   constructor(job: StepJob, handler: Handler, replay: Replay) {
@@ -46,6 +66,7 @@ export class Journal {
     replay.onWithdrawn = ({ name }) => this.ahead.delete(name);
   }
 
+  /** Reads the job's records from the broker. A failure halts the attempt instead of throwing. */
   async load(): Promise<void> {
     const job = this.#job;
     const replay = this.#replay;
@@ -60,7 +81,7 @@ export class Journal {
     if (listing.outputBytes !== undefined) job[OUTPUT].resume(listing);
     if (resumes && job.dialect.workflowError) return replay.halt(job.dialect.workflowError);
     for (const entry of listing.steps!) {
-      // A failure may have been saved before the task had its option.
+      // A task with `saveFailures: false` forgets the failures that were saved before it had that option.
       const repeats = repeatsFailures && entry.kind === 'failure';
       if (!repeats || !(await this.reportFailure(entry.name, true))) this.entries.set(entry.name, entry);
     }
@@ -84,7 +105,10 @@ export class Journal {
     return this.entries.has(name) || this.pending.has(name);
   }
 
-  /** Returns the entry, with the value as every attempt gets it. */
+  /**
+   * Saves a step's value, and returns its entry. The entry has the value as it was stored, so this attempt sees the
+   * same as later ones. If the value cannot be saved, the attempt halts and this does not return.
+   */
   async save(step: Operation, value: unknown): Promise<Entry> {
     const { name } = step;
     let json: string;
@@ -105,36 +129,49 @@ export class Journal {
     return { name, kind: 'step', seq: response.seq, value: JSON.parse(json) };
   }
 
-  /** Stores a failed attempt of a step. Returns how long it must rest. */
+  /**
+   * Stores a failed call of a step that will be retried. `timeoutMs` is its back-off. Returns the time left of that.
+   */
   async saveAttempt(step: Operation, error: unknown, attempts: number, timeoutMs: number): Promise<number> {
     if (!this.#job.dialect.stores('attempt')) return timeoutMs;
     const response = await this.#writeError(step, { kind: 'attempt', attempts, timeoutMs }, toSaved(error));
     return (response ?? (await this.#replay.block(step))).remainingMs ?? timeoutMs;
   }
 
+  /** Saves a failure that the handler has gone on from, so that later attempts get the same error. */
   async saveFailure({ operation, value }: Failure): Promise<void> {
     const { name, parent } = operation;
     const response = await this.#writeError(operation, { kind: 'failure' }, value);
     if (parent) this.entries.set(name, { name, kind: 'failure', seq: response?.seq, value });
   }
 
-  /** Lists a step as uncertain for the failure hooks, until its value is saved. */
+  /**
+   * Records that a step was cut off, and may or may not have had its effect. Failure hooks see it as `uncertain` until
+   * its value is saved.
+   */
   recordCutOff({ name, sort }: Operation): void {
     if (sort !== 'step' || !this.#job.dialect.stores('interrupted') || this.#cutOff.has(name)) return;
     this.#cutOff.set(name, this.#job.link('write', members({ op: 'save', kind: 'interrupted', name })));
   }
 
-  /** Resolves when the broker has those records, which must precede the ack. */
+  /** Resolves when the requests of `recordCutOff` have ended. They need the lease, so they must precede the ack. */
   flush(): Promise<unknown> {
     return Promise.all(this.#cutOff.values());
   }
 
+  /**
+   * Names a step as the job's `failedStep`. With `forget`, the broker also deletes the step's saved failure, so that it
+   * runs again. Returns whether the broker has applied the request.
+   */
   async reportFailure(name: string, forget: boolean): Promise<boolean> {
     if (!this.#job.dialect.stores('failure')) return false;
     return (await this.#job.link('write', members({ op: 'fail', name, forget }))).status === 'saved';
   }
 
-  /** Lets other waits take the signals or messages that these have taken. Returns the error of a request, if any. */
+  /**
+   * Deletes these finished waits, so that other waits can take their signals or messages. Returns the error of a
+   * request that has failed, if any.
+   */
   async release(waits: readonly Entry[]): Promise<string | undefined> {
     for (const { name } of this.#job.dialect.releasesWaits ? waits : []) {
       this.hasMail = true;
@@ -144,6 +181,7 @@ export class Journal {
     return undefined;
   }
 
+  /** Halts the attempt, because a step has run but its value cannot be stored. */
   haltAtUnstorable(name: string, cause: string): void {
     const advice = this.#job.dialect.stores('unstorable')
       ? '; the step has run, and runs again only if the job is retried with `forget`'
@@ -152,7 +190,9 @@ export class Journal {
     this.#replay.halt(new StepError(`the value of step ${name} cannot be stored: ${cause}${advice}`));
   }
 
-  /** Records that the step has run. */
+  /**
+   * Halts the attempt, and records that the step has run without a storable value, so that a retry does not repeat it.
+   */
   async #saveUnstorable(step: Operation, cause: string): Promise<never> {
     const message = Buffer.from(cause.slice(0, 500)).toString();
     this.haltAtUnstorable(step.name, message);
@@ -161,7 +201,7 @@ export class Journal {
     return this.#replay.block(step);
   }
 
-  /** Returns `undefined`, and halts the attempt, if the broker has not stored the error. */
+  /** Saves the error of an operation. Returns `undefined`, and halts the attempt, if the broker has not stored it. */
   async #writeError(operation: Operation, fields: Fields, value: object): Promise<StepResponse | undefined> {
     const response = await this.#write(operation, fields, JSON.stringify(value));
     if (response?.status !== 'rejected') return response;
@@ -169,6 +209,7 @@ export class Journal {
     return undefined;
   }
 
+  /** Sends a save. In a workflow it also renews the job's retries, unless it only records a step's failed call. */
   #write({ name, parent, durationMs }: Operation, fields: Fields, json: string): Promise<StepResponse | undefined> {
     const head = this.#job.dialect.head({ name, parent: parent?.name, durationMs, ...fields });
     const tail = this.#replay.rules.resumes && fields.kind !== 'attempt' ? RENEW : '';

@@ -1,3 +1,8 @@
+// The path that every operation takes, from the handler's call to its outcome. steps.ts defines the terms, and supplies
+// what is particular to a step, a wait or a list of children. `perform` is the place to start reading.
+//
+// The number and order of the awaits here decide the order in which a handler sees its outcomes. Saved jobs depend on
+// that order, so do not add or remove one lightly.
 import { setImmediate } from 'node:timers/promises';
 import { isPostpone, StepError } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
@@ -16,7 +21,11 @@ import type { Failure, Operation } from './states.js';
 import type { StepJob } from './step-job.js';
 import { TAKEN } from './takes.js';
 
-/** The stored kinds that each operation accepts. An older library has saved an empty list of children as a step. */
+/**
+ * The kinds of stored record that each sort of operation accepts. Any other kind means that changed code uses the name
+ * for something else. Children accept `step`, because an empty list is saved as one for older brokers and by older
+ * libraries.
+ */
 const KINDS = {
   step: ['failure', 'step', 'unstorable', 'attempt'],
   receive: ['failure', 'message', 'timeout', 'receive'],
@@ -24,6 +33,7 @@ const KINDS = {
   'list of children': ['failure', 'children', 'timeout', 'join', 'step'],
 };
 
+/** The parts of an attempt that `Steps` shares with its `Lifecycle`. */
 interface Parts {
   readonly replay: Replay;
   readonly journal: Journal;
@@ -32,16 +42,25 @@ interface Parts {
   readonly owned: OwnedChildren;
 }
 
+/** Takes the operations of one attempt through their states, and keeps track of how far the handler has come. */
 export class Lifecycle {
+  /** The operations that the handler has reached in this attempt, by name. */
   readonly reached = new Map<string, Operation>();
+  /** Whether a workflow's handler is running, as opposed to the middleware before or after it. */
   inHandler = false;
-  /** The highest `seq` that the handler has seen. */
+  /**
+   * The highest `seq` of the entries that the handler has seen. The broker numbers entries in the order of their
+   * writes.
+   */
   #seen = 0;
-  /** The wait or the child that has failed, until a step follows. */
+  /**
+   * The name of the wait or list of children that has last thrown a timeout or a child's error. A later step or child
+   * clears it. If the handler fails while it is set, it is reported as the job's `failedStep`.
+   */
   endedAt?: string;
-  /** The last failure before the last wait. */
+  /** The latest failure at the time when the handler last reached a wait or a list of children. */
   failureBeforeWait?: Failure;
-  /** The reports of progress since the last completion. */
+  /** The number of calls of `progress` since an operation with a name has last ended. */
   reports = 0;
   readonly #job: StepJob;
   readonly #handler: Handler;
@@ -65,7 +84,11 @@ export class Lifecycle {
     this.#owned = parts.owned;
   }
 
-  /** Gives the handler the outcome of `name` in its turn. `produce` is called unless that is stored. */
+  /**
+   * Performs one operation, and returns its entry when `Replay` lets the handler see it. A failure is thrown instead.
+   * `produce` does the work, and is called only if the journal has no entry for `name`. `owns` says that the operation
+   * is an `invoke` that owns its child.
+   */
   async perform(
     name: string,
     sort: keyof typeof KINDS,
@@ -73,7 +96,9 @@ export class Lifecycle {
     owns = false,
   ): Promise<Entry> {
     const replay = this.#replay;
-    // A replay that has left an earlier branch starts nothing, and may reach the invoke next time.
+    // First stop the owned children whose `invoke` a deploy has removed from a race. Skip that if the handler has not
+    // yet followed the branch of a saved failure: it then starts nothing, and may reach the `invoke` in its next
+    // attempt.
     const stopping =
       this.#branches.unfollowed.length === 0 && this.#owned.stopBefore(name, owns, this.#functions.scope);
     if (stopping) await stopping;
@@ -82,7 +107,9 @@ export class Lifecycle {
     try {
       if (operation.branch && operation.isDeferred) await replay.pause(operation, 'deferred');
       if (owns && this.#journal.hasStored(name)) this.#owned.joins.add(operation);
-      if (this.#job.hasSteps) await Promise.resolve(); // lets the handler reach this operation's siblings
+      // Yield once, so that the handler reaches the operations that it calls together with this one, as in
+      // `Promise.all`. Their stored entries can then be delivered in their original order.
+      if (this.#job.hasSteps) await Promise.resolve();
       if (replay.halted || this.#job.interruption) await replay.block(operation);
       const stored = this.#journal.entries.get(name);
       const pending = this.#journal.pending.get(name);
@@ -100,7 +127,8 @@ export class Lifecycle {
       if (operation.parent) this.#journal.entries.set(name, entry);
       const seq = entry.seq ?? 0;
       const failure = entry.kind === 'failure' ? (entry.value as SavedError) : undefined;
-      // The failures that followed the same entry keep their order.
+      // A failure is saved later than it happens, so its place is just behind the entry `after`. The fraction keeps the
+      // order of several failures that followed the same entry.
       const turn = replay.finish(operation, failure?.after === undefined ? seq : failure.after + seq / 1e6, !stored);
       if (turn) await turn;
       replay.takes.deliver(name);
@@ -119,7 +147,11 @@ export class Lifecycle {
     }
   }
 
-  /** Gives the handler a response in its turn, so that the time that it takes cannot decide a race. */
+  /**
+   * Makes a request whose response is not stored: a report of progress, or a read of children's outcomes. The handler
+   * gets the response before any other outcome, so that the request's duration cannot decide a race. Without `inTurn`,
+   * or if nothing in its step can race it, the response only waits for the event loop.
+   */
   async request(send: (operation: Operation) => Promise<StepResponse>, inTurn = true): Promise<StepResponse> {
     const operation = this.#replay.open('a request', 'request', this.#functions.scope);
     try {
@@ -131,6 +163,7 @@ export class Lifecycle {
     }
   }
 
+  /** Checks that a stored record of this name has a matching kind, and that the job stays within the limit of names. */
   #claimName(name: string, sort: keyof typeof KINDS, storedKind?: string): void {
     const { names } = this.#journal;
     if (storedKind && !KINDS[sort].includes(storedKind)) {
@@ -142,7 +175,10 @@ export class Lifecycle {
     names.add(name);
   }
 
-  /** Returns `undefined` for a branch that has outlived the handler. */
+  /**
+   * Validates an operation that the handler has called, opens it, and reports it to the other parts of the attempt.
+   * Returns `undefined` if the handler has ended and no running step has made the call. Such a call never settles.
+   */
   reach(name: string, sort: keyof typeof KINDS): Operation | undefined {
     this.checkTracked();
     const { scope } = this.#functions;
@@ -159,7 +195,8 @@ export class Lifecycle {
     this.#journal.unreachedInRaces.delete(name);
     this.#branches.reach(operation);
     operation.follows = this.#branches.unfollowed;
-    // A wait may have finished after the last attempt, but a saved step has not.
+    // Only a saved step is certain to repeat an earlier attempt until it is delivered. A wait may have finished since
+    // that attempt, and a pending step has yet to run, so reaching them is all that there is to replay.
     if (sort !== 'step' || this.#journal.pending.has(name)) this.#journal.ahead.delete(name);
     if (sort === 'step' || sort === 'list of children') this.endedAt = undefined;
     if (sort !== 'step') this.failureBeforeWait = this.#branches.last;
@@ -167,7 +204,10 @@ export class Lifecycle {
     return operation;
   }
 
-  /** A wait that has lost a race is still pending, and nothing shows that the handler awaits something else. */
+  /**
+   * Warns if a workflow's handler goes on after its job was suspended. It must have awaited something that is not an
+   * operation, such as a timer, beside a pending wait. The library cannot see such a promise, and so has not waited.
+   */
   warnIfSuspended(): void {
     if (this.#rules.catchesHalts || !this.#replay.halted?.outcome?.wait) return;
     this.#log.warn(`${this.#job.toString()} was suspended while it awaited something else; put that in a step`);
@@ -177,7 +217,10 @@ export class Lifecycle {
     if (this.#job.jobId === undefined) throw new StepError('steps need a tracked job');
   }
 
-  /** Returns when something new may start. */
+  /**
+   * Returns when an operation may start new work. It is queued if outcomes are due, failures are unsaved, or it is in a
+   * race. The attempt halts instead if the handler has left the branch of a saved failure.
+   */
   async admit(operation: Operation): Promise<void> {
     const replay = this.#replay;
     const mustQueue = !replay.isClear || operation.branch || operation.follows.length > 0;
@@ -190,10 +233,14 @@ export class Lifecycle {
       if (replay.halted) await replay.block(operation);
     }
     if (operation.overrun) throw operation.overrun;
+    // New work ends the replay, even if changed code has skipped some records.
     if (this.#journal.ahead.size > 0) this.#journal.ahead.clear();
   }
 
-  /** No handler catches the error of a wait in a step, because it might take that for a timeout. */
+  /**
+   * Like `admit`, for a wait or a list of children. A workflow cannot have those inside a step. That misuse halts the
+   * attempt instead of throwing, because the handler might catch the error and take it for a timeout.
+   */
   admitWait(operation: Operation): Promise<void> {
     const { name, parent } = operation;
     if (!this.#rules.waitsInSteps && operation.isInStep) {
@@ -203,6 +250,10 @@ export class Lifecycle {
     return this.admit(operation);
   }
 
+  /**
+   * Sends a request about children for an operation. It blocks the operation if the job is cancelled or the request has
+   * no result, and creates no children once the attempt has halted or is interrupted.
+   */
   async send(operation: Operation, ...request: StepRequest): Promise<StepResponse> {
     const replay = this.#replay;
     const stopped = replay.halted ?? this.#job.interruption;
@@ -210,7 +261,11 @@ export class Lifecycle {
     return response && response.status !== 'cancelled' ? response : replay.block(operation);
   }
 
-  /** Gives the handler a new failure, which is saved only if the handler survives it. */
+  /**
+   * Handles an error of `produce`. A stop or a `Postpone` is not a failure: a task's handler gets it unchanged, and a
+   * workflow's operation pauses for good. Any other error is thrown in its turn as a new failure, which is saved only
+   * if the handler goes on (see branches.ts).
+   */
   async #fail(operation: Operation, cause: unknown): Promise<never> {
     const replay = this.#replay;
     const isStopped = operation.containsStop || this.#job.interruption;
@@ -239,10 +294,12 @@ export class Lifecycle {
     });
   }
 
+  /** Returns a copy of a saved error. */
   rebuild(saved: SavedError): unknown {
     return rebuild(saved, this.#handler.workflow, (text) => this.#log.warn(`in ${this.#job.toString()}, ${text}`));
   }
 
+  /** Records a failure, and throws its error to the handler. */
   #throw(failure: Failure): never {
     this.#branches.add(failure, (name) => this.reached.has(name));
     throw failure.error;

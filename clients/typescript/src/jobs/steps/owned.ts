@@ -1,7 +1,10 @@
-// Stops the children that `invoke` owns before the handler goes on without them.
+// Stops owned children before the handler goes on without them. An `invoke` with `cancelOnTimeout` owns its child,
+// which must never run after the parent has given it up. A join is the operation that waits for children, here that
+// `invoke`.
 //
-// The broker does that by itself for a child that fails or times out, and when the job ends. Only the library knows
-// that an `invoke` has lost a race, or that a deploy has removed it from one.
+// The broker stops the child by itself if that fails or times out, and when the job ends. Only the library knows that
+// an `invoke` has lost a race, or that a deploy has removed it from one. races.ts calls this file for the first case,
+// and `Lifecycle` for the second.
 import { StepError } from '../../base/errors.js';
 import type { ChildCounts } from '../../protocol/status.js';
 import type { Entry } from '../../protocol/steps.js';
@@ -10,10 +13,11 @@ import { label } from './race-names.js';
 import type { Replay } from './replay.js';
 import type { Branch, Operation, Scope } from './states.js';
 
+/** The owned children of one attempt. */
 export class OwnedChildren {
-  /** The joins whose child the broker may have, until the handler has its outcome. */
+  /** The joins whose owned child may exist in the broker, and whose outcome is not yet known. */
   readonly joins = new Set<Operation>();
-  /** Those that this attempt has decided. */
+  /** The names of the races that have got their winner in this attempt. */
   readonly endedRaces: string[] = [];
   readonly #journal: Journal;
   readonly #replay: Replay;
@@ -23,13 +27,16 @@ export class OwnedChildren {
     this.#replay = replay;
   }
 
-  /** Follows the end of a child. */
+  /** Records that a join has ended. If its child has completed, the enclosing branches are marked, for late.ts. */
   finish(join: Operation, entry?: Entry): void {
     this.joins.delete(join);
     if (hasCompleted(entry)) for (const branch of join.branches) branch.hasCompletedChild = true;
   }
 
-  /** Returns the joins whose child has not completed instead. */
+  /**
+   * Stops the owned children of a race's losers, and waits until they have ended. Returns the names of the joins whose
+   * child has not completed; a child may complete before the stop reaches it.
+   */
   async stopLosers(losers: Branch[], scope?: Scope): Promise<string[]> {
     const lost = [...this.joins].filter(
       ({ branch, branches }) => !branch?.willLose && branches.some((each) => losers.includes(each)),
@@ -43,8 +50,9 @@ export class OwnedChildren {
   }
 
   /**
-   * Precedes each operation. `owns` says that it is an `invoke` that owns its child. Returns nothing if the operation
-   * need not wait.
+   * Stops the owned children whose `invoke` a deploy has removed from a race. It is called before each operation, and
+   * acts before a new one that follows the race, or that starts another owned child within it (`owns`). Returns
+   * `undefined` if there is nothing to stop, so that the caller need not await.
    */
   stopBefore(name: string, owns: boolean, scope?: Scope): Promise<void> | undefined {
     const { rules, ended } = this.#replay;
@@ -55,16 +63,18 @@ export class OwnedChildren {
   }
 
   /**
-   * Stops the children that these races own, if the handler has not reached their `invoke`.
+   * Stops the owned children of these races whose `invoke` the handler has not reached. If one has already completed,
+   * the attempt halts with an error, because no code would handle its result.
    *
-   * Any new step is too early for that while the race is open, because the `invoke` may follow. So is the race's error,
-   * unless the handler goes on, because a retry may reach the `invoke`.
+   * This must not happen earlier. At a new step of an open race, the `invoke` may still follow. After a race's error, a
+   * retry may reach it, unless the handler goes on.
    */
   async #stopRemoved(races: readonly string[], scope?: Scope): Promise<void> {
     const replay = this.#replay;
     const turn = replay.open(this.#unreached(races)[0]!, 'list of children', scope);
     try {
-      await replay.pause(turn, 'queued'); // until the other branches have been replayed
+      // A queued operation resumes only when the other branches have been replayed, and they may reach the `invoke`.
+      await replay.pause(turn, 'queued');
     } finally {
       replay.close(turn);
     }
@@ -79,7 +89,7 @@ export class OwnedChildren {
     for (const name of joins) this.#journal.unreachedInRaces.delete(name);
   }
 
-  /** Returns the joins in these races whose child may run, or has completed. */
+  /** Returns the names of the unreached joins in these races whose child may still run, or has completed. */
   #unreached(races: readonly string[]): string[] {
     const { unreachedInRaces, entries } = this.#journal;
     const labels = races.map(label);
@@ -89,12 +99,15 @@ export class OwnedChildren {
       .filter((name) => !entries.has(name) || hasCompleted(entries.get(name)));
   }
 
-  /** Returns the join's entry in its turn. `join` is its operation, if the handler has reached it. */
+  /**
+   * Stops the child of one join, unless that has ended. Returns the join's entry in its turn, or `undefined` if it has
+   * no child. `join` is its operation, if the handler has reached it.
+   */
   async #stop(name: string, scope?: Scope, join?: Operation): Promise<Entry | undefined> {
     const replay = this.#replay;
     const stop = replay.open(name, 'list of children', scope);
     try {
-      // It may still be storing the child.
+      // An open join may still be storing its child, so the stop waits until that operation is gone.
       if (join && replay.operations.has(join)) await new Promise<void>((resolve) => join.onGone.push(resolve));
       let entry = this.#journal.entries.get(name);
       if (!entry) {
@@ -113,6 +126,7 @@ export class OwnedChildren {
   }
 }
 
+/** Whether the entry of a join shows that its child has completed. */
 function hasCompleted(entry?: Entry): boolean {
   return entry?.kind === 'children' && (entry.value as ChildCounts).completed > 0;
 }

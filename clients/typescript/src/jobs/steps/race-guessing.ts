@@ -1,14 +1,18 @@
-// Guesses which receives have lost a race that does not use `job.race`, so that they take no message.
-// The App option `guessRaces: false` switches this off.
+// Guesses which receives have lost a race that was written without `job.race`, as in
+// `Promise.race([job.receive(…), job.sleep(…)])`. If the sleep wins, the receive is still pending, and would take the
+// next message although nobody reads it. `Steps` registers each receive here, and `Replay` asks which waits to send to
+// the broker. The App option `guessRaces: false` switches this off.
 //
-// JavaScript does not tell a promise that its race is decided. `Promise.race` and `Promise.any` are therefore wrapped.
-// The wrappers pass any other promise on unchanged.
+// JavaScript does not notify a promise that its race is decided. `Promise.race` and `Promise.any` are therefore wrapped
+// for the whole process. The wrappers pass any other promise on unchanged.
 import type { Warn } from '../../base/logger.js';
 import type { Operation } from './states.js';
 
+/** Watches the receives of one attempt. */
 export class RaceGuesser {
-  /** By topic, the turn in which the handler has reached its last receive. */
+  /** For each topic, the `turn` of the latest receive that lists it. A higher turn means a later call. */
   readonly #turns = new Map<string, number>();
+  /** The promise that the handler has got for each watched receive. */
   readonly #promises = new Map<Operation, { readonly hasLost: boolean }>();
   readonly #warn: Warn;
 
@@ -17,7 +21,10 @@ export class RaceGuesser {
     watchRaces();
   }
 
-  /** Returns the promise that the handler gets for a receive. */
+  /**
+   * Registers a receive, and returns the promise that the handler gets for it. A receive inside `job.race` needs no
+   * guess, and keeps its own promise.
+   */
   watch<Value>(message: Promise<Value>, topics: readonly string[], receive?: Operation): Promise<Value> {
     for (const topic of topics) this.#turns.set(topic, receive?.turn ?? 0);
     const needsWatching = receive?.sort === 'receive' && !receive.branch && !this.#promises.has(receive);
@@ -31,14 +38,15 @@ export class RaceGuesser {
   }
 
   /**
-   * Returns the waits that the broker may finish now.
+   * Returns the waits that the broker may finish now. `turn` is the attempt's current turn.
    *
-   * A receive that has lost its races takes no message. If only losers are left, the handler must be waiting for them
-   * in some other way.
+   * A receive that has lost all its races is left out. If only such losers remain, they stay in, because the handler
+   * must be waiting for them in some other way.
    *
-   * A race is not visible through an async function. Any other receive may therefore have lost once the handler has had
-   * another completion. It then takes no message while a step is unfinished, because the next receive may follow that
-   * step. If later receives have had its topics, it also takes none while the handler has a later wait.
+   * A race is not visible through an async function, so any other receive may have lost too, once the handler has had
+   * another outcome. Such a receive is left out while a step is unfinished, because the receive that should get the
+   * message may follow that step. If later receives have listed all its topics, it is also left out while the handler
+   * has a later wait.
    */
   eligible(waits: Operation[], operations: Iterable<Operation>, turn: number): Operation[] {
     const hasWork = [...operations].some(({ state }) => state !== 'waiting');
@@ -61,14 +69,19 @@ export class RaceGuesser {
   }
 }
 
+/** One call of `Promise.race` or `Promise.any` that includes a watched promise. */
 interface Race {
   isDecided: boolean;
 }
 
-/** Settles like another promise, and records what waits for it. `await` calls `then`, because this is a subclass. */
+/**
+ * A promise that settles like its source, and records the races and callbacks that wait for it. It also sees an
+ * `await`, which calls `then` on a subclass of `Promise`.
+ */
 class WatchedPromise<Value> extends Promise<Value> {
   static override readonly [Symbol.species] = Promise;
   readonly #source: Promise<Value>;
+  /** Whether this promise comes from a `catch`, which by itself does not use the value. */
   readonly #onlyCatches: boolean;
   readonly #races: Race[] = [];
   readonly #derived: WatchedPromise<unknown>[] = [];
@@ -79,7 +92,7 @@ class WatchedPromise<Value> extends Promise<Value> {
     this.#onlyCatches = onlyCatches;
   }
 
-  /** Whether its value would only reach races that are decided. */
+  /** Whether the promise's value would reach only races that are already decided. */
   get hasLost(): boolean {
     const uses = this.#uses();
     return uses.length > 0 && uses.every(({ isDecided }) => isDecided);
@@ -94,13 +107,16 @@ class WatchedPromise<Value> extends Promise<Value> {
     return derived;
   }
 
-  /** Returns the promise that takes its place in a race. */
+  /** Records that this promise takes part in a race, and returns the plain promise that the race gets in its place. */
   enter(race: Race): Promise<Value> {
     this.#races.push(race);
     return this.#source;
   }
 
-  /** A callback at the end of a chain always wants the value, like a race that is never decided. */
+  /**
+   * Returns the races that this promise and those derived from it take part in. A callback at the end of a chain always
+   * wants the value, so it counts as a race that is never decided.
+   */
   #uses(): Race[] {
     const uses = [...this.#races, ...this.#derived.flatMap((each) => each.#uses())];
     return uses.length > 0 || this.#onlyCatches ? uses : [{ isDecided: false }];
@@ -108,10 +124,14 @@ class WatchedPromise<Value> extends Promise<Value> {
 }
 
 let isWatching = false;
-/** A method of `Promise` that is missing or read-only, until a receive has caused the warning about it. */
+/**
+ * The name of a method of `Promise` that could not be wrapped. The first watched receive warns of it, and clears it.
+ */
 let unwatched: string | undefined;
 
-/** It has no effect if `Promise` is frozen. No promise then counts as having lost. */
+/**
+ * Wraps `Promise.race` and `Promise.any`, once. If `Promise` is frozen, that fails, and no promise counts as a loser.
+ */
 function watchRaces(): void {
   if (isWatching) return;
   isWatching = true;
@@ -123,6 +143,7 @@ function watchRaces(): void {
   }
 }
 
+/** Calls the original `Promise.race` or `Promise.any`, and marks the race as decided when its result settles. */
 function runRace(
   original: (values: Iterable<unknown>) => Promise<unknown>,
   receiver: unknown,

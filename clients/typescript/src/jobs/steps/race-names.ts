@@ -1,16 +1,21 @@
-// The names under which a race stores more than its winner. Python derives the same.
+// The names under which a race stores data besides its winner: the record of its late branches (see late.ts), and the
+// `parent` of an `invoke` that owns its child (see owned.ts). They are part of saved jobs, and the Python library
+// derives the same names, so they must not change.
 import { createHash } from 'node:crypto';
 
 const RACE = '$race ';
-/** So many labels fit the 255 bytes of a name. */
+/** The most nested races that a `parent` lists. Five labels fit into the 255 bytes of a name. */
 const MAX_DEPTH = 5;
 
-/** Returns a short form of the race's name, without `>`. */
+/** Returns a race's label: its name if that is short, printable ASCII without the separator `>`, or else a hash. */
 export function label(race: string): string {
   return /^[ -=?-~]{1,45}$/.test(race) ? race : createHash('sha256').update(race).digest('hex').slice(0, 16);
 }
 
-/** Returns the name of the step that lists the late branches. `forget` makes it a new one. */
+/**
+ * Returns the name of the step that lists a race's late branches. The name changes whenever an operator has made the
+ * job forget the race, so that the old record no longer applies.
+ */
 export function lateRecord(race: string, timesForgotten: number): string {
   return `$late${timesForgotten || ''} ${label(race)}`;
 }
@@ -19,12 +24,14 @@ export function isLateRecord(name: string): boolean {
   return /^\$late\d* /.test(name);
 }
 
-/** Returns the `parent` of an owned join in these races, of which the outermost is first. */
+/**
+ * Returns the `parent` that is stored for an owning `invoke` inside these nested races. The outermost race is first.
+ */
 export function toParent(races: readonly string[]): string {
   return RACE + races.slice(0, MAX_DEPTH).map(label).join(' > ');
 }
 
-/** Returns nothing if the `parent` is an enclosing step. */
+/** Returns the labels of the races in a stored `parent`. The list is empty if that names a step, or is missing. */
 export function labelsIn(parent?: string | null): string[] {
   return parent?.startsWith(RACE) ? parent.slice(RACE.length).split(' > ') : [];
 }

@@ -1,4 +1,7 @@
-// Runs the branches of `job.race`, stores how it has ended, and stops the children that its losers own.
+// Implements `job.race`, for `Steps`. It runs each given function as a branch, and the first to return or throw wins.
+// The losers are withdrawn, so their waits never settle, and their owned children are stopped (see owned.ts). The
+// winner's name is saved as a step, so that every attempt has the same winner. late.ts covers a loser that has already
+// received something.
 //
 // A replay runs the losers too, as far as their steps are saved, because they may have changed the handler's variables.
 import { isPostpone, StepError } from '../../base/errors.js';
@@ -20,19 +23,22 @@ interface Surroundings {
   readonly journal: Journal;
   readonly owned: OwnedChildren;
   readonly dialect: StepDialect;
-  /** Runs a step with this value. */
+  /** Saves a value as a step of this name. */
   readonly save: (step: string, value: unknown) => Promise<unknown>;
-  /** Passes a saved step without taking a turn. */
+  /** Marks a saved step as reached, without waiting for the turn of its entry. */
   readonly reach: (step: string) => void;
 }
 
+/** How a branch has ended. The decision of the winner is that of the race. */
 interface Decision {
   readonly winner: Branch;
+  /** The race's result, or a rejection with the winner's error. */
   readonly ending: Promise<Winner>;
-  /** Whether the handler can continue after the race in this attempt. */
+  /** Whether the handler can continue after the race in this attempt. It cannot after a halt or a `Postpone`. */
   readonly goesOn: boolean;
 }
 
+/** Runs the race named `race`, and returns the winner's name and value, or throws its error. */
 export async function runRace(around: Surroundings, race: string, given: RaceBranches): Promise<Winner> {
   const { functions, replay, journal, owned } = around;
   const names = Object.keys(given ?? {});
@@ -56,21 +62,26 @@ export async function runRace(around: Surroundings, race: string, given: RaceBra
     owned.endedRaces.push(race);
     const found = !late && around.dialect.releasesWaits && findLate(winner, losers, stopped);
     if (late) {
-      // The branch that has ended first gives back what it has taken, if it loses after all.
+      // If the branch that had ended first loses after all, it releases the signals and messages that it has taken.
       for (const name of firstHasWon ? [] : late.waits) await replay.send('write', members({ op: 'release', name }));
     } else if (found) {
+      // Some branches are late. They get their turns in the next attempt, which finds this record.
       await around.save(record, found);
       return replay.runAgain(record, scope);
     }
   }
-  // An error saves no winner, so that its step can be retried. A late race that the first branch has won must save one,
-  // or a library of 0.5.0 would continue the late branch.
+  // If the winner has thrown, this await throws before a winner is saved, so that the failed step can be retried. The
+  // exception is a late race that the first branch has won. It must save its winner even then, or a library of 0.5.0
+  // would continue the late branch.
   if (!(firstHasWon && goesOn)) await ending;
   await around.save(race, winner.name);
   return ending;
 }
 
-/** Resolves when a branch has won, and the others are withdrawn. `saved` is the winner of an earlier attempt. */
+/**
+ * Starts all branches, and resolves when one has won and the others are withdrawn. `saved` is the name of the winner of
+ * an earlier attempt, and `late` the saved record of late branches.
+ */
 function runBranches(
   { functions, replay }: Surroundings,
   branches: readonly Branch[],

@@ -1,7 +1,9 @@
-// Drives the state machine: decides when operations start and finish, and when the job suspends.
+// The scheduler of an attempt's operations. It decides when each starts, when the handler sees its outcome, and when
+// the job suspends. An operation calls `pause`, and `#decide` later resumes it. steps.ts defines the terms, and
+// states.ts has the phases and states.
 //
-// The handler gets one completion in each turn of the event loop, in the stored order, so a replay sees what the
-// earlier attempts saw. Nothing new starts, and the job does not suspend, until the handler has had all of them.
+// The handler gets one outcome in each turn of the event loop, in the stored order, so a replay sees what the earlier
+// attempts saw. Nothing new starts, and the job does not suspend, until the handler has had all outcomes that are due.
 //
 // A workflow never suspends while a step's function runs, because nothing shows what effects that function has had or
 // has in flight. Only a task's step may wait, and its function then runs again.
@@ -18,43 +20,62 @@ import { Operation, PHASES, type Phase, type Scope, type Sort, type State } from
 import type { StepJob } from './step-job.js';
 import { Takes } from './takes.js';
 
-// These are guesses.
-/** How often the waits beside a running step are checked. */
+/** How often the broker is polled for the waits that are pending beside a running step. The value is a guess. */
 const POLL_MS = 500;
-/** A longer back-off suspends the job. */
+/**
+ * The longest back-off of a step for which the job keeps its worker. A longer one suspends it. The value is a guess.
+ */
 const MAX_REST_MS = 1000;
 
+/** Schedules the operations of one attempt, whether or not it has stored steps to replay. */
 export class Replay {
-  /** Why the attempt has halted. A task's operations reject with the error, and those of a workflow never settle. */
+  /**
+   * Set once the attempt has halted, which means that it ends whatever its handler does. A task's operations then
+   * reject with `error`, and those of a workflow never settle. `outcome`, if present, replaces the handler's own.
+   */
   halted?: { readonly error: unknown; readonly outcome?: Outcome };
   /** How the handler has ended. */
   ended?: 'returned' | 'failed';
   /** Resolves in the phase `closed`, when the running steps have finished. */
   readonly closed: Promise<void>;
-  /** In the order in which the handler has reached them. */
+  /** The signals and messages that waits have taken, and that the handler has not seen yet. */
   readonly takes = new Takes();
+  /** The open operations, in the order in which the handler has reached them. */
   readonly operations = new Set<Operation>();
-  /** Receives each operation that never settles because its branch loses a race. */
+  /** Is called for each operation that is dropped, and never settles, because its branch has lost a race. */
   onWithdrawn?: (operation: Operation) => void;
   readonly #job: StepJob;
   readonly #branches: Branches;
+  /** The operations whose outcome waits for its turn, sorted by `order`. */
   readonly #ready: Operation[] = [];
+  /** The operations that a late race has deferred. `#passTurn` removes those that have moved on. */
   readonly #deferred = new Set<Operation>();
-  /** The steps that wait for the steps that their functions have left behind. */
+  /** The steps whose function has thrown, and which wait in `join` for their inner operations. */
   readonly #joining = new Set<Operation>();
   #phase: Phase = 'open';
+  /** The number of operations in the state `queued`. */
   #queued = 0;
+  /** The number of requests in flight. No decision is made while there are any. */
   #requests = 0;
-  /** A request is not stored, so every attempt delivers it before any entry. */
+  /**
+   * The `order` of the next operation of the sort `request`. A request has no stored place, so it is given one before
+   * all entries, which is the same in every attempt.
+   */
   #requestOrder = Number.MIN_SAFE_INTEGER;
+  /** The number of top-level operations that have ended, apart from requests. The race guesser compares calls by it. */
   #turn = 0;
-  /** How often an operation has paused or ended, now and at the last poll. */
+  /**
+   * Counts the pauses and ends of operations. If it differs from `#movesAtPoll`, its value at the last poll, the waits
+   * are polled again before the job suspends.
+   */
   #moves = 0;
   #movesAtPoll = 0;
+  /** The scheduled call of `#decide`, if there is one. */
   #immediate?: NodeJS.Immediate;
+  /** The timer for the next poll, or for the end of a back-off. */
   #timer?: NodeJS.Timeout;
   #onClosed!: () => void;
-  /** Halts the attempt of a job that continues. */
+  /** Set when the handler has called `continueWith`. Calling it halts the attempt and starts the job's next run. */
   #endRun?: () => void;
 
   constructor(
@@ -73,22 +94,26 @@ export class Replay {
     return this.#phase === 'open' && this.#ready.length + this.#queued === 0 && !this.#branches.hasUnsaved;
   }
 
+  /** Moves the attempt to a phase, unless it is already in a later one. */
   enter(phase: Phase): void {
     if (PHASES.indexOf(phase) > PHASES.indexOf(this.#phase)) this.#phase = phase;
     if (phase === 'closed') this.#onClosed();
     else this.schedule();
   }
 
+  /** Ends the attempt whatever its handler does. Only the first halt counts. */
   halt(error: unknown, outcome?: Outcome): void {
     this.halted ??= { error, outcome };
     this.enter('halted');
   }
 
+  /** Records that the handler has ended. Its running steps still finish. */
   end(how: 'returned' | 'failed'): void {
     this.ended ??= how;
     this.enter('draining');
   }
 
+  /** Creates an operation for a call from `scope`. The caller must `close` it when it has ended. */
   open(name: string, sort: Sort, scope?: Scope): Operation {
     const parent = scope?.step;
     const operation = new Operation(name, sort, this.#turn, parent, scope?.branch);
@@ -101,7 +126,7 @@ export class Replay {
   close(operation: Operation): void {
     if (!operation.hasEnded) operation.move('delivered');
     if (!operation.parent && operation.sort !== 'request') this.#turn++;
-    // A step may report its progress without end.
+    // A delivered request is removed from its step's `inner`, because a step may report progress any number of times.
     const siblings = operation.sort === 'request' && operation.state === 'delivered' && operation.parent?.inner;
     if (siblings) operation.parent.inner = siblings.filter((each) => each !== operation);
     this.#remove(operation);
@@ -109,7 +134,10 @@ export class Replay {
     if (this.operations.size > 0 || this.#phase !== 'open') this.schedule();
   }
 
-  /** Drops the waits that a step's function has left behind, which a replay would not reach. They never settle. */
+  /**
+   * Drops the waits and back-offs that a step's function has left behind, which then never settle. A replay would not
+   * reach them, because it does not enter a saved step.
+   */
   leave(step: Operation): void {
     for (const each of this.operations) {
       const isLeft = each.parent === step && (each.state === 'waiting' || each.state === 'resting');
@@ -117,7 +145,7 @@ export class Replay {
     }
   }
 
-  /** Drops their paused operations. Any other is dropped when it pauses. */
+  /** Drops the paused operations of the branches that have lost a race. Their others are dropped when they pause. */
   withdrawLosers(): void {
     for (const each of this.operations) if (each.isPaused && each.branch?.hasLost) this.#withdraw(each);
   }
@@ -137,37 +165,47 @@ export class Replay {
     for (const notify of operation.onGone) notify();
   }
 
-  /** Ends the attempt with a wait for a saved step, so the broker releases the job at once. */
+  /**
+   * Ends the attempt so that the job runs again at once. It suspends the job with a wait for `step`, which is already
+   * saved, so the job is released immediately.
+   */
   runAgain(step: string, scope?: Scope): Promise<never> {
     const wait = this.#job.dialect.suspension([{ name: step }]);
     this.halt(new Suspended(`${this.#job.toString()} runs again after ${step}`), { status: 'postponed', wait });
     return this.blockAt(step, scope);
   }
 
-  /** Calls `halt` when the steps of other branches have finished. Their waits take nothing more. */
+  /**
+   * Pauses a `continueWith`, and calls `halt` when the parallel steps have finished. Pending waits are not polled
+   * meanwhile, so they take no further signal or message.
+   */
   endRun(operation: Operation, halt: () => void): Promise<never> {
     this.#endRun ??= halt;
     return this.pause(operation, 'continuing') as Promise<never>;
   }
 
-  /** Ends the caller of an attempt that has halted. */
+  /** Like `block`, for a caller that has no open operation. */
   blockAt(name: string, scope?: Scope): Promise<never> {
     const operation = this.open(name, 'wait', scope);
     return this.block(operation).finally(() => this.close(operation));
   }
 
-  /** Returns when the steps that a step's function has left behind have finished. */
+  /** Resolves when the operations that a step's function has left behind have finished, or cannot finish. */
   join(step: Operation): Promise<unknown> {
     this.#joining.add(step);
     this.schedule();
     return new Promise((resolve) => (step.resolve = resolve));
   }
 
-  /** Returns in the turn in which the operation may go on. A wait returns its entry. */
+  /**
+   * Puts an operation in a paused state, and resolves when it may go on. A wait resolves with its entry. `delayMs` is
+   * the length of a back-off or a postponement.
+   */
   pause(operation: Operation, state: State, delayMs = 0): Promise<Entry | undefined> {
     operation.move(state);
     if (state === 'queued') this.#queued++;
     if (state === 'deferred') this.#deferred.add(operation);
+    // A branch that an earlier attempt has saved as a loser replays its stored outcomes, but starts nothing.
     const endsAsLoser = operation.branch?.willLose && state !== 'ready' && state !== 'deferred';
     if (operation.branch?.hasLost || endsAsLoser) this.#withdraw(operation);
     this.#moves++;
@@ -175,12 +213,18 @@ export class Replay {
     return new Promise((resolve, reject) => Object.assign(operation, { resolve, reject, dueAt: now() + delayMs }));
   }
 
-  /** Ends an operation of an attempt that has halted, or whose job is cancelled. */
+  /**
+   * Pauses an operation for good, because the attempt has halted or its job is cancelled. In a task the promise rejects
+   * with the error of the halt, and in a workflow it never settles.
+   */
   block(operation: Operation): Promise<never> {
     return this.pause(operation, 'blocked') as Promise<never>;
   }
 
-  /** Returns when the handler may see an outcome. A lone one that has just been written needs no turn. */
+  /**
+   * Queues an operation's outcome at the place `order`, and resolves when the handler may see it. Returns `undefined`
+   * if it need not wait, as for a new outcome (`isNew`) that no other operation can overtake.
+   */
   finish(operation: Operation, order: number, isNew = false): Promise<unknown> | undefined {
     const isUncontested = this.operations.size === 1 && !operation.branch && !this.#immediate && this.#phase === 'open';
     if (isNew && isUncontested) return undefined;
@@ -191,7 +235,9 @@ export class Replay {
     return this.pause(operation, 'ready');
   }
 
-  /** Makes no decision until the response has arrived, because that may have an earlier completion. */
+  /**
+   * Sends a request. No decision is made until its response arrives, because that may have an outcome that comes first.
+   */
   async link(...request: StepRequest): Promise<StepResponse> {
     this.#requests++;
     const response = await this.#job.link(...request);
@@ -199,7 +245,10 @@ export class Replay {
     return response;
   }
 
-  /** Returns `undefined`, and halts the attempt, if the request has had no result. */
+  /**
+   * Like `link`, but halts the attempt and returns `undefined` if the request has failed, the broker lacks the
+   * encryption key, or the response interrupts the job.
+   */
   async send(...request: StepRequest): Promise<StepResponse | undefined> {
     const response = await this.link(...request);
     const { status, error } = response;
@@ -211,11 +260,15 @@ export class Replay {
     return undefined;
   }
 
+  /** Arranges one call of `#decide` in the next turn of the event loop, after the handler's microtasks have run. */
   schedule(): void {
     this.#immediate ??= setImmediate(() => this.#decide());
   }
 
-  /** Makes one decision. */
+  /**
+   * Makes one decision. Moving a late race on and delivering an outcome come first. Otherwise the phase decides. Its
+   * method gets the `paused` operations, and `busy`, which says that another operation is at work and can still finish.
+   */
   #decide(): void {
     this.#immediate = undefined;
     clearTimeout(this.#timer);
@@ -236,7 +289,11 @@ export class Replay {
     }
   }
 
-  /** Moves a late race on, the innermost first. Returns whether it has done anything. */
+  /**
+   * Moves a late race on (see late.ts), and returns whether it has done anything. It resumes the deferred operations
+   * that are now allowed. If there are none, it ends the turn of the innermost branch that has only deferred
+   * operations.
+   */
   #passTurn(): boolean {
     for (const each of this.#deferred)
       if (each.state !== 'deferred' || !this.operations.has(each)) this.#deferred.delete(each);
@@ -256,6 +313,10 @@ export class Replay {
     return true;
   }
 
+  /**
+   * Gives the handler the first outcome that is ready, and returns whether there was one. A workflow gets only the
+   * responses of requests after a halt. After a cancellation, its running steps still get their inner outcomes.
+   */
   #deliverNext(): boolean {
     const isWithheld = (each: Operation) =>
       !this.rules.catchesHalts && (this.halted ?? (this.#job.stopping === 'cancelled' && !each.isInStep));
@@ -264,6 +325,7 @@ export class Replay {
     return index >= 0;
   }
 
+  /** Resumes one step in `join` whose inner operations are done, and returns whether there was one. */
   #endJoin(): boolean {
     for (const step of this.#joining) {
       if ([...this.operations].some((each) => each.isWithin(step) && !this.#cannotFinish(each))) continue;
@@ -274,7 +336,10 @@ export class Replay {
     return false;
   }
 
-  /** After a shutdown, the handler may still return or suspend. */
+  /**
+   * Decides in the phase `stopping`. Running steps finish, and the job is then interrupted. After a shutdown, the
+   * handler may still return or suspend, as long as it needs no new top-level operation.
+   */
   #stop(paused: Operation[], busy: boolean): void {
     const job = this.#job;
     const isCancelled = job.stopping === 'cancelled';
@@ -286,7 +351,11 @@ export class Replay {
     else job.interrupt(job.stopping!);
   }
 
-  /** The steps that were called before the handler returned still run, and a running step needs its inner ones. */
+  /**
+   * Decides in the phase `draining`, after the handler has ended. Running steps still get their inner operations, and
+   * the steps that the handler called before it returned still start. If a request to stop prevents that, the job is
+   * released.
+   */
   #drain(paused: Operation[], busy: boolean): void {
     const owed = paused.filter((each) =>
       each.isInStep ? !this.#suspendsInSteps(each) : each.state === 'queued' && this.ended === 'returned',
@@ -299,19 +368,22 @@ export class Replay {
     else this.#closeUnless(busy);
   }
 
+  /**
+   * Decides in the phase `halted`, in which nothing starts. It closes the attempt when the running steps have ended.
+   */
   #unwind(paused: Operation[], busy: boolean): void {
     const { halted, ended } = this;
     // The job's retry must not run beside a step that has outlasted its own timeout.
     const overruns = (each: Operation) => each.timeoutError && !each.isPaused && !this.#cannotFinish(each);
     if (ended && this.#job.interruption === 'timeout') return this.#closeUnless([...this.operations].some(overruns));
-    // An interrupted handler goes on until it needs an operation.
+    // An interruption enters this phase without setting `halted`. The handler goes on until it needs an operation.
     if (!halted && paused.length > 0) return this.halt(this.#job.attemptSignal.reason);
     // A task's handler may catch the halt, and its later operations must be rejected too.
     if (this.rules.catchesHalts && paused.length > 0) return paused.forEach((each) => this.#reject(each));
     if (ended ?? (halted && !this.rules.catchesHalts)) this.#closeUnless(busy);
   }
 
-  /** A task that has returned does not wait for its steps. */
+  /** Closes the attempt unless steps are still running. A task whose handler has returned does not wait for them. */
   #closeUnless(busy: boolean): void {
     if (!busy || (!this.rules.finishesSteps && this.ended === 'returned')) this.enter('closed');
   }
@@ -322,6 +394,7 @@ export class Replay {
     return this.rules.finishesSteps && this.#job.stopping !== undefined && !isInStep && wouldStart;
   }
 
+  /** Whether an operation is a task's wait, which suspends the job even from inside a step. */
   #suspendsInSteps({ state }: Operation): boolean {
     return state === 'waiting' && this.rules.waitsInSteps;
   }
@@ -333,6 +406,15 @@ export class Replay {
     return state === 'running' && inner.some(blocks);
   }
 
+  /**
+   * Takes the next action of an attempt that has no outcome to deliver. The first of these that applies is done:
+   * - End the run, if the handler has called `continueWith` and only waits remain.
+   * - Save the unsaved failures, if something is about to start or the job is about to suspend.
+   * - Start the queued operations, and the steps whose back-off has ended.
+   * - Poll the waits, if a race needs their state, if a poll is due, or before a suspension.
+   * - Suspend the job, if nothing is running.
+   * - Set a timer for the next poll or the end of a back-off.
+   */
   #advance(paused: Operation[], busy: boolean): void {
     if (paused.some(({ state }) => state === 'continuing')) {
       paused = paused.filter(({ state }) => state !== 'waiting' && state !== 'continuing');
@@ -359,6 +441,9 @@ export class Replay {
     if (dueAt < Infinity) this.#timer = setTimeout(() => this.schedule(), dueAt - time + 1);
   }
 
+  /**
+   * Returns the queued operations that may start, without those that must let a rival in a race go first (rivals.ts).
+   */
   #withoutYielding(queued: Operation[], paused: Operation[], busy: boolean): Operation[] {
     if (!queued.some(({ branch }) => branch)) return queued;
     const rivals = [
@@ -369,12 +454,15 @@ export class Replay {
     return queued.filter((each) => !yieldsTo(each, rivals));
   }
 
-  /** The handler has survived these failures, so a replay must see them too. */
+  /** Saves the failures that the handler has caught and gone on from, because a replay must see them too. */
   #saveFailures(): void {
     void this.#branches.save().then(() => this.schedule());
   }
 
-  /** `yielding` are the steps and children that start unless a wait has finished. */
+  /**
+   * Asks the broker which of these waits have finished, without suspending the job, and resumes those. `yielding` are
+   * the queued steps and children of a race that may start only if no wait has finished.
+   */
   async #poll(operations: Operation[], yielding: Operation[] = []): Promise<void> {
     const waits = operations.map(({ wait }) => wait);
     this.#movesAtPoll = this.#moves;
@@ -390,10 +478,11 @@ export class Replay {
       return byName.get(response.name)?.reject(error);
     }
     for (const each of operations) each.dueAt = now() + POLL_MS;
-    // A receive takes no message in a poll in which another wait has finished before it.
+    // Only a poll that finishes nothing shows that no rival can win. If one wait finishes, the broker gives no message
+    // to a later receive in the same poll, so another poll is needed.
     for (const each of yielding) each.hasCheckedRivals = !response.steps?.length;
     for (const { name, remainingMs } of response.pending ?? []) {
-      // A deadline that stays at zero must not make this a tight loop.
+      // Poll again at a near deadline, but after at least 10 ms, so that a remaining time of zero causes no tight loop.
       if (byName.has(name) && remainingMs! < POLL_MS) byName.get(name)!.dueAt = now() + Math.max(remainingMs!, 10);
     }
     this.takes.add(response.steps ?? []);
@@ -402,6 +491,10 @@ export class Replay {
     }
   }
 
+  /**
+   * Halts the attempt with an outcome that frees its worker. The job returns when one of its waits finishes, or when
+   * the first back-off or postponement ends.
+   */
   #suspend(paused: Operation[], time: number): void {
     const waits = paused.flatMap(({ wait }) => wait ?? []);
     const times = paused.filter(({ wait }) => !wait).map(({ dueAt }) => Math.ceil(Math.max(dueAt - time, 0)));
@@ -409,7 +502,8 @@ export class Replay {
     const isPostponed = paused.every(({ state }) => state === 'postponed');
     const wait = isPostponed ? undefined : this.#job.dialect.suspension(waits, delayMs, this.#job.resumePriority);
     const error = new Suspended(`${this.#job.toString()} waits for ${paused.map(({ name }) => name).join(', ')}`);
-    // Only an ack can hold a key, so the waits are checked again after the hold.
+    // A step that has thrown `Throttled` pauses its partition or queue, which only an ack can do. The job is then
+    // postponed instead of suspended, and its waits are checked again after that pause.
     const [throttled] = paused.filter(({ hold }) => hold).sort((a, b) => b.dueAt - a.dueAt);
     if (!throttled) return this.halt(error, { status: 'postponed', delayMs, wait });
     const holdMs = Math.ceil(Math.max(throttled.dueAt - time, 0));

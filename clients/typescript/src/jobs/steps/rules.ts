@@ -1,16 +1,27 @@
-// The rules in which the steps of a workflow differ from those of a tracked task.
-// docs/reference/workflows.md explains them. The Python library has the same.
+// The rules in which the steps of a workflow differ from those of a tracked task. `Steps` chooses one set for each
+// attempt, and the other files test a rule instead of the type of handler. docs/reference/workflows.md explains the
+// differences under "Steps in a task". The Python library has the same rules.
 
+/** The behaviour of steps in one type of handler. */
 export interface Rules {
-  /** A step's function may wait, and then runs again. */
+  /** Whether a step's function may wait. The function then runs again from its start when the job wakes. */
   readonly waitsInSteps: boolean;
-  /** A wait, a `Postpone` and a misuse reach the handler as errors that it can survive. */
+  /**
+   * Whether a suspension, a `Postpone` or a misuse reaches the handler as an error that it can catch. Otherwise, the
+   * operation's promise never settles.
+   */
   readonly catchesHalts: boolean;
-  /** A running step finishes and is saved, also if the job must stop or the handler has ended. */
+  /** Whether a running step finishes and is saved, even if the job must stop or the handler has returned. */
   readonly finishesSteps: boolean;
-  /** A saved failure is final, and the handler gets a copy of its error from the first time on. */
+  /**
+   * Whether a saved failure is final. The handler then gets a copy of the error even in the first attempt, so that all
+   * attempts see the same. Otherwise, a failure that ends the handler is forgotten, and its step runs again.
+   */
   readonly keepsFailures: boolean;
-  /** A replay is no new attempt: it writes no progress, and each new step renews the retries. */
+  /**
+   * Whether a replay continues the job instead of retrying it. It then writes no progress until it has caught up, and
+   * each newly saved step renews the job's retries.
+   */
   readonly resumes: boolean;
 }
 

@@ -1,58 +1,82 @@
-// The stored form of a step's error, which the Python library shares.
+// Converts an error to JSON and back, for a failed step and for a failed child of `job.invoke`. A later attempt, or the
+// parent, then gets a copy with the same class, message and scalar properties. The Python library shares the format.
 import { looksMinified, nameOf, type ErrorClass } from '../../base/error-names.js';
 import type { Warn } from '../../base/logger.js';
 import type { Workflow } from '../job.js';
 import * as library from '../../base/errors.js';
 
+/** An error in the form in which the broker stores it. */
 export interface SavedError {
-  /** The error's class, and then its base classes. */
+  /** The names of the error's class and of its base classes, the most specific first. */
   readonly classes: string[];
   readonly message: string;
+  /** The error's properties that are strings, numbers, booleans or null. */
   readonly attributes: Record<string, unknown>;
-  /** The status of a failed request, by the property that holds it. */
+  /**
+   * For the error of an HTTP client: the status of the failed request, under the name of the property that holds it.
+   */
   readonly details?: Record<string, Pick<SavedError, 'attributes' | 'dropped'>>;
-  /** The properties whose values are not stored. */
+  /** The names of the properties whose values are not stored. Reading one of them on the copy logs a warning. */
   readonly dropped?: string[];
   readonly stack?: string;
-  /** What was thrown, if it was not an object. */
+  /** The thrown value, if it was not an object. */
   readonly thrown?: { value?: unknown };
-  /** The highest `seq` that the handler had seen before the failure, which is saved later than it happens. */
+  /**
+   * The highest `seq` that the handler had seen when it got the failure. A failure is saved later than it happens, so
+   * this gives its place in a replay.
+   */
   after?: number;
-  /** The first step or wait that the handler reached afterwards. */
+  /** The name of the first operation that the handler reached after the failure. A replay must reach it too. */
   next?: string;
 }
 
-// These keep a failure within the size of a step.
+// These limits keep a saved error within the size that the broker allows for a step.
 const MAX_TEXT_LENGTH = 4000;
 const MAX_ATTRIBUTES = 32;
 
-/** Where axios, got, ky and the AWS SDK keep the status. Headers, URLs and bodies can hold credentials. */
+/**
+ * The properties in which axios, got, ky and the AWS SDK keep a response's status. Only these are stored, because
+ * headers, URLs and bodies can hold credentials.
+ */
 const DETAILS = {
   response: ['status', 'statusCode', 'statusText', 'statusMessage', 'ok'],
   $metadata: ['httpStatusCode', 'requestId'],
 };
-/** What those packages have as getters or methods, or hide from `Object.keys`. */
+/**
+ * The properties that those HTTP clients have as getters or methods, or hide from `Object.keys`. They count as dropped.
+ */
 const HIDDEN = ['headers', 'body', 'url', 'json', 'text', 'request', '$response'];
+/** Matches a URL. Its two groups together are the URL without its user, password and query. */
 const URLS = /(https?:\/\/)(?:[^\s/?]*@)?([^\s?'"]*)(?:\?[^\s'"]*)?/g;
-/** Loggers read these, and the stored stack has their text. */
+/**
+ * The properties that hold an error's causes. They are not stored, but do not count as dropped: loggers read them,
+ * which would cause a warning, and the stored stack already has their text.
+ */
 const CAUSES = ['cause', 'errors'];
 
-/** The dropped properties of rebuilt objects, which an enclosing step may save again. */
+/**
+ * The dropped properties of each rebuilt object. An enclosing step may save that error again, and must list them too.
+ */
 const droppedFrom = new WeakMap<object, string[]>();
-/** The unlisted classes of which each workflow has warned. */
+/** For each workflow, the names of the error classes that it does not list and that have caused a warning. */
 const unlisted = new WeakMap<object, Set<string>>();
 
 const BUILT_IN = [AggregateError, EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError];
+/** The error classes that are restored without being listed: the library's and JavaScript's own. */
 const KNOWN = [...Object.values<unknown>(library), ...BUILT_IN].filter(
   (each): each is ErrorClass => typeof each === 'function' && each.prototype instanceof Error,
 );
 
-/** The conversion to UTF-8 replaces lone surrogates, for which the broker would reject the request. */
+/**
+ * Returns a value as it is stored, or `undefined` if it is not a scalar. A string is shortened and passed through
+ * UTF-8, which replaces lone surrogates. The broker would reject a request that has one.
+ */
 function toScalar(value: unknown): unknown {
   if (typeof value === 'string') return Buffer.from(value.slice(0, MAX_TEXT_LENGTH)).toString();
   return value === null || typeof value === 'boolean' || Number.isFinite(value) ? value : undefined;
 }
 
+/** Returns the scalar values of an object's `keys`, and the names of its properties that are not stored. */
 function toAttributes(object: Record<string, unknown>, keys: string[]): Pick<SavedError, 'attributes' | 'dropped'> {
   const pairs = keys.map((key) => [key, toScalar(object[key])] as const);
   const attributes = Object.fromEntries(pairs.filter(([, value]) => value !== undefined));
@@ -62,6 +86,7 @@ function toAttributes(object: Record<string, unknown>, keys: string[]): Pick<Sav
   return { attributes, dropped: [...new Set([...dropped, ...hidden, ...(droppedFrom.get(object) ?? [])])] };
 }
 
+/** Returns the stored form of anything that was thrown. It never throws, even if a getter of the error does. */
 export function toSaved(error: unknown, workflow?: Workflow): SavedError {
   const classes: string[] = [];
   const attributes: Record<string, unknown> = {};
@@ -78,9 +103,9 @@ export function toSaved(error: unknown, workflow?: Workflow): SavedError {
       if (value && typeof value === 'object') details[key] = toAttributes(value as typeof object, keys);
     }
     const own = toAttributes(object, ['name', 'code', ...Object.keys(object).slice(0, MAX_ATTRIBUTES)]);
-    // Many constructors copy the name of their class.
+    // Many constructors copy the name of their class, which a minifier changes. Store the class's stable name instead.
     if (classes[0] && own.attributes.name === object.constructor?.name) own.attributes.name = classes[0];
-    // The message of a failed request has its URL, which loses its user, password and query.
+    // The message of a failed request includes its URL, so remove the user, the password and the query from that.
     const clean = (text: string) => (details.response ? text.replace(URLS, '$1$2') : text);
     if (typeof own.attributes.message === 'string') own.attributes.message = clean(own.attributes.message);
     return { classes, message: clean(message), ...own, details, stack: clean(library.report(error)) };
@@ -89,7 +114,10 @@ export function toSaved(error: unknown, workflow?: Workflow): SavedError {
   }
 }
 
-/** Returns an instance of the nearest class that is listed, built in or the library's. No constructor of theirs runs. */
+/**
+ * Returns a copy of a saved error. It is an instance of the nearest class that the workflow lists or that is in
+ * `KNOWN`. That class's constructor is not called.
+ */
 export function rebuild(saved: SavedError, workflow: Workflow | undefined, warn: Warn): unknown {
   const { classes, message, attributes, details = {}, dropped, stack, thrown } = saved;
   if (thrown) return thrown.value;
@@ -111,14 +139,17 @@ export function rebuild(saved: SavedError, workflow: Workflow | undefined, warn:
   return guard(error, '', warn, dropped);
 }
 
-/** If the stored names were minified, the error's own `name` may still identify its class. */
+/**
+ * Returns the class names to look for, the most specific first. If the first stored names look minified, the error's
+ * own `name` is tried after them, because it may still identify the class.
+ */
 function namesOf({ classes, attributes: { name } }: SavedError): string[] {
   const firstReal = classes.findIndex((each) => !looksMinified(each));
   if (firstReal < 1 || typeof name !== 'string' || classes.includes(name)) return classes;
   return [...classes.slice(0, firstReal), name, ...classes.slice(firstReal)];
 }
 
-/** Makes the dropped properties warn when they are read. */
+/** Defines the dropped properties on a rebuilt object, so that reading one logs a warning and returns `undefined`. */
 function guard(object: object, prefix: string, warn: Warn, dropped: string[] = []): object {
   const keys = dropped.filter((key) => !(key in object));
   const advice = 'catch the error inside the step, and return or throw what the handler needs';
@@ -131,6 +162,7 @@ function guard(object: object, prefix: string, warn: Warn, dropped: string[] = [
   return object;
 }
 
+/** Warns, once for each workflow and class, that the copy of an error has lost its class. */
 function warnOfUnlisted(workflow: Workflow, name: string, warn: Warn): void {
   const names = unlisted.get(workflow) ?? new Set();
   if (!names.has(name))

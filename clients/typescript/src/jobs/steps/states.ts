@@ -1,10 +1,13 @@
-// The state machine of an attempt and its operations.
+// The data of the state machine for steps: the phases of an attempt, the states of an operation, and the branches of a
+// race. An operation is one call that the handler can await, such as a step or a wait. replay.ts makes the decisions,
+// and the other files of this folder read and update these objects.
+//
 // docs/internals/worker-contract.md has the diagrams. The Python library has the same states.
 import type { Hold } from '../../base/errors.js';
 import type { Entry, Wait } from '../../protocol/steps.js';
 import type { SavedError } from './saved-error.js';
 
-/** An attempt only moves down this list. */
+/** The phases of an attempt. It only moves down this list, and may skip phases. */
 export const PHASES = [
   'open', // anything may start
   'stopping', // the workflow has been asked to stop, so only steps inside running steps start
@@ -14,6 +17,7 @@ export const PHASES = [
 ] as const;
 export type Phase = (typeof PHASES)[number];
 
+/** The state of an operation. In the comments, "it" is that operation. */
 export type State =
   | 'active' // the library is working on it
   | 'deferred' // its branch of a late race may not go on with it, or not yet
@@ -29,8 +33,13 @@ export type State =
   | 'delivered' // the handler has its outcome
   | 'stopped'; // the attempt has ended at it
 
+/**
+ * The type of an operation. A `wait` is for a signal or a time, and a `receive` for a message. A `request` is not
+ * stored: it reports progress, or reads the outcomes of children. Error messages use these words.
+ */
 export type Sort = 'step' | 'wait' | 'receive' | 'list of children' | 'request';
 
+/** The states in which an operation waits for a decision of `Replay`. */
 const PAUSED: readonly State[] = [
   'deferred',
   'queued',
@@ -41,6 +50,7 @@ const PAUSED: readonly State[] = [
   'blocked',
   'ready',
 ];
+/** The states that may follow each state. */
 const MOVES: Record<State, readonly State[]> = {
   active: [...PAUSED, 'running', 'saving', 'delivered', 'stopped'],
   deferred: ['active', 'stopped'],
@@ -57,123 +67,148 @@ const MOVES: Record<State, readonly State[]> = {
   stopped: [],
 };
 
-/** One side of `job.race`. */
+/** One of the functions of a `job.race`, with the facts that rivals.ts and late.ts need to decide that race. */
 export class Branch {
+  /** Whether another branch has won the race. The paused operations of this one then never settle. */
   isWithdrawn = false;
-  /** A child that it owns has completed, and it has reached no wait since. */
+  /** Whether an owned child of the branch has completed, and the branch has reached no wait or child since. */
   hasCompletedChild = false;
-  /** The waits that it has reached since its last step or child. */
+  /** The names of the waits that the branch has reached since its last step or child. */
   lastWaits: string[] = [];
-  /** Its last finished wait has taken a signal or a message, and no child has ended since. */
+  /** Whether the branch's last finished wait has taken a signal or a message, and no child has ended since. */
   hasTaken = false;
-  /** It has neither begun a step nor reached a wait or a child since it took that. */
+  /** Whether the branch has taken a signal or a message, and has since begun no step and reached no wait or child. */
   hasUnusedTake = false;
-  /** The steps in which its inner races are saved. They use no signal or message. */
+  /**
+   * The names of the steps that save the races inside this branch. They do not count as a use of a signal or message.
+   */
   readonly innerRecords = new Set<string>();
-  /** In this attempt. */
+  /** Whether the branch has called a step's function in this attempt. */
   hasRunStep = false;
-  /** In a late race, its other new operations are deferred. */
+  /** The new operations that the branch may start. A late race restricts this, and any other operation is deferred. */
   mayStart: 'anything' | 'steps' | 'nothing' = 'anything';
-  /** The finished operations that are deferred too. */
+  /** The names of finished operations whose outcome a late race does not let the branch see yet. */
   withheld: readonly string[] = [];
-  /** Is called when all of its operations are deferred. */
+  /** Is called when the branch has its turn in a late race, and all of its operations are deferred. */
   onStuck?: () => void;
 
   constructor(
     readonly race: string,
     readonly name: string,
-    /** An earlier attempt has saved that it cannot win. */
+    /** Whether the records of an earlier attempt show that the branch cannot win. */
     public isKnownLoser: boolean,
+    /** The branch that has called this race, if races are nested. */
     readonly outer?: Branch,
   ) {}
 
+  /** Records that the branch has reached an operation. `isNew` says that the broker has no record of it. */
   reach({ name, sort, isWait }: Operation, isNew: boolean): void {
     this.hasCompletedChild &&= sort === 'step';
     if (sort !== 'step' || !isNew) this.#useTake(name);
     this.lastWaits = isWait ? [...this.lastWaits, name] : [];
   }
 
+  /** Records that the branch is about to call a step's function. */
   startStep(name: string): void {
     this.hasRunStep = true;
     this.#useTake(name);
   }
 
+  /** Marks the taken signal or message as used by the operation `name`, unless that only saves an inner race. */
   #useTake(name: string): void {
     this.hasUnusedTake &&= this.innerRecords.has(name);
   }
 
+  /** Whether a late race keeps this operation of the branch from going on. */
   defers({ name, sort, hasEntry }: Operation): boolean {
     if (hasEntry) return this.withheld.includes(name);
     return this.mayStart === 'nothing' || (this.mayStart === 'steps' && sort !== 'step');
   }
 
+  /** Lifts the restrictions of a late race. */
   free(): void {
     this.mayStart = 'anything';
     this.withheld = [];
     this.onStuck = undefined;
   }
 
-  /** Its race and those around it, the outermost first. */
+  /** The names of the branch's race and of the races around it, the outermost first. */
   get races(): string[] {
     return this.withOuter.map(({ race }) => race).reverse();
   }
 
+  /** This branch and the branches around it, the innermost first. */
   get withOuter(): Branch[] {
     return [this, ...(this.outer?.withOuter ?? [])];
   }
 
+  /** Whether this branch, or one around it, has been withdrawn. */
   get hasLost(): boolean {
     return this.isWithdrawn || (this.outer?.hasLost ?? false);
   }
 
+  /** Whether this branch, or one around it, is known to lose from an earlier attempt. */
   get willLose(): boolean {
     return this.isKnownLoser || (this.outer?.willLose ?? false);
   }
 }
 
-/** Where a call comes from. The function of a branch's step has no branch, because that step finishes whoever wins. */
+/**
+ * The step and the branch from which a call comes. Both are missing at the top level of the handler. Code inside a step
+ * has no branch even if that step has one, because a running step finishes whichever branch wins.
+ */
 export interface Scope {
   readonly step?: Operation;
   readonly branch?: Branch;
 }
 
+/** The failure of an operation, as the handler has seen it. branches.ts explains when one is saved. */
 export interface Failure {
   readonly operation: Operation;
   readonly value: SavedError;
-  /** What the handler got. */
+  /** The error that was thrown to the handler. `value` is its stored form. */
   readonly error: unknown;
   /** The failures of nested steps that have led to this one. */
   readonly origins: readonly Failure[];
-  /** A `stored` one comes from an earlier attempt, and a `dropped` one needs no saving. */
+  /**
+   * `unsaved` becomes `saved` if the handler goes on. `stored` comes from an earlier attempt, and `dropped` is never
+   * saved.
+   */
   state: 'unsaved' | 'saved' | 'stored' | 'dropped';
 }
 
-/** A call that the handler can await. */
+/** One call that the handler can await: a step, a wait, a list of children or a request. */
 export class Operation {
-  /** What the last call of its function has reached. */
+  /** The operations that the latest call of this step's function has reached. */
   inner?: Operation[];
-  /** When its back-off ends, or its wait is next checked. */
+  /** When the operation's back-off or postponement ends, or its wait is next polled, on the clock of `now`. */
   dueAt = 0;
-  /** Its place among the completions. */
+  /** The place of the operation's outcome among those that are ready. The lowest is delivered first. */
   order = 0;
+  /** How long the latest call of the step's function has taken. */
   durationMs = 0;
+  /** The description of the wait that is sent to the broker. */
   wait?: Wait;
-  /** Set if its function has thrown `Throttled`. */
+  /** What must pause with the job, if the step's function has thrown `Throttled`. */
   hold?: Hold;
-  /** Stands in for the job's signal, in the function of a step with a timeout. */
+  /** For a step with a timeout: the controller of the signal that `job.signal` returns inside its function. */
   controller?: AbortController;
-  /** Set when that timeout has passed. */
+  /** The error for the step's timeout, once that has passed. */
   timeoutError?: Error;
-  /** The stored failures whose branch the handler had yet to follow when it reached this operation. */
+  /**
+   * The saved failures whose `next` the handler had not yet reached when it reached this operation. If one is still
+   * unreached when this operation would start, the handler has taken another branch than before.
+   */
   follows: readonly Failure[] = [];
-  /** It had finished when the handler reached it. */
+  /** Whether the operation had already finished in the journal when the handler reached it. */
   hasEntry = false;
-  /** It is a join that owns its child. */
+  /** Whether the operation is an `invoke` that owns its child. */
   owns = false;
-  /** No wait has finished in a poll since it was queued. */
+  /** Whether a poll has shown, while the operation was queued, that no rival's wait has finished (see rivals.ts). */
   hasCheckedRivals = false;
-  /** Are called when it has ended or is withdrawn. */
+  /** The functions to call when the operation is closed or withdrawn. */
   readonly onGone: (() => void)[] = [];
+  /** `resolve` and `reject` settle the promise of the operation's current pause. */
   resolve!: (entry?: Entry) => void;
   reject!: (error: unknown) => void;
   #state: State = 'active';
@@ -181,9 +216,9 @@ export class Operation {
   constructor(
     readonly name: string,
     readonly sort: Sort,
-    /** How many completions the handler had received when it reached this operation. */
+    /** The number of top-level outcomes that the handler had received when it reached this operation. */
     readonly turn: number,
-    /** The step in whose function it was reached. */
+    /** The step whose function has called this operation. */
     readonly parent?: Operation,
     readonly branch?: Branch,
   ) {}
@@ -192,6 +227,7 @@ export class Operation {
     return this.#state;
   }
 
+  /** The branches that contain the operation, the innermost first. */
   get branches(): Branch[] {
     return this.branch?.withOuter ?? [];
   }
@@ -200,11 +236,12 @@ export class Operation {
     return this.sort === 'wait' || this.sort === 'receive';
   }
 
+  /** Whether a late race keeps the operation from going on. */
   get isDeferred(): boolean {
     return this.branches.some((each) => each.defers(this));
   }
 
-  /** Only the replay moves an operation out of these states. */
+  /** Whether the operation is in a state from which only `Replay` moves it. */
   get isPaused(): boolean {
     return PAUSED.includes(this.#state);
   }
@@ -213,17 +250,20 @@ export class Operation {
     return this.#state === 'delivered' || this.#state === 'stopped';
   }
 
-  /** Whether it belongs to a step that has not ended. */
+  /** Whether the operation was called inside a step that has not ended. */
   get isInStep(): boolean {
     return this.parent?.hasEnded === false;
   }
 
-  /** Whether its step's function has nothing else open, with which it could race. */
+  /** Whether the operation is the only open one in its step, so that nothing there can race it. */
   get isAloneInStep(): boolean {
     return this.isInStep && !this.parent!.inner?.some((each) => each !== this && !each.hasEnded);
   }
 
-  /** Whether the attempt has ended at it or in its function. Its outcome is then not its own, and is not saved. */
+  /**
+   * Whether the attempt has halted at this operation or at one inside its function. The function's result may then come
+   * from that halt, so it is not saved.
+   */
   get containsStop(): boolean {
     return this.#state === 'stopped' || (this.inner?.some((each) => each.containsStop) ?? false);
   }
@@ -233,6 +273,7 @@ export class Operation {
     return this.parent?.timeoutError ?? this.parent?.overrun;
   }
 
+  /** Whether the operation was called inside the step `other`, at any depth. */
   isWithin(other: Operation): boolean {
     return this.parent !== undefined && (this.parent === other || this.parent.isWithin(other));
   }

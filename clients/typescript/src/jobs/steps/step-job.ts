@@ -1,8 +1,11 @@
+// The job as the files of this folder see it. `Attempt` creates the steps and implements this interface, so the steps
+// need not import that class.
 import type { Features, StepDialect } from '../../protocol/compat.js';
 import type { StepLink } from '../../protocol/steps.js';
 import type { Interruption, Job } from '../job.js';
 import type { JobOutput, OUTPUT } from '../output.js';
 
+/** The members of an `Attempt` that its steps use. attempt.ts documents them. */
 export interface StepJob extends Pick<Job, 'jobId' | 'queue' | 'task' | 'payload' | 'stopping'> {
   readonly hasSteps?: true;
   readonly isEncrypted?: boolean;

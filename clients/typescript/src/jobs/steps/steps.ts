@@ -1,4 +1,18 @@
-// The operations of one attempt. Each returns its stored entry if there is one, and otherwise runs and is saved.
+// The entry point of this folder. `Attempt` passes the handler's calls of `job.step`, `job.sleep` and the like to
+// `Steps`, and the worker calls `load`, `run` and `finish` around the handler. docs/reference/workflows.md has the
+// rules.
+//
+// The files of this folder share these terms:
+// - An operation is one such call. The handler reaches it by making the call.
+// - An entry is the stored outcome of a finished operation. The journal has those of earlier attempts.
+// - Each attempt runs the handler from the top. In this replay, an operation that has an entry returns it without
+//   running again. Any other runs and is saved.
+// - An outcome gets its turn when `Replay` lets the handler see it. That order is the same in every attempt.
+// - A job suspends when it can only wait. It gives up its worker, and wakes as a new attempt.
+// - An attempt halts when it must end whatever its handler does, as at a suspension.
+//
+// This file has what is particular to each method, and the end of an attempt. lifecycle.ts has what all operations
+// share.
 import { toTime, type Time } from '../../base/durations.js';
 import {
   chainOf,
@@ -55,10 +69,14 @@ import type { StepJob } from './step-job.js';
 import { toSources } from './waits.js';
 
 const DEFAULT_BACKOFF_MS = [1000, 60_000] as const;
-/** How many reports of progress may overtake a completion. Without a bound, a loop of them would never see it. */
+/**
+ * How many calls of `progress` in a row may be delivered before an outcome that is ready. Without a limit, a loop that
+ * reports progress until a step ends would never see it end.
+ */
 const MAX_REPORTS_IN_TURN = 100;
 const NO_CHILDREN: ChildCounts = { total: 0, completed: 0, dead: 0, cancelled: 0, removed: 0 };
 
+/** The steps, waits and children of one attempt. It creates and connects the other classes of this folder. */
 export class Steps {
   readonly replay: Replay;
   readonly functions: Functions;
@@ -70,7 +88,9 @@ export class Steps {
   readonly #owned: OwnedChildren;
   readonly #lifecycle: Lifecycle;
   readonly #branches = new Branches((failure) => this.#journal.saveFailure(failure));
-  /** Resolves when the last progress has been written. A handler need not await it. */
+  /**
+   * Resolves when the latest request for progress has its response. `finish` awaits it, because the handler may not.
+   */
   #reported?: Promise<unknown>;
 
   constructor(job: StepJob, log: Logger, handler: Handler, warnOfGuess?: Warn) {
@@ -99,20 +119,26 @@ export class Steps {
     return this.#lifecycle.reached.size > 0;
   }
 
-  /** Follows the job's interruption. */
+  /** Halts the steps after the job's signal has been aborted, and records the running ones as cut off. */
   interrupt(): void {
     this.replay.enter('halted');
     this.functions.interrupt(this.#job.attemptSignal.reason);
   }
 
-  /** Reads the stored steps before the handler starts, which could take an error here for the failure of a step. */
+  /**
+   * Reads the stored steps, and throws if the attempt cannot go on. This precedes the handler, which could otherwise
+   * catch an error of the read and take it for the failure of a step.
+   */
   async load(): Promise<void> {
     await this.#journal.load();
     if (this.replay.halted) throw this.replay.halted.error;
     if (this.#job.interruption) this.#job.attemptSignal.throwIfAborted();
   }
 
-  /** Calls a workflow's handler. Resolves without it if the job suspends, and waits for the running steps. */
+  /**
+   * Calls a workflow's handler, and returns its result when the running steps have finished. If the job suspends, this
+   * resolves with `undefined`, and the handler stays paused for good.
+   */
   async run(handler: () => unknown): Promise<unknown> {
     const { replay } = this;
     this.#lifecycle.inHandler = true;
@@ -132,20 +158,25 @@ export class Steps {
     return result;
   }
 
-  /** Returns the attempt's outcome. `ending` is what the handler and the middleware have made of it. */
+  /**
+   * Ends the attempt, and returns the outcome for its ack. `ending` is the outcome of the handler and the middleware,
+   * and `error` is what they have thrown. A halt or a saved failure may change that outcome.
+   */
   async finish(ending: Outcome, error?: unknown): Promise<Outcome> {
     const job = this.#job;
     const { replay } = this;
     if (ending.status === 'completed') replay.end('returned');
     else this.#endWithFailure();
     await replay.closed;
-    if (!this.#rules.catchesHalts) this.functions.interrupt(replay.halted?.error); // the halt has ended them at an inner step
+    // A workflow's step that still counts as running is paused for good at an inner operation, so it was cut off.
+    if (!this.#rules.catchesHalts) this.functions.interrupt(replay.halted?.error);
     await this.#journal.flush();
     await this.#reported; // the broker would drop progress that arrives after the ack
     if (replay.halted?.outcome) return this.#releaseUnseen(replay.halted.outcome);
     if (job.jobId === undefined || job.interruption) return ending;
 
-    // A task cannot rebuild its own classes of errors, so its replay may take another branch. The step then runs again.
+    // A task cannot list error classes, so the copy of a saved error may send its replay down another branch. That
+    // failure is then forgotten and the job released, so that the step runs again and throws the real error.
     const [left] = this.#rules.keepsFailures ? [] : this.#branches.unfollowed;
     if (left && (await this.#journal.reportFailure(left.operation.name, true))) return RELEASED;
     const outcome = await (ending.status === 'completed' ? this.#releaseUnseen(ending) : this.#failAt(ending, error));
@@ -153,6 +184,7 @@ export class Steps {
     return outcome.status === 'completed' && this.#journal.hasMail ? { ...outcome, hasMail: true } : outcome;
   }
 
+  /** Returns a step's saved value, or else calls `run`, with the step's own retries, and saves its result. */
   async step(name: string, run: () => unknown, options?: Checked<StepOptions>): Promise<unknown> {
     const entry = await this.#lifecycle.perform(name, 'step', async (step, pending) => {
       const { retries = 0, backoffMs = DEFAULT_BACKOFF_MS } = options ? checked(() => toPolicy(options)) : {};
@@ -167,11 +199,13 @@ export class Steps {
         } catch (error) {
           const isCutOff = step.containsStop || step.overrun || this.#job.interruption;
           if (isCutOff) throw error;
-          // The end of the attempt would interrupt the enclosing step.
+          // A `Postpone` inside another step of a workflow becomes a pause on this worker, because the end of the
+          // attempt would cut the enclosing step off.
           const keepsWorker = !this.#rules.waitsInSteps && step.isInStep;
           if (isPostpone(error) && keepsWorker) restMs = error.delayMs;
           else if (++attempts > retries || !this.#mayRetry(error)) throw error;
           else restMs = await this.#journal.saveAttempt(step, error, attempts, backoff(backoffMs, attempts - 1));
+          // The next call of the function reaches its inner operations again, so their names must not count as used.
           for (const [inner, each] of this.#lifecycle.reached)
             if (each.isWithin(step)) this.#lifecycle.reached.delete(inner);
           continue;
@@ -182,11 +216,14 @@ export class Steps {
     return entry.value;
   }
 
+  /**
+   * Reports progress, except during a workflow's replay. With `wait`, it resolves when the broker has stored the value.
+   */
   async progress(value: unknown, wait: boolean): Promise<void> {
     const job = this.#job;
     const { replay } = this;
     this.#lifecycle.checkTracked();
-    // In a workflow, neither a suspension nor an interruption enters a catch block.
+    // A task gets a suspension or an interruption as an error here. A workflow must never see them in a catch block.
     const check = () => {
       if (!this.#rules.catchesHalts) return;
       if (replay.halted?.outcome) throw replay.halted.error;
@@ -264,11 +301,15 @@ export class Steps {
     });
   }
 
+  /**
+   * Runs one child, and returns its result or throws its error. With `cancelOnTimeout`, it owns the child (owned.ts).
+   */
   async invoke(name: string, call: Call, options?: Checked<JoinOptions>): Promise<unknown> {
     const owns = options?.cancelOnTimeout && this.#job.dialect.ownsChildren(this.#log);
     const children = await this.children(name, [call?.invoked?.() ?? call], options, owns);
     for await (const outcome of children.total === 1 ? children.outcomes() : []) {
-      if (outcome.state === 'completed') return outcome.result ?? undefined; // as from a handle
+      // A stored null becomes `undefined`, as it does in the result of a job's handle.
+      if (outcome.state === 'completed') return outcome.result ?? undefined;
       const error = toError(name, outcome, (saved) => this.#lifecycle.rebuild(saved));
       this.#branches.childErrors.set(error, name);
       if (owns) this.#branches.giveUp(name);
@@ -277,6 +318,9 @@ export class Steps {
     throw new StepError(`${name} invokes one child now, but is saved as a list of children`);
   }
 
+  /**
+   * Stores the children unless an earlier attempt has, and waits until all have finished. `owns` comes from `invoke`.
+   */
   async children(name: string, calls: Calls, options?: Checked<JoinOptions>, owns = false): Promise<Children> {
     const produce = async (operation: Operation, pending?: Pending) => {
       const entry = pending ? undefined : await this.#create(operation, calls, options, owns);
@@ -293,7 +337,10 @@ export class Steps {
     return { ...counts, failed: counts.total - counts.completed, outcomes: () => readOutcomes(read, name) };
   }
 
-  /** Stores the children, or else returns the operation's entry. */
+  /**
+   * Stores the children in the broker. An older broker cannot store an empty list, so that is saved as a step, and its
+   * entry is returned. Otherwise the result is `undefined`, and the caller waits for the children.
+   */
   async #create(
     operation: Operation,
     calls: Calls,
@@ -316,7 +363,11 @@ export class Steps {
     return undefined;
   }
 
-  /** Only a continuation keeps signals. */
+  /**
+   * Before a job completes or continues, makes the messages unread again that waits have taken but the handler has not
+   * seen. Signals are released only for a continuation, whose next run can take them. Returns `outcome`, or a failure
+   * if a release has failed.
+   */
   async #releaseUnseen(outcome: Outcome): Promise<Outcome> {
     const continues = outcome.wait?.op === 'continue';
     if (!continues && outcome.status !== 'completed') return outcome;
@@ -327,23 +378,29 @@ export class Steps {
     return error === undefined ? outcome : { status: 'failed', error, errorType: 'QueenError' };
   }
 
+  /** Whether a step's own retries apply to this error. */
   #mayRetry(error: unknown): boolean {
     return !isPostpone(error) && !isPermanent(error) && !this.#handler.forbidsRetry?.(error);
   }
 
+  /** Records the operation whose timeout or child's error the handler is about to get, and returns that error. */
   #endAt(name: string, error: unknown): unknown {
     this.#lifecycle.endedAt = name;
     return error;
   }
 
-  /** The first attempt fixes a deadline. A later one may compute a duration that is no longer valid. */
+  /**
+   * Performs a wait, and returns its entry. `describeWait` should include the timeout only if `isNew`: the first
+   * attempt fixes the deadline, and a later one may compute a duration that is no longer valid.
+   */
   #wait(name: string, sort: 'wait' | 'receive', describeWait: (isNew: boolean) => Partial<Wait>): Promise<Entry> {
     return this.#lifecycle.perform(name, sort, async (operation, pending) => {
       let wait: Partial<Wait>;
       try {
         wait = this.#job.dialect.wait(name, describeWait(!pending));
       } catch (error) {
-        // A task may try again with another duration, so it keeps neither the name nor the failure.
+        // A task may catch this error and wait again with valid arguments, so its name is freed and no failure is
+        // saved.
         if (this.#rules.catchesHalts) this.#lifecycle.reached.delete(name);
         throw new StepError(describe(error));
       }
@@ -352,23 +409,31 @@ export class Steps {
     });
   }
 
+  /** Pauses an operation until the broker has finished its wait, and returns the entry. */
   async #await(operation: Operation, wait: Partial<Wait>): Promise<Entry> {
     operation.wait = { name: operation.name, parent: operation.parent?.name, ...wait };
     return (await this.replay.pause(operation, 'waiting'))!;
   }
 
+  /** Records that the handler has thrown. It has not gone on from its unsaved failures, so those are dropped. */
   #endWithFailure(): void {
     this.#branches.leave();
     this.replay.end('failed');
   }
 
-  /** Reports the steps at which the attempt has failed, and applies the rules for a saved failure. */
+  /**
+   * Reports the steps at which the attempt has failed, and returns the final outcome. A task forgets the saved failures
+   * behind its error, so that their steps run again. A job whose retry would only get the same error becomes a dead
+   * letter.
+   */
   async #failAt(ending: Outcome, error: unknown): Promise<Outcome> {
     const { keepsFailures } = this.#rules;
     const origins = this.#branches.originsOf(error, keepsFailures ? chainOf : wrappedBy);
     const kept = this.#branches.saved.find((failure) => !origins.includes(failure));
     const { last } = this.#branches;
-    // A task that turns a failure into a `Postpone`, or again and again into its own error, wants the step to run again.
+    // A task's error may not refer to the failure that caused it. The latest failure is taken as the cause, and
+    // forgotten, if it is saved and the task postpones, or if it is replayed and the task fails. That does not apply
+    // once a wait has followed it.
     const repeats = last && (ending.status === 'postponed' ? isSaved(last) : last.state === 'stored');
     const guessesOrigin = !keepsFailures && origins.length === 0 && last !== this.#lifecycle.failureBeforeWait;
     if (repeats && guessesOrigin) origins.push(last);
@@ -386,13 +451,18 @@ export class Steps {
         error: withAdvice(ending.error!, `The failure of step ${kept.operation.name} was saved; ${advice}`),
       };
     }
-    // Compensation may have run, and a retry would replay the same failure.
+    // A retry would replay the same error of a child, or the same saved failure of a workflow, and the handler may
+    // already have undone its earlier steps.
     const isFinal = child ?? (keepsFailures && origins.some(isSaved));
     return isFinal
       ? { status: 'dlq', error: ending.error, errorType: ending.errorType, result: ending.result }
       : ending;
   }
 
+  /**
+   * Warns of stored steps that the job has ended without reaching, which suggests that its code has changed. Records
+   * inside another step, and the owned children of races, are not expected to be reached.
+   */
   #warnOfUnreached(): void {
     if (!this.#job.hasSteps) return;
     const isSkipped = ({ name, parent }: Pending | Entry) =>

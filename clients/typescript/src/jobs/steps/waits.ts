@@ -1,8 +1,9 @@
-// Checks the arguments of waits.
+// Validates the signals or topics that a wait lists, for `waitForAny` and `receive` in steps.ts.
 import { checkRange } from '../../base/errors.js';
 import { checkName } from '../../protocol/message.js';
 import { MAX_SIGNALS_OF_WAIT } from '../../protocol/steps.js';
 
+/** Returns a copy of the names, or throws if the broker would reject their number or one of them. */
 export function toSources(noun: 'signal' | 'topic', names: readonly string[]): string[] {
   if (typeof names === 'string') throw new TypeError(`the ${noun}s of a wait must be a list`);
   checkRange(`the number of ${noun}s of a wait`, names.length, 1, MAX_SIGNALS_OF_WAIT);
