@@ -1,3 +1,9 @@
+// The job object that a handler receives. The worker and the test mode create an `Attempt` for each delivery of a
+// message, and use it to stop the handler and to collect what that has emitted.
+//
+// Handlers see only the public interfaces of job.ts. The methods for steps check their options here, and then call
+// `Steps`. An attempt reaches the broker only through its link, a function that its creator supplies, so it works alike
+// in a worker, in a child process and in the test mode.
 import { toJson, type Saved } from '../base/arguments.js';
 import type { Duration, Time } from '../base/durations.js';
 import { describe, lacksKey, StepError } from '../base/errors.js';
@@ -42,7 +48,9 @@ import type { Envelope } from './task-queue.js';
 /** How long an interrupted handler may take to return before the worker stops waiting for it. A guess. */
 export const INTERRUPT_MS = 3000;
 
-/** A transaction has at most 10,000 messages and acks. */
+/**
+ * The most messages that one job can emit. They share a transaction with its ack, and that has at most 10,000 items.
+ */
 const MAX_EMITTED = 9999;
 
 /** A message in the response to a pop. */
@@ -53,24 +61,28 @@ export interface PoppedMessage extends MessageIds {
   data: unknown;
   createdAt: string;
   headers?: Record<string, unknown>;
+  /** The number of this delivery, from 1. */
   deliveryAttempt: number;
   failures?: number;
   firstDeliveredAt?: string;
-  /** The job had started when a worker gave it up. */
+  /** Set if a worker has released the job after its handler had started. */
   interrupted?: true;
+  /** Set on the last delivery of a message that has lost a lease before. It may crash its worker, so it runs alone. */
   lastDelivery?: true;
-  /** `data` is still encrypted. */
+  /** Set if the broker lacks the encryption key, so that `data` is still encrypted. */
   undecryptable?: true;
   jobId?: string;
+  /** Set if the broker has stored steps for the job. */
   hasSteps?: true;
   priority?: number;
 }
 
+/** Whether this delivery is the job's first, and neither a retry nor a return from a wait. */
 export function isFirstStart({ deliveryAttempt, hasSteps }: PoppedMessage): boolean {
   return deliveryAttempt === 1 && !hasSteps;
 }
 
-/** A job as plain data, which another process can receive. */
+/** The fields of an `Attempt` as plain data, which the worker can send to a child process. */
 export type JobData = Omit<Job, 'signal' | 'enqueuedAt' | 'idempotencyKey' | 'batch' | keyof JobSteps> &
   Pick<
     Attempt,
@@ -87,13 +99,18 @@ export type JobData = Omit<Job, 'signal' | 'enqueuedAt' | 'idempotencyKey' | 'ba
     | 'hasRetryDelay'
   > & { readonly batch?: readonly JobData[] };
 
-/** One attempt to run a job. Handlers see it as a `Job`. */
+/**
+ * One attempt to run a job. Handlers see it as a `Job`, and job.ts documents those members.
+ *
+ * A batch has one `Attempt` for each job, and a further one for the call of the handler. That one is named the call
+ * here. It lists the jobs in `batch`, and has the signal that they share.
+ */
 export class Attempt implements WorkflowJob, BatchJob, StepJob {
   readonly id: string;
-  /** The broker's id of the job's first message. */
+  /** The broker's id of the job's first message. The job's idempotency keys are derived from it. */
   readonly origin?: string;
   readonly jobId?: string;
-  /** The broker's `transactionId`. */
+  /** The `transactionId` of the delivered message. It differs from `id` after the replay of a dead letter. */
   readonly messageId: string;
   readonly queue: string;
   readonly task?: string;
@@ -101,49 +118,71 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   readonly offset?: number;
   readonly payload: unknown;
   readonly headers: Readonly<Record<string, unknown>>;
-  /** The time of `enqueuedAt`, which few handlers need to have parsed. */
+  /** The unparsed value of `enqueuedAt`. Few handlers read that, so its `Date` is created on demand. */
   readonly enqueued: string | number;
   readonly attempt: number;
   failures: number;
   lastAttempt: boolean;
+  /** Set if earlier attempts have stored steps, which must be loaded before the handler starts. */
   readonly hasSteps?: true;
-  /** Whether a first failure would be retried. */
+  /**
+   * Whether the job's first failure would be retried. `lastAttempt` is recomputed from it when a step resets
+   * `failures`.
+   */
   readonly hasRetries: boolean;
-  /** The broker's. */
+  /** The features of the broker that has delivered the job. */
   readonly features: Features;
   readonly isWorkflow: boolean;
   /** Whether running steps have the grace period after a cancellation or a lost lease. */
   readonly finishesSteps: boolean;
+  /** Whether the queue runs the jobs of each partition in order. */
   readonly isOrdered: boolean;
+  /** Whether the queue encrypts its messages. */
   readonly isEncrypted?: boolean;
   /** Whether the queue sets a retry delay. */
   readonly hasRetryDelay: boolean;
+  /** The jobs of the batch. Only the call of a batch has this field. */
   declare batch?: readonly Attempt[];
+  /** The task's arguments after their conversion. Only a job in a batch has this field. */
   declare args: unknown;
-  /** The argument of `fail`. */
+  /** The error that was passed to `fail`. It is wrapped in an object, because the error may be `undefined`. */
   declare failure?: { readonly error: unknown };
-  /** Whether a batch's handler has not received this job, because its arguments or a predecessor's are invalid. */
+  /**
+   * Set if a job in a batch is not passed to the handler, because its arguments are invalid. In an ordered queue, the
+   * jobs that follow it in its partition are left out too.
+   */
   declare isLeftOut?: true;
-  /** `payload` is JSON, and `item` is set when the middleware has seen the message. */
+  /**
+   * The messages that `emit` has collected, for the transaction that completes the job. `payload` is JSON. `item` is
+   * the message as the broker takes it, and is set when the enqueue middleware has run.
+   */
   declare emitted?: { queue: string; payload: string; options: EmitOptions; item?: string }[];
+  /** Whether the handler has returned or thrown. `emit` and `fail` are then rejected. */
   hasEnded = false;
   stopping?: Interruption;
+  /** Why the attempt's signal was aborted. Unlike `stopping`, it means that running code should end at once. */
   interruption?: Interruption;
-  /** The error of a step that has not stopped after its timeout. */
+  /** The error text for a step whose function has not stopped after its timeout. The attempt then times out with it. */
   overrun?: string;
   /** The OpenTelemetry trace of this attempt, for the log. */
   traceId?: string;
   readonly #link: StepLink;
   #log!: Logger;
   #handler!: Handler;
+  /** Logs the warnings of steps/race-guessing.ts. It is missing if the App does not guess the losers of races. */
   #warnOfGuess?: Warn;
-  /** The job that stands for the call of this job's batch. */
+  /** The call of the batch to which this job belongs. */
   #call?: Attempt;
+  /**
+   * How often the job was restarted, and each of its steps forgotten. These counts are part of the idempotency keys.
+   */
   #resets?: Resets;
   #steps?: Steps;
   #output?: JobOutput;
   #dialect?: StepDialect;
-  /** Created on first use, because it costs more than the rest of an empty job. */
+  /**
+   * The controller of `attemptSignal`. It is created on first use, because it costs more than the rest of an empty job.
+   */
   #controller?: AbortController;
 
   constructor(data: JobData, link: StepLink) {
@@ -172,7 +211,7 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     this.#link = link;
   }
 
-  /** Returns the job that stands for one call of a batch handler. */
+  /** Returns the call of a batch: a copy of the first job that lists all of them. Middleware receives it as its job. */
   static ofBatch(jobs: readonly Attempt[]): Attempt {
     const call = new Attempt({ ...jobs[0]!, hasSteps: undefined }, jobs[0]!.#link);
     call.batch = jobs;
@@ -180,20 +219,26 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     return call;
   }
 
-  /** Undefined until a task's handler uses steps, unless the job has some. */
+  /**
+   * The attempt's steps. A task without stored steps gets them only when its handler first uses one of their methods.
+   */
   get steps(): Steps | undefined {
     return this.#steps;
   }
 
+  /** The writer of the job's stored log, and of the values of `write`. */
   get [OUTPUT](): JobOutput {
     return (this.#output ??= new JobOutput(this, this.#link));
   }
 
+  /** Adapts the requests for steps to the broker's version. */
   get dialect(): StepDialect {
     return (this.#dialect ??= new StepDialect(this.features));
   }
 
-  /** Whether a parent waits for the job's result or error. */
+  /**
+   * Whether the job is the child of a `job.invoke`, so that its ack must include its result or error for the parent.
+   */
   get isInvoked(): boolean {
     return this.jobId !== undefined && this.task !== undefined && (this.payload as Envelope).invoked === true;
   }
@@ -214,7 +259,7 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     return this.#steps?.functions.signal ?? (this.#call ?? this).attemptSignal;
   }
 
-  /** The signal that `signal` returns outside a step with a timeout. */
+  /** The signal of the whole attempt. `signal` returns it, except inside a step with a timeout. */
   get attemptSignal(): AbortSignal {
     return (this.#controller ??= new AbortController()).signal;
   }
@@ -231,7 +276,7 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     const { partition = this.partition, headers } = checkOptions('emit', given, EMIT, reject);
     if ((this.emitted ??= []).length >= MAX_EMITTED)
       throw new RangeError(`a job can emit at most ${MAX_EMITTED} messages`);
-    // The handler may change the payload afterwards.
+    // The headers and the payload are copied now, because the handler may change them afterwards.
     const options = { partition, headers: { ...headers } };
     this.emitted.push({ queue, payload: toJson(payload ?? null, queue, call.#handler.warn), options });
   }
@@ -248,13 +293,16 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     this.failure = { error: typeof error === 'string' ? new Error(error) : error };
   }
 
-  /** A replay would skip the messages that a step has emitted. */
+  /**
+   * Throws if the job is a workflow or has used steps, because such a job cannot emit. Messages are pushed only when
+   * the job completes, and an attempt that skips a saved step would lose those that the step has emitted.
+   */
   requireNoSteps(): void {
     if (!this.isWorkflow && !this.#steps?.isUsed) return;
     throw new StepError('a job with steps cannot emit; push the message in a step, with an id');
   }
 
-  /** Must be called in the handler's process before the handler is. */
+  /** Gives the attempt what `JobData` cannot include. Call it in the handler's process, before the handler starts. */
   prepare(log: Logger, handler: Handler, warnOfGuess?: Warn): void {
     this.#warnOfGuess = warnOfGuess;
     this.#log = log;
@@ -262,11 +310,15 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     if (handler.workflow || this.hasSteps) this.#steps = new Steps(this, log, handler, warnOfGuess);
   }
 
-  /** Makes a request for this job's steps, and applies what the response says about the job. */
+  /**
+   * Sends a request for this job's steps, and returns the response. A response also reports on the job itself, so this
+   * stops a job that is cancelled or has lost its lease, and resets `failures` when a step has renewed the retries.
+   */
   async link(...request: StepRequest): Promise<StepResponse> {
     if (request[0] === 'overrun') this.overrun ??= request[1];
     const response = await this.#link(...request);
-    if (lacksKey(response)) return response; // its status is `lost` for older libraries, but the lease is live
+    // A broker without the encryption key responds with `lost`, to stop older libraries. The lease is still valid.
+    if (lacksKey(response)) return response;
     const { status, restarts, forgotten } = response;
     if (forgotten) this.#resets = { restarts, forgotten };
     if (status === 'lost') this.interrupt('lease_lost');
@@ -317,7 +369,7 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   progress(value: unknown, options?: ProgressOptions): Promise<void> {
     const wait = checkOptions('progress', options, PROGRESS, (this.#call ?? this).#handler.warn)?.wait ?? false;
     const written = this.#withSteps((steps) => steps.progress(value, wait));
-    // A handler need not await it.
+    // A handler need not await its progress, so a failed write is also logged, unless the attempt is ending anyway.
     written.catch((error: unknown) => {
       if (this.interruption || this.#steps!.replay.halted) return;
       this.#log.warn(`cannot write the progress of ${this.toString()}: ${describe(error)}`);
@@ -346,19 +398,26 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     return this.#withSteps((steps) => steps.sleepUntil(name, time));
   }
 
-  /** A workflow then ends when its running steps have. */
+  /**
+   * Sets `stopping` without aborting the signal. A workflow then starts no further top-level step, and ends when its
+   * running steps have finished. A cancellation replaces any earlier reason.
+   */
   askToStop(reason: Interruption): void {
     if (!this.stopping || reason === 'cancelled') this.stopping = reason;
     for (const job of this.batch ?? []) job.stopping = this.stopping;
     if (this.isWorkflow) this.#steps?.replay.enter('stopping');
   }
 
-  /** Stops a workflow between its steps unless it is interruptible, and interrupts any other handler. */
+  /**
+   * Stops the handler of a cancelled job. A workflow stops between its steps, unless it is `interruptible`. Any other
+   * handler is interrupted.
+   */
   withdraw(reason: Interruption): void {
     if (this.finishesSteps) this.askToStop(reason);
     else this.interrupt(reason);
   }
 
+  /** Aborts the attempt's signal, and halts its steps. */
   interrupt(interruption: Interruption): void {
     this.stopping ??= interruption;
     for (const job of this.batch ?? []) job.stopping = this.stopping;
@@ -377,7 +436,10 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     return checkOptions(method, options, WAIT, this.#handler.warn)?.timeoutMs;
   }
 
-  /** A handler may await an operation long after it has failed, or never. That must not end the process. */
+  /**
+   * Calls a method of `Steps`, which is created if needed. The returned promise is marked as handled, because a handler
+   * may await it long after it has rejected, or never, and an unhandled rejection would end the process.
+   */
   #withSteps<Result>(operation: (steps: Steps) => Promise<Result>): Promise<Result> {
     if (this.#call ?? this.batch) throw new StepError('a batch handler cannot have steps or report progress');
     const result = operation((this.#steps ??= new Steps(this, this.#log, this.#handler, this.#warnOfGuess)));

@@ -1,7 +1,9 @@
-// Calling a generator function runs none of its code, and nothing here iterates its result.
+// Detects a generator function that a program has given as a handler, a step or a hook. Calling one runs none of its
+// code, and the library does not iterate the result. The job would seem to succeed without having done anything, so the
+// code that calls such functions uses these checks to fail or warn instead.
 import { types } from 'node:util';
 
-/** Unlike `util.types`, the tag also shows what a bound function is. */
+/** Returns a value's `Symbol.toStringTag`. Unlike `util.types`, the tag also identifies a bound generator function. */
 function tagOf(value: unknown): unknown {
   return (value as { [Symbol.toStringTag]?: unknown } | null)?.[Symbol.toStringTag];
 }
@@ -14,7 +16,10 @@ export function isGeneratorObject(value: unknown): value is Iterator<unknown> {
   return typeof value === 'object' && types.isGeneratorObject(value);
 }
 
-/** Calls `listener` when the generator is iterated, as middleware may do. A generator does not show its state. */
+/**
+ * Calls `listener` whenever the generator is advanced. Middleware may iterate the generator that a handler returns,
+ * which is then no mistake, and a generator has no property that shows whether it has started.
+ */
 export function onIteration(generator: Iterator<unknown>, listener: () => void): void {
   const next = generator.next.bind(generator);
   generator.next = (...sent) => {
@@ -23,6 +28,7 @@ export function onIteration(generator: Iterator<unknown>, listener: () => void):
   };
 }
 
+/** Returns the error text for a handler or a step that is a generator function. */
 export function neverRan(subject: string): string {
   return `${subject} is a generator function, so calling it has not run its body`;
 }

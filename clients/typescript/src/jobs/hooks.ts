@@ -1,3 +1,5 @@
+// The types of failure hooks, which are the functions that a program registers with `onFailure`. A worker calls them
+// for each job that ends as dead or cancelled. The App and its tasks declare them, and notices.ts runs them.
 import type { Table } from '../base/options.js';
 import type { Job } from './job.js';
 
@@ -8,7 +10,7 @@ export interface FailedJob<Args = Record<string, unknown>> {
   /** The task's current name. It is missing, and `args` is empty, if the message was not a task. */
   readonly task?: string;
   readonly queue: string;
-  /** As the handler would get them or, if the task's schema rejects them, as JSON. */
+  /** The arguments as the handler would get them or, if the task's schema rejects them, as JSON. */
   readonly args: Args;
   readonly headers: Readonly<Record<string, unknown>>;
   readonly state: 'dead' | 'cancelled';
@@ -46,7 +48,7 @@ export interface InvokedChild {
 
 /** The job that a failure hook receives. */
 export interface EndedJob<Args = Record<string, unknown>> extends FailedJob<Args> {
-  /** By the names of their steps. For a hook that compensates, all have stopped. */
+  /** The job's children, by the names of their steps. For a hook that compensates, all have stopped. */
   readonly children: Readonly<Record<string, InvokedChild>>;
 }
 
@@ -59,8 +61,10 @@ export interface HookOptions {
   compensates?: boolean;
 }
 
+/** A failure hook with its options, as the registry keeps it. */
 export interface DeclaredHook extends HookOptions {
   readonly call: EndedJobHook;
 }
 
+/** The types of the options of `onFailure`, for `checkOptions`. */
 export const HOOK: Table<HookOptions> = { compensates: 'boolean' };

@@ -1,3 +1,6 @@
+// The types that describe a job and its handler. `Job` and its subtypes are what a handler sees, and `Attempt`
+// implements them. `Policy`, `Handler` and `Subscription` are internal: tasks and consumers turn their declarations and
+// options into these, and the worker runs them.
 import type { Duration } from '../base/durations.js';
 import { fixNames, type ErrorClasses } from '../base/error-names.js';
 import { checkInteger, checkRange, MAX_DELAY_MS } from '../base/errors.js';
@@ -121,12 +124,13 @@ export interface Batch {
   maxBytes?: number;
 }
 
+/** The options of a batch after validation, with their defaults. */
 export type BatchLimits = Readonly<Required<Checked<Batch>>>;
 
-/** The most messages of a pop, which is the broker's limit. */
+/** The largest batch. It equals the broker's limit for the messages of one pop. */
 export const MAX_BATCH_SIZE = 10_000;
 
-/** Takes a value of `checkOptions`. */
+/** Validates the option `batch`, and adds its defaults. `checkOptions` must have converted `waitMs` to a number. */
 export function toBatchLimits(batch?: Batch): BatchLimits | undefined {
   if (batch == null) return undefined;
   const { size, waitMs = 0, maxBytes = 8 * 2 ** 20 } = batch as Checked<Batch>;
@@ -148,7 +152,7 @@ export interface HandlerOptions {
   expiresMs?: Duration;
 }
 
-/** The checked options of a handler, as plain data. */
+/** The validated options of a handler. They are plain data, so the worker can send them to its other thread. */
 export interface Policy extends Readonly<Checked<HandlerOptions>> {
   readonly timeoutMs: number;
   readonly isWorkflow?: boolean;
@@ -156,23 +160,31 @@ export interface Policy extends Readonly<Checked<HandlerOptions>> {
   readonly batch?: BatchLimits;
 }
 
+/** The part of a `Handler` that only a workflow has. */
 export interface Workflow {
+  /** The error classes that the workflow lists, so that a saved error can be restored as one of them. */
   readonly errors: ErrorClasses;
+  /** The lowest priority that the job has after a wait, and that its children have. */
   readonly resumePriority?: number;
-  /** Checks arguments as an enqueue does, and returns them as its payload would have them. */
+  /** Validates the arguments of `continueWith` as an enqueue does, and returns them in their form for the payload. */
   toArgs(args: object): Promise<unknown>;
 }
 
+/** The code that a worker calls for a message, with the rules for its result and its errors. */
 export interface Handler {
   readonly run: (job: JobWithOutput) => unknown;
-  /** The application's function, which `run` calls. */
+  /** The application's function, which `run` calls. The worker checks whether it is a generator function. */
   readonly declared?: unknown;
   readonly policy: Policy;
+  /** Whether the ack of a tracked job includes the value that `run` has returned. */
   readonly storesResult?: boolean;
   readonly workflow?: Workflow;
+  /** Whether a job becomes a dead letter instead of starting a second time. */
   readonly atMostOnce?: boolean;
   readonly warn: Warn;
-  /** Whether a step that has failed runs again in every attempt, because its failure is not saved. */
+  /**
+   * Set by `saveFailures: false`. The failure of a step is then not saved, so that step runs again in every attempt.
+   */
   readonly repeatsFailures?: boolean;
   /** Whether the task's options allow a retry after this error. */
   readonly retries?: (error: unknown) => boolean;
@@ -180,6 +192,7 @@ export interface Handler {
   readonly forbidsRetry?: (error: unknown) => boolean;
 }
 
+/** Validates the ranges of a handler's or a step's options, and adds the default timeout. */
 export function toPolicy({ timeoutMs = 3_600_000, retries, backoffMs, expiresMs }: Checked<HandlerOptions>): Policy {
   if (timeoutMs !== Infinity) checkRange('timeoutMs', timeoutMs, 1, MAX_TIMER_MS);
   if (retries !== undefined) checkInteger('retries', retries, 0, 1_000_000);
@@ -194,6 +207,7 @@ export function toPolicy({ timeoutMs = 3_600_000, retries, backoffMs, expiresMs 
 /** A queue that a worker consumes, and how it finds the handler of a message. */
 export interface Subscription {
   readonly queue: string;
+  /** The consumer group, if it is a named one. */
   readonly group?: string;
   /** The parameters of a pop that say where a new group begins. */
   readonly start?: Readonly<Record<string, string>>;
@@ -201,24 +215,31 @@ export interface Subscription {
   readonly hasBatches?: boolean;
   readonly hasWorkflows?: boolean;
   readonly hasAtMostOnce?: boolean;
-  /** The names of the tasks that it runs or, with `noticesOf`, has only hooks for, with their aliases. */
+  /**
+   * The names and aliases of the tasks that the worker runs from this queue. With `noticesOf`, they are instead those
+   * of the tasks that another program runs, and for which this one has failure hooks.
+   */
   readonly tasks?: readonly string[];
-  /** The current name for each alias. */
+  /** Maps each alias of a task to its current name. */
   readonly aliases?: ReadonlyMap<string, string>;
-  /** Set if the messages are the notices of that queue's failed jobs. */
+  /** For a queue of failure notices (see notices.ts): the name of the queue whose jobs they report. */
   readonly noticesOf?: string;
-  /** Whether the App has hooks for the notices of every task. */
+  /** For a queue of notices: whether the App has failure hooks of its own, which apply to every task. */
   readonly hasAppHooks?: boolean;
-  /** Whether one of their hooks undoes steps. */
+  /** For a queue of notices: whether any of its hooks has the option `compensates`. */
   readonly compensates?: boolean;
   /** Whether a notice concerns a task that this program does not know, and whose hooks it may therefore lack. */
   lacksTaskOf?(notice: unknown): boolean;
-  /** Returns the name of a payload's task. Throws if it should have one and does not. */
+  /** Returns the name of a payload's task. Throws if the payload is not a task and the queue has no fallback. */
   taskOf?(payload: unknown): string | undefined;
-  /** Returns `undefined` for an unknown task. `hasRetryDelay` says whether the queue sets one. */
+  /**
+   * Returns the handler of a message, or `undefined` for an unknown task. `hasRetryDelay` says whether the queue sets a
+   * retry delay, because a consumer otherwise uses a default back-off.
+   */
   handlerOf(task: string | undefined, payload: unknown, hasRetryDelay?: boolean): Handler | undefined;
 }
 
+// These tables give `checkOptions` the type of each option.
 export const HANDLER: Table<HandlerOptions> = {
   timeoutMs: 'ms',
   retries: 'number',

@@ -1,4 +1,6 @@
-// Failure hooks. The broker records a notice when a job dies or is cancelled, and the hooks run as that notice's job.
+// Runs failure hooks. When a job dies or is cancelled, the broker pushes a message about it, called a notice, to the
+// queue `QUEUE$failures`. The registry gives the worker a `Notices` subscription for that queue, whose handler calls
+// the hooks. The hooks thus run as a job of their own, with a lease and retries.
 import { convert, type Schema } from '../base/arguments.js';
 import { lacksKey, Postpone, QueenError, WaitsForKey } from '../base/errors.js';
 import type { Warn } from '../base/logger.js';
@@ -12,29 +14,39 @@ import { toPolicy, type Handler, type Job, type Subscription } from './job.js';
 import { isEnvelope, type TaskQueue } from './task-queue.js';
 import { isLateRecord } from './steps/race-names.js';
 
-/** The part of a producer that the hooks need. */
+/**
+ * Reads the steps and children of a job that has ended. The producer implements it. `uid` comes from the notice, and
+ * tells that job from a later one with the same `jobId`.
+ */
 export interface EndedJobReader {
   readonly warn: Warn;
   steps(queue: string, jobId: string, uid?: string): Promise<StepResponse | undefined>;
   children(queue: string, jobId: string, uid: string, name: string): Promise<ChildRow[]>;
 }
 
+/** The fields of a `FailedJob` that may be null in a notice. */
 type Nullable = 'jobId' | 'headers' | 'error' | 'errorType' | 'failedStep';
 
-/** The payload of a notice. */
+/** The payload of a notice. Its ids are those of the failed job, and `data` is that job's payload. */
 export type Notice = Pick<FailedJob, 'state' | 'cause' | 'attempts'> & {
   [Key in Nullable]?: FailedJob[Key] | null;
 } & MessageIds & { uid?: string | null; data: unknown };
 
+/** The retries and the back-off of a notice whose hook throws. */
 const POLICY = toPolicy({ retries: 15, backoffMs: [1000, 3_600_000] });
-/** How long a hook waits for a retry that is in progress, or for children that are stopping. A guess. */
+/**
+ * The bounds of the delay after which a notice tries again, if the broker does not let its hooks start yet. That
+ * happens while a retry may be in progress, or while the job's children are stopping. The values are a guess.
+ */
 const PAUSE_MS = { min: 100, max: 2000 };
 
+/** Returns the task name of the job that a notice reports, or `undefined` if that job was not a task. */
 export function failedTaskOf(notice: unknown): string | undefined {
   const { data } = Object(notice) as Notice;
   return isEnvelope(data) ? data.task : undefined;
 }
 
+/** Returns the first line of the error's message, without its class. Either library may have written the error. */
 function messageOf({ error, errorType }: Notice): string | undefined {
   if (error == null) return undefined;
   const lines = error.split('\n');
@@ -44,11 +56,16 @@ function messageOf({ error, errorType }: Notice): string | undefined {
   return line!.replace(/^[ |]*[\w.<>]+( \[\w+\])?(: |$)/, '');
 }
 
+/** Rethrows the error of a read. If the broker lacks the encryption key, the notice is postponed instead of failing. */
 function waitForKey(error: unknown): never {
   throw lacksKey(error) ? new WaitsForKey() : error;
 }
 
-/** Reports the start of the hooks to the broker. */
+/**
+ * Reports to the broker that a tracked job's hooks are about to run, so that a retry and a hook that compensates
+ * exclude each other. Returns `retried` if the job has been retried, `superseded` if a newer job has its id, and
+ * otherwise `saved`. Throws `Postpone` if the hooks must wait.
+ */
 async function startHooks(job: Attempt, compensates: boolean): Promise<'saved' | 'superseded' | 'retried'> {
   const notice = job.payload as Notice;
   const { jobId } = notice;
@@ -60,7 +77,7 @@ async function startHooks(job: Attempt, compensates: boolean): Promise<'saved' |
   throw new QueenError(`cannot start the failure hooks: ${error ?? status}`);
 }
 
-/** The notices of one queue. */
+/** The subscription to the notices of one task queue. Its handler calls the task's hooks, and then the App's. */
 export class Notices implements Subscription {
   readonly queue: string;
   readonly noticesOf: string;
@@ -103,14 +120,17 @@ export class Notices implements Subscription {
       if (hooks.length === 0) return;
       const status = await startHooks(job as Attempt, compensates);
       const failed = await this.#read(job as Attempt, status !== 'saved', task?.name ?? name, task?.schema);
+      // A job that has been retried relies on its saved steps, so no hook may undo them.
       const due = status === 'retried' ? hooks.filter((hook) => !hook.compensates) : hooks;
       const results = [];
       for (const { call } of due) results.push(await call(failed, job));
-      return results.find(isGeneratorObject); // the worker warns of it
+      // A hook that is a generator function has not run. Returning its generator makes the worker log a warning.
+      return results.find(isGeneratorObject);
     };
     return { run, policy: POLICY, warn: this.#producer().warn };
   }
 
+  /** Reads the outcome of each step that has exactly one child, as `job.invoke` has. `listing` has the job's steps. */
   async #readChildren({ jobId, uid }: Notice, listing?: StepResponse): Promise<EndedJob['children']> {
     const children: [string, InvokedChild][] = [];
     for (const list of listing?.children ?? []) {
@@ -126,11 +146,13 @@ export class Notices implements Subscription {
     return Object.fromEntries(children);
   }
 
+  /** Builds the argument of the hooks from the notice, which is the payload of `job`, and the failed job's steps. */
   async #read(job: Attempt, superseded: boolean, task?: string, schema?: Schema): Promise<EndedJob> {
     const notice = job.payload as Notice;
     const { jobId, uid, data, state, cause, attempts } = notice;
     const queue = this.noticesOf;
     const listing = jobId && uid ? await this.#producer().steps(queue, jobId, uid).catch(waitForKey) : undefined;
+    // Hooks see only the steps that have a value, and not the internal record of a late race (see steps/late.ts).
     const saved = (listing?.steps ?? []).filter(
       ({ name, kind }) => !['failure', 'abandoned', 'unstorable'].includes(kind) && !isLateRecord(name),
     );
@@ -161,7 +183,7 @@ export class Notices implements Subscription {
       children: job.dialect.stopsChildren ? await this.#readChildren(notice, listing) : {},
       idempotencyKey: (name) => idempotencyKey(originOf(notice), listing, name),
     };
-    // A hook may clone or store the job, which a function would prevent.
+    // A hook may clone or store this object. An enumerable function would make that fail, so the property is hidden.
     return Object.defineProperty(failed, 'idempotencyKey', { enumerable: false });
   }
 }

@@ -1,3 +1,6 @@
+// Turns the end of a handler into an `Outcome`, which says how its job is acknowledged. The worker and the test mode
+// use these functions for results, errors and timeouts. An outcome is plain data, so it can pass between threads and
+// processes.
 import {
   describe,
   isPermanent,
@@ -19,30 +22,36 @@ import { toSaved } from './steps/saved-error.js';
 
 /** The fields of an ack that say what happened to the job. */
 export interface Outcome {
+  /** `failed` retries the job if it has retries left, `dlq` makes it a dead letter, and `postponed` uses no retry. */
   readonly status: 'completed' | 'failed' | 'dlq' | 'postponed';
-  /** The job that is postponed had started. */
+  /** Set on a postponed job whose handler had started. */
   readonly interrupted?: true;
   readonly error?: string;
   readonly errorType?: string;
+  /** How long a failed or postponed job waits for its next delivery. */
   readonly delayMs?: number;
-  /** Only the pool knows the delay that a queue would choose, so it turns this into `delayMs`. */
+  /**
+   * A lower bound for the delay of a retry. The worker's pool turns it into `delayMs` with `withLeastDelay`, because
+   * only the pool knows the queue's own delay.
+   */
   readonly leastDelayMs?: number;
+  /** The handler's option `retries`, which takes the place of the queue's limit. */
   readonly retryLimit?: number;
-  /** What else a postponed job holds for its delay. */
+  /** For a throttled job: whether its partition or its whole queue also pauses during the delay. */
   readonly hold?: Hold;
-  /** JSON. An invoked child that fails has its error here. */
+  /** The handler's result as JSON. For a failed child of `job.invoke`, it is the saved error that the parent gets. */
   readonly result?: string;
-  /** The write that takes the place of a postponed job's ack. */
+  /** The request that suspends a postponed job or starts its next run. The worker sends it instead of an ack. */
   readonly wait?: Suspension;
-  /** A completed job may have left messages unread. */
+  /** Set if a completed job may have unread messages of `handle.send`. The worker then checks, and warns of them. */
   readonly hasMail?: true;
-  /** The items of a push, which commits with this ack. */
+  /** The messages of `job.emit`, as JSON objects joined by commas. They are pushed in one transaction with the ack. */
   readonly emits?: string;
-  /** Of a batch whose handler has returned: the outcomes of its jobs. */
+  /** For a batch whose handler has returned: the outcome of each of its jobs. */
   readonly each?: readonly Outcome[];
 }
 
-/** A failure whose retry has the usual delay, unless that is shorter than `leastDelayMs`. */
+/** An error that fails a job, and sets a lower bound for the delay of its retry. A longer back-off still applies. */
 export class DelayingError extends Error {
   constructor(
     message: string,
@@ -57,11 +66,14 @@ export function isFailure({ status }: Outcome): boolean {
 }
 
 export const COMPLETED: Outcome = { status: 'completed' };
-/** The worker gives the job up, and another can take it at once. */
+/** The outcome that returns a job to its queue without a failure, so that any worker can take it at once. */
 export const RELEASED: Outcome = { status: 'postponed' };
-/** The job waits until the broker has its key. The delay is a guess. */
+/**
+ * The outcome that postpones a job whose data the broker cannot decrypt, until it has the key. The delay is a guess.
+ */
 export const UNDECRYPTABLE: Outcome = { status: 'postponed', delayMs: 30_000, errorType: 'Undecryptable' };
 
+/** Returns the outcome of a job that has completed with a result to store. */
 export function completedWith(value: unknown): Outcome {
   if (value == null) return COMPLETED;
   try {
@@ -71,42 +83,54 @@ export function completedWith(value: unknown): Outcome {
   }
 }
 
-/** Adds the error of an invoked child, for its parent. */
+/** Adds the error of a failed child of `job.invoke` to its outcome, so that the parent can throw a copy of it. */
 export function withSavedError(outcome: Outcome, error: unknown): Outcome {
   if (outcome.status === 'postponed') return outcome;
   try {
     return { ...outcome, result: toStored(toSaved(isRetry(error) ? (error.cause ?? error) : error)) };
   } catch {
-    return outcome; // it is too large, so the parent gets only its text
+    // The saved error is too large, so the parent gets only the error's text.
+    return outcome;
   }
 }
 
-/** For a result that cannot be stored. A completed job must not run again by itself. */
+/**
+ * Returns the outcome of a job whose result cannot be stored. A completed job becomes a dead letter instead of failing,
+ * because it has done its work and a retry would repeat that.
+ */
 export function withoutResult(outcome: Outcome, error: unknown): Outcome {
   if (outcome.status !== 'completed') return { ...outcome, result: undefined };
   return { status: 'dlq', error: `the result cannot be stored: ${describe(error)}`, errorType: 'InvalidResult' };
 }
 
-/** Returns the ack that a job needs if its suspension has not taken effect. */
+/**
+ * Returns the ack that a job still needs after the broker's response to its `wait`. Returns `undefined` if it needs
+ * none, as when the job is suspended or its lease is lost.
+ */
 export function afterSuspension({ wait, delayMs }: Outcome, response: StepResponse): Outcome | undefined {
   if (lacksKey(response)) return UNDECRYPTABLE;
   const { status, name, error } = response;
-  // A wait has finished meanwhile, or has become an error. The next attempt finds that.
+  // A wait has finished meanwhile, the job is cancelled, or the broker has rejected one wait by its name. The job is
+  // released, and its next attempt finds that result.
   const mustRunAgain = status === 'saved' || status === 'cancelled' || (status === 'rejected' && name);
   if (mustRunAgain) return RELEASED;
   if (status !== 'rejected' && status !== 'failed') return undefined;
   const [first] = wait!.op === 'await' ? wait!.waits : [{ name: CONTINUE, ...wait }];
-  if (!first) return { status: 'postponed', delayMs }; // a step's back-off in a queue that cannot suspend jobs
+  // Without a wait, the job only had a step's back-off to pass. A queue that cannot suspend it can still postpone it.
+  if (!first) return { status: 'postponed', delayMs };
   const failure = { error: `the job cannot wait for ${first.name}: ${error}`, errorType: 'StepError' };
   return { status: status === 'rejected' ? 'dlq' : 'failed', ...failure };
 }
 
-/** As the broker does, this shortens a delay by up to a fifth, so that jobs that failed together do not return together. */
+/**
+ * Returns the delay before a retry, which doubles with each earlier failure. Like the broker, it takes off a random
+ * part of up to a fifth, so that jobs that failed together do not return together.
+ */
 export function backoff([first, longest]: readonly [number, number], failures: number): number {
   return Math.ceil(Math.min(first * 2 ** Math.min(failures, 64), longest) * (1 - Math.random() / 5));
 }
 
-/** A failure under the handler's retry policy. `failures` counts the earlier ones. */
+/** Returns the outcome of a failure under the handler's retry policy. `failures` is the number of earlier failures. */
 export function failure(error: string, errorType: string, { retries, backoffMs }: Policy, failures: number): Outcome {
   return {
     status: 'failed',
@@ -117,25 +141,37 @@ export function failure(error: string, errorType: string, { retries, backoffMs }
   };
 }
 
+/**
+ * Replaces an outcome's `leastDelayMs` with a `delayMs`: the usual delay of the retry, or that bound if it is longer.
+ */
 export function withLeastDelay(outcome: Outcome, failures: number, settings: QueueSettings): Outcome {
   if (outcome.leastDelayMs === undefined) return outcome;
   const { leastDelayMs, delayMs = retryDelayOf(settings, failures), ...rest } = outcome;
   return { ...rest, delayMs: Math.ceil(Math.min(Math.max(delayMs, leastDelayMs), MAX_DELAY_MS)) };
 }
 
-/** `overrun` is the error of a step that has not stopped after its own timeout. */
+/**
+ * Returns the outcome of an attempt that has timed out. `overrun` is set if the cause is a step that has not stopped
+ * after its own timeout, and is the error text for that step.
+ */
 export function timedOut(policy: Policy, failures: number, overrun?: string): Outcome {
   return failure(overrun ?? `the job timed out after ${policy.timeoutMs / 1000} s`, 'Timeout', policy, failures);
 }
 
-/** Like `timedOut`, for a handler that has also outlasted the grace period. */
+/**
+ * Like `timedOut`, for a handler that is still running after the grace period. With an `overrun`, the job becomes a
+ * dead letter, because a retry would run the step beside its first call.
+ */
 export function stillRunning(policy: Policy, failures: number, overrun?: string): Outcome {
   if (overrun === undefined) return timedOut(policy, failures);
   const error = `${overrun}; a retry would run beside it, and only --processes can end it`;
   return { status: 'dlq', error, errorType: 'Timeout' };
 }
 
-/** In strict mode, a mistake in an error's delay takes the place of that error. */
+/**
+ * Warns if an error such as `Postpone` was created with a mistaken delay, and returns that error. In strict mode the
+ * warning throws, and its exception is returned instead.
+ */
 function checkDelay(error: unknown, warn: Handler['warn']): unknown {
   const mistake = mistakeOf(error);
   try {
@@ -146,6 +182,7 @@ function checkDelay(error: unknown, warn: Handler['warn']): unknown {
   }
 }
 
+/** Returns the outcome of a handler that has thrown. `failures` is the number of the job's earlier failures. */
 export function outcomeOf(thrown: unknown, { policy, retries, warn }: Handler, failures: number): Outcome {
   try {
     const error = checkDelay(thrown, warn);

@@ -1,4 +1,9 @@
-// What one attempt adds to the log and the values of its job. Nothing here waits for the broker.
+// Writes the output of a tracked job, which the broker stores with it. Output has two parts: the log, and the values of
+// `job.write`. The log has the lines that the handler prints, and the worker's own lines about the start and end of
+// each attempt and step.
+//
+// Each `Attempt` creates a `JobOutput` on demand. Nothing here waits for the broker; the worker sends in the
+// background.
 import { describe, StepError } from '../base/errors.js';
 import { now } from '../base/time.js';
 import { tooOldFor, type Features } from '../protocol/compat.js';
@@ -8,15 +13,16 @@ import type { LogLine } from '../protocol/output.js';
 import type { StepLink, StepResponse } from '../protocol/steps.js';
 import type { Scope } from './steps/states.js';
 
-// The broker's limits.
+// The broker's limits, in bytes, for one line and for all values of a job.
 const MAX_LINE = 8192;
 const MAX_BYTES = 16 * 2 ** 20;
-/** In JSON. The broker rejects it. */
+/** Matches half of a surrogate pair, as `JSON.stringify` escapes it. The broker rejects a value that has one. */
 const LONE_SURROGATE = /(?<!\\)(?:\\\\)*\\ud[89a-f]/;
 
-/** The key of a job's `JobOutput`. A name could collide with a property that a handler has added to its job. */
+/** The key of a job's `JobOutput`. It is a symbol, because a handler may add named properties to its job. */
 export const OUTPUT = Symbol('output');
 
+/** The members of an `Attempt` that its output reads. `steps` shows which step is writing, if any. */
 interface OutputJob {
   readonly attempt: number;
   readonly messageId: string;
@@ -25,15 +31,22 @@ interface OutputJob {
   readonly steps?: { readonly functions: { readonly isReplaying: boolean; readonly scope?: Scope } };
 }
 
+/** The log lines and values that one attempt adds to its job. */
 export class JobOutput {
+  /** Whether lines are stored now. It is true between `startAttempt` and `endAttempt`. */
   storesLog = false;
   readonly #job: OutputJob;
   readonly #link: StepLink;
+  /** The size of the job's values, including those of steps that earlier attempts have saved. */
   #bytes = 0;
-  /** By step, like the next. */
+  /** The size of the values that each step has written in this attempt. The key `undefined` stands for the handler. */
   readonly #bytesOf = new Map<string | undefined, number>();
+  /** When each step has started. The key `undefined` stands for the attempt. */
   readonly #startedAt = new Map<string | undefined, number>();
-  /** The worker's own lines, while the job has no log that they could add to. */
+  /**
+   * The worker's own lines that have not been sent yet. They are held until the handler logs, something fails, or the
+   * job turns out to have a log, so that a silent job that succeeds stores nothing. The field is then `undefined`.
+   */
   #held?: string[] = [];
 
   constructor(job: OutputJob, link: StepLink) {
@@ -41,6 +54,7 @@ export class JobOutput {
     this.#link = link;
   }
 
+  /** Appends a value of `job.write`, under the name of the step that is writing. */
   write(value: unknown): void {
     if (!this.#job.features.includes('output')) throw new StepError(tooOldFor('write'));
     const step = this.#step;
@@ -57,20 +71,22 @@ export class JobOutput {
     void this.#link('value', `${JSON.stringify(step ?? null)}\n${json}`);
   }
 
-  /** Stores a line of the handler, unless that is replaying. */
+  /**
+   * Stores a line of the handler. A line is dropped while a workflow replays, because an earlier attempt has logged it.
+   */
   log(level: LogLine['level'], text: string): void {
     if (!this.storesLog || this.#job.steps?.functions.isReplaying) return;
     this.#openLog();
     this.#add(level, toLineText(text), this.#step);
   }
 
-  /** Takes the broker's listing of the job's steps. */
+  /** Continues the output of earlier attempts. The argument is the broker's listing of the job's steps. */
   resume({ outputBytes = 0, hasLog }: StepResponse): void {
     this.#bytes += outputBytes;
     if (hasLog) this.#openLog();
   }
 
-  /** Begins to store the log. */
+  /** Begins to store the log. Only a job's first attempt holds the worker's own lines back. */
   startAttempt(): void {
     this.storesLog = true;
     // The retry of a dead job counts its attempts from 1 again, but continues the log of the failed ones.
@@ -78,11 +94,13 @@ export class JobOutput {
     this.#start('attempt');
   }
 
+  /** Logs the end of the attempt, and stops storing lines. `ending` completes the line, as in "attempt failed". */
   endAttempt(ending: string): void {
     this.#end('attempt', ending);
     this.storesLog = false;
   }
 
+  /** Logs the start of a step. If an earlier call of it in this attempt has written values, they are discarded. */
   startStep(name: string): void {
     this.#bytes -= this.#bytesOf.get(name) ?? 0;
     if (this.#bytesOf.delete(name)) void this.#link('value', `${JSON.stringify(name)}\n`);
@@ -116,12 +134,13 @@ export class JobOutput {
     else void this.#link('line', line);
   }
 
+  /** Sends the held lines, and makes later lines go out at once. */
   #openLog(): void {
     for (const line of this.#held ?? []) void this.#link('line', line);
     this.#held = undefined;
   }
 
-  /** The nearest running step whose function has led to the current call. */
+  /** The name of the nearest step whose function has led to the current call, if that function is still running. */
   get #step(): string | undefined {
     let step = this.#job.steps?.functions.scope?.step;
     while (step && step.sort !== 'step') step = step.parent;
@@ -129,7 +148,10 @@ export class JobOutput {
   }
 }
 
-/** Replaces lone surrogates, and cuts the middle of a long line, whose end may name the cause of an error. */
+/**
+ * Returns a line as the broker accepts it. Lone surrogates are replaced, and a long line loses its middle, because its
+ * end may name the cause of an error.
+ */
 function toLineText(text: string): string {
   if (Buffer.byteLength(text) <= MAX_LINE) return text.replace(/\p{Cs}/gu, '\ufffd');
   const bytes = Buffer.from(text);
@@ -142,6 +164,7 @@ function toLineText(text: string): string {
   return bytes.toString('utf8', 0, start) + marker(end - start) + bytes.toString('utf8', end);
 }
 
+/** Returns a value of `job.write` as JSON, or throws a `StepError` if the broker would reject it. */
 function toValue(value: unknown): string {
   try {
     const json = toStored(value);

@@ -1,4 +1,8 @@
-// Reads the lines that pino publishes on its diagnostics channel, from version 9.10.
+// Converts a line of the logger pino into a line of a job's stored log, for stored-log.ts. From version 9.10, pino
+// publishes each line on a diagnostics channel.
+//
+// A stored line must not contain what the program redacts from its own log. If the redaction cannot be determined, the
+// line is therefore not stored. clients/README.md lists the private names of pino that this file reads.
 import { format } from 'node:util';
 import type { Warn } from '../base/logger.js';
 import { changedName } from '../base/private-names.js';
@@ -6,9 +10,13 @@ import type { LogLine } from '../protocol/output.js';
 
 export const PINO_CHANNEL = 'tracing:pino_asJson:end';
 
-/** pino publishes a line before its hook `streamWrite` has redacted it, and documents no way to read that hook. */
+/**
+ * The private key of a logger's hooks. pino publishes a line before its hook `streamWrite` has redacted it, so this
+ * file must call that hook itself, and pino documents no way to read it.
+ */
 const HOOKS = Symbol.for('pino.hooks');
 
+/** The event that pino publishes for one line. */
 export interface PinoEvent {
   readonly arguments?: readonly [fields?: unknown, message?: unknown, level?: unknown];
   readonly instance?: { readonly [HOOKS]?: unknown };
@@ -19,7 +27,7 @@ export interface PinoEvent {
 type Fields = Record<string, unknown>;
 type Redact = (line: string) => string;
 
-/** Returns `undefined` for a line that must not be stored. */
+/** Returns the level and the redacted text of a line, or `undefined` if the line must not be stored. */
 export function fromPino(event: PinoEvent, warn: Warn): [LogLine['level'], string] | undefined {
   if ('error' in event) return undefined; // a serializer has thrown, so pino writes no line either
   const skip = (name: string) => void warn(changedName(name, "pino's lines are not stored"));
@@ -35,7 +43,7 @@ export function fromPino(event: PinoEvent, warn: Warn): [LogLine['level'], strin
   return [toLevel(level), format('%s', line.msg ?? line.message ?? text.trim()) + (stack ? `\n${stack}` : '')];
 }
 
-/** Returns `undefined` unless it is certain what the hooks do to a line. */
+/** Returns the function that redacts a line as the logger's hooks do, or `undefined` if their effect is not certain. */
 function redactionOf(hooks: unknown): Redact | undefined {
   if (Object.prototype.toString.call(hooks) !== '[object Object]') return undefined;
   const { streamWrite } = hooks as Fields;
@@ -54,7 +62,10 @@ function parse(text: string): Fields | undefined {
   }
 }
 
-/** Only a private symbol of the root logger has the option `errorKey`. Without it, pino's default applies. */
+/**
+ * Returns the logger's option `errorKey`, which names the field of a logged error. pino keeps it under a private symbol
+ * of the root logger. If that symbol is missing, this returns pino's default.
+ */
 function errorKeyOf(logger: unknown): string {
   for (let each = logger; each; each = Object.getPrototypeOf(each)) {
     const symbol = Object.getOwnPropertySymbols(each).find(({ description }) => description === 'pino.errorKey');
@@ -79,6 +90,7 @@ function stackOf(line: Fields, fields: Fields, errorKey: string): string | undef
     .find((stack): stack is string => typeof stack === 'string');
 }
 
+/** Maps pino's numeric levels to those of the stored log. */
 function toLevel(level: number): LogLine['level'] {
   if (level >= 40) return level >= 50 ? 'error' : 'warning';
   return level >= 30 ? 'info' : 'debug';

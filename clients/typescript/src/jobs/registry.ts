@@ -1,3 +1,6 @@
+// Collects what a program declares: its tasks, consumers, queue options, schedules, middleware and hooks. Each App has
+// one `Registry`, which the App and its tasks fill. The worker reads it to learn which queues to consume, and the
+// producer to learn how to create a queue.
 import { AsyncResource } from 'node:async_hooks';
 import { checkInteger } from '../base/errors.js';
 import type { Warn } from '../base/logger.js';
@@ -19,16 +22,18 @@ import { Notices, type EndedJobReader } from './notices.js';
 import { TaskQueue, type DeclaredTask } from './task-queue.js';
 import { flushSpans, tracedEnqueue, tracedRun } from './tracing.js';
 
+/** A start or stop hook, which runs once in each process that runs handlers. */
 export type Hook = () => unknown;
 
+/** A running worker, as far as the registry and the App need to know it. */
 export interface RunningWorker {
-  /** The queues to which it is restricted. */
+  /** The queues to which the worker is restricted. Without them, it consumes all. */
   readonly queues?: readonly string[];
-  /** Resolves when its jobs have ended. */
+  /** Stops the worker, and resolves when its jobs have ended. */
   stop(): Promise<void>;
 }
 
-/** What the start hooks leave. */
+/** The result of running the start hooks. */
 export interface Started {
   /** The asynchronous context in which each job begins. */
   readonly context: AsyncResource;
@@ -36,10 +41,16 @@ export interface Started {
   stop(): Promise<void>;
 }
 
-/** Everything that an application has declared. */
+/**
+ * Everything that an application has declared. A running worker does not see later declarations, so the methods that
+ * add one throw or warn if it comes too late.
+ */
 export class Registry {
   readonly schedules: Schedule[] = [];
-  /** A task, a queue that it has left, and one that takes its new jobs. */
+  /**
+   * The moves that tasks declare with `formerQueues`: a task, a queue that it has left, and one that takes its new
+   * jobs. A worker uses them to check for a move from an encrypted queue to one that is not.
+   */
   readonly moves: { task: string; from: string; to: string }[] = [];
   readonly aroundEnqueue = new Chain<OutgoingJob, Receipt>(() => tracedEnqueue(this.warn));
   readonly aroundRun = new Chain<Job, unknown>(() => tracedRun(this.warn));
@@ -47,18 +58,26 @@ export class Registry {
   readonly onStop: Hook[] = [];
   /** The workers that are running. They have read the schedules and the queues' options. */
   readonly workers = new Set<RunningWorker>();
-  /** Each stops a worker or an idle child process after an uncaught error, and resolves when its jobs have had their time. */
+  /**
+   * The functions that the command line calls after an uncaught error, before it exits. Each stops a worker or an idle
+   * child process, and resolves when the running jobs have ended or their time is up.
+   */
   readonly onCrash = new Set<() => Promise<unknown>>();
   /** Whether this process has enqueued a job, or runs handlers for a worker in another. */
   isInUse = false;
 
+  /** Returns the App's producer. It is a function because the producer is created after the registry. */
   readonly #producer: () => EndedJobReader;
   readonly #consumers: Subscription[] = [];
+  /** The App's own failure hooks, which apply to every task. */
   readonly #hooks: DeclaredHook[] = [];
   readonly #taskQueues = new Map<string, TaskQueue>();
   readonly #options = new Map<string, QueueOptions>();
 
-  /** `warn` only logs, also in strict mode, because a program that gets these warnings may be right. */
+  /**
+   * `warn` only logs, also in strict mode, because a correct program can get its warnings. For mistakes that strict
+   * mode rejects, the registry uses the producer's `warn`.
+   */
   constructor(
     producer: () => EndedJobReader,
     readonly warn: Warn,
@@ -66,6 +85,9 @@ export class Registry {
     this.#producer = producer;
   }
 
+  /**
+   * The queues that a worker consumes: those of tasks and consumers, and the notices of each queue with failure hooks.
+   */
   get subscriptions(): Subscription[] {
     const all = [...this.#taskQueues.values()];
     const hooked = all.filter((tasks) => tasks.hasHooks || (tasks.hasHandlers && this.#hooks.length > 0));
@@ -77,10 +99,12 @@ export class Registry {
     return this.#taskQueues.has(queue);
   }
 
+  /** Whether any failure hook applies to the jobs of this queue. */
   hasHooks(queue: string): boolean {
     return this.subscriptions.some(({ noticesOf }) => noticesOf === queue);
   }
 
+  /** Adds a task to each of `queues`. `keyed` lists those of them in which its new jobs have a key. */
   addTask(task: DeclaredTask, queues: readonly string[], keyed: readonly string[]): void {
     for (const queue of queues) {
       const tasks = this.#taskQueues.get(queue) ?? new TaskQueue(queue);
@@ -91,6 +115,7 @@ export class Registry {
     }
   }
 
+  /** Sets the handler for the messages of a task queue that no task handles. */
   addFallback(queue: string, handler: Handler): void {
     const tasks = this.#taskQueues.get(queue) ?? new TaskQueue(queue);
     if (tasks.fallback) throw new Error(`queue ${queue} already has a fallback`);
@@ -103,7 +128,9 @@ export class Registry {
     this.#consumers.push(consumer);
   }
 
-  /** Without `list` and `queues`, the hook is the App's. */
+  /**
+   * Adds a failure hook. A task passes its own `list` of hooks and its `queues`; without them, the hook is the App's.
+   */
   addHook(hook: DeclaredHook, list = this.#hooks, queues: readonly (string | undefined)[] = [undefined]): void {
     if (typeof hook.call !== 'function') throw new TypeError('a failure hook must be a function');
     for (const queue of queues) this.#checkNotWorking('a failure hook', queue);
@@ -136,6 +163,7 @@ export class Registry {
     this.onStart.push(hook);
   }
 
+  /** Warns of queue options and failure hooks that have no effect, because the App has no handler for them. */
   warnOfUnused(): void {
     const consumed = new Set(this.subscriptions.map(({ queue, noticesOf }) => noticesOf ?? queue));
     for (const queue of this.#options.keys()) {
@@ -151,7 +179,10 @@ export class Registry {
     return this.#options.get(queue)?.concurrency;
   }
 
-  /** Returns `undefined` if the queue has neither tasks nor options. */
+  /**
+   * Returns what the library declares to the broker for a queue: the options of `app.queue`, and the defaults that its
+   * tasks and limits imply. Returns `undefined` if the queue has neither tasks nor options.
+   */
   declarationOf(queue: string): Declaration | undefined {
     const tasks = this.#taskQueues.get(queue);
     const declared = this.#options.get(queue);
@@ -159,10 +190,11 @@ export class Registry {
     const own = { ...declared, concurrency: undefined, limit: undefined, limitPerKey: undefined } as BrokerQueueOptions;
     const limits = limitsOf(declared ?? {});
     const isOrdered = own.ordering === 'partition';
-    // Ordered tasks and limits need individual acks. As an option, an older library's declaration would undo this.
+    // An ordered queue with tasks or limits needs individual acks. That mode is sent among the defaults, because the
+    // declaration of an older library would undo it if it were one of the options.
     const isImplied = isOrdered && !own.ackMode && (tasks !== undefined || Object.keys(limits).length > 0);
     const implied = isImplied ? ({ ackMode: 'individual' } as const) : {};
-    // With cumulative acks, a key only orders the jobs.
+    // With cumulative acks, a key only orders the jobs, so such a queue is not declared as `keyed`.
     const isCumulative = isOrdered && !isImplied && own.ackMode !== 'individual';
     const hasKeys = tasks?.keyed || declared?.limitPerKey || Object.keys(own.weights ?? {}).length > 0;
     const keyed = hasKeys && !isCumulative ? { keyed: true } : {};
@@ -171,7 +203,7 @@ export class Registry {
     return { queue, defaults: tasks ? { ...TASK_QUEUE, ...keyed, ...implied } : implied, options, required };
   }
 
-  /** Runs the start hooks. */
+  /** Runs the start hooks, and returns the context for jobs and the function that runs the stop hooks. */
   async start(): Promise<Started> {
     for (const hook of this.onStart) this.#checkHook(await hook());
     const stop = async () => {
@@ -194,7 +226,7 @@ export class Registry {
     if (isGeneratorObject(result)) this.warn('a start or stop hook has returned a generator, which nothing runs');
   }
 
-  /** With `queue`, a worker that is restricted to other queues does not count. */
+  /** Whether a worker is running. With `queue`, a worker that is restricted to other queues does not count. */
   #isWorking(queue?: string): boolean {
     return [...this.workers].some(({ queues }) => queue === undefined || !queues || queues.includes(queue));
   }

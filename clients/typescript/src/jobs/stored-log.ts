@@ -1,4 +1,6 @@
-// Passes what handlers log through `console` and pino on to their jobs.
+// Copies what a handler logs through `console` or pino into its job's stored log, which the broker keeps with the job.
+// The worker calls a handler inside `withStoredLog` if the App has the option `storeLogs`. The first such call patches
+// `console` and subscribes to pino, for the whole process.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { subscribe } from 'node:diagnostics_channel';
 import { format } from 'node:util';
@@ -7,16 +9,25 @@ import type { LogLine } from '../protocol/output.js';
 import type { JobOutput } from './output.js';
 import { fromPino, PINO_CHANNEL, type PinoEvent } from './pino-line.js';
 
-/** The other methods of `console`, such as `table`, call one of these. */
+/** The patched methods of `console`, and their levels. Its other methods, such as `table`, call one of these. */
 const CONSOLE_LEVELS = { debug: 'debug', log: 'info', info: 'info', warn: 'warning', error: 'error' } as const;
 
-/** It slows every `await` of the process, but only from its first use. */
+/**
+ * The output of the job whose handler has led to the current call. An `AsyncLocalStorage` slows every `await` of the
+ * process, but only from its first use, so a program without stored logs pays nothing.
+ */
 const logs = new AsyncLocalStorage<{ readonly output: JobOutput; readonly warn: Warn }>();
 let isCapturing = false;
-/** A program may pass `console` on to pino. That line must be stored neither twice nor without pino's redaction. */
+/**
+ * Counts the lines that have reached `store`. A program may redirect `console` to pino. If the count changes during a
+ * call of `console`, the line has come through pino, and must not be stored again without pino's redaction.
+ */
 let seenLines = 0;
 
-/** What `handler` logs, also later, goes to `output`. `warn` must log each warning only once. */
+/**
+ * Calls `handler`, and stores in `output` what it and its asynchronous work log. `warn` may be called for every line,
+ * so it must log each warning only once.
+ */
 export function withStoredLog(output: JobOutput, warn: Warn, handler: () => void): void {
   if (!isCapturing) capture(warn);
   logs.run({ output, warn }, handler);
@@ -28,6 +39,7 @@ export function storedLog(): (line: string) => void {
   return (line) => output?.log('info', line);
 }
 
+/** Starts to intercept the lines of `console` and pino. They still reach their usual destination. */
 function capture(warn: Warn): void {
   isCapturing = true;
   for (const method of Object.keys(CONSOLE_LEVELS) as (keyof typeof CONSOLE_LEVELS)[]) {
@@ -43,6 +55,7 @@ function capture(warn: Warn): void {
   subscribe(PINO_CHANNEL, (event) => store((warn) => fromPino(event as PinoEvent, warn)));
 }
 
+/** Adds a line to the current job's log. `read` formats the line, and is called only if that log is being stored. */
 function store(read: (warn: Warn) => [level: LogLine['level'], text: string] | undefined): void {
   const log = logs.getStore();
   if (!log?.output.storesLog) return;

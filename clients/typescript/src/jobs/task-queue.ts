@@ -1,41 +1,48 @@
-// A task's message is {"task": NAME, "args": OBJECT} in every language.
+// Finds the task of a message. Several tasks can share a queue, so in every language a task's payload is an envelope
+// that names it: {"task": NAME, "args": OBJECT}. The registry has one `TaskQueue` for each queue with tasks, and the
+// worker consumes that as a `Subscription`.
 import type { Schema } from '../base/arguments.js';
 import { PermanentError } from '../base/errors.js';
 import type { DeclaredHook } from './hooks.js';
 import type { Handler, Subscription } from './job.js';
 
-/** The times are milliseconds since the epoch. */
+/** The payload of a task's message. `enqueuedAt` and `expiresAt` are milliseconds since the epoch. */
 export interface Envelope {
   task: string;
   args: Record<string, unknown>;
-  /** Present if the message's own time may be later. */
+  /** When the job was enqueued. It is present if the message's own time may be later, as after a delay or a wait. */
   enqueuedAt?: number;
   expiresAt?: number;
-  /** Of a schedule: how long after its time an occurrence may start. */
+  /** For an occurrence of a schedule: how long after its due time it may still start. */
   expiresInMs?: number;
-  /** Of the child of `job.invoke`. */
+  /** Set for the child of `job.invoke`, whose ack must include its result or error. */
   invoked?: true;
 }
 
+/** One declaration of a task, as the registry keeps it. */
 export interface DeclaredTask {
   readonly name: string;
+  /** Other names under which the task's messages may arrive. */
   readonly aliases: readonly string[];
-  /** Missing if another program runs the task. */
+  /** The task's handler. It is missing if another program runs the task. */
   readonly handler?: Handler;
   readonly schema?: Schema;
   readonly hooks: DeclaredHook[];
 }
 
-/** The tasks of one queue. */
+/** The tasks that a program has declared for one queue. */
 export class TaskQueue implements Subscription {
-  /** Whether a task that is enqueued here has a key. */
+  /** Whether any task gives a key to the jobs that it enqueues here. */
   keyed = false;
   hasBatches = false;
   aliases?: Map<string, string>;
-  /** For every message that has no other handler. */
+  /** The handler for every message that no task handles, including one that is not a task. */
   fallback?: Handler;
   readonly #all: DeclaredTask[] = [];
-  /** A task can be declared again without a handler. The one with a handler counts, and they share their hooks. */
+  /**
+   * The declaration for each name and alias. A task may be declared several times, but only once with a handler. That
+   * declaration is the one in this map, and `find` collects the hooks of all.
+   */
   readonly #byName = new Map<string | undefined, DeclaredTask>();
 
   constructor(readonly queue: string) {}

@@ -1,5 +1,8 @@
-// OpenTelemetry as middleware. Every copy of its API finds the application's SDK in one global object. Reading that
-// object instead of importing the optional package works in ES modules, CommonJS and bundles alike.
+// Creates OpenTelemetry spans for enqueues, handlers and steps. The registry uses `tracedEnqueue` and `tracedRun` as
+// its built-in middleware, and steps/functions.ts uses `tracedStep`. Without OpenTelemetry, they add nothing.
+//
+// The OpenTelemetry package is optional, so this file imports only its types. Every copy of its API finds the
+// application's SDK in one global object. Reading that object works in ES modules, CommonJS and bundles alike.
 import type { Context, ContextManager, Span, SpanKind, TextMapPropagator, TracerProvider } from '@opentelemetry/api';
 import { describe, isPostpone, isSuspension, report, typeOf } from '../base/errors.js';
 import type { Warn } from '../base/logger.js';
@@ -10,23 +13,27 @@ import type { EnqueueMiddleware, RunMiddleware } from './middleware.js';
 import type { Operation } from './steps/states.js';
 import type { StepJob } from './steps/step-job.js';
 
+/** OpenTelemetry's global object. It has the parts of the SDK that the application has registered. */
 interface Registered {
   trace?: TracerProvider;
   context?: ContextManager;
   propagation?: TextMapPropagator<Record<string, unknown>>;
 }
 
+/** A job on which `tracedRun` records its trace id, for the worker's log. */
 interface TracedJob extends Job {
   traceId?: string;
 }
 
+// These four constants repeat values of the OpenTelemetry API, which cannot be imported.
 const REGISTERED = Symbol.for('opentelemetry.js.api.1');
 const SPAN = Symbol.for('OpenTelemetry Context Key SPAN');
 const KINDS: Record<'send' | 'process', SpanKind> = { send: 3, process: 4 };
 const STATUS_ERROR = 2;
-/** A child process must end within 3 s. */
+/** How long a stop waits for the export of spans. A worker's child process must end within 3 s. */
 const FLUSH_MS = 2000;
 
+/** Returns OpenTelemetry's global object, or `undefined` if it is not set up or has an unexpected shape. */
 function registered(warn?: Warn): Registered | undefined {
   const api = (globalThis as { [REGISTERED]?: Registered })[REGISTERED];
   if (!api?.trace && !api?.propagation) return undefined;
@@ -43,14 +50,17 @@ function fits<Part>(part: Part | undefined, ...methods: (keyof Part)[]): boolean
   return !part || methods.every((method) => typeof part[method] === 'function');
 }
 
-/** A worker's process may exit before a batch processor exports its spans. The API hides the SDK behind a proxy. */
+/**
+ * Exports the buffered spans, because a worker's process may exit before a batch processor sends them. The global
+ * tracer provider is a proxy, and `getDelegate` returns the SDK's provider behind it.
+ */
 export async function flushSpans(): Promise<void> {
   type Provider = { getDelegate?(): Provider; forceFlush?(): Promise<void> };
   const provider = (registered()?.trace as Provider | undefined)?.getDelegate?.();
   if (provider?.forceFlush) await within(FLUSH_MS, Promise.allSettled([provider.forceFlush()]));
 }
 
-/** Sends a job in a producer span, and adds the trace context and baggage to its headers. */
+/** Returns middleware that sends a job in a producer span, and adds the trace context and baggage to its headers. */
 export function tracedEnqueue(warn: Warn): EnqueueMiddleware | undefined {
   const api = registered(warn);
   if (!api) return undefined;
@@ -61,7 +71,7 @@ export function tracedEnqueue(warn: Warn): EnqueueMiddleware | undefined {
     });
 }
 
-/** Runs a handler in a consumer span that continues the producer's trace. */
+/** Returns middleware that runs a handler in a consumer span, which continues the producer's trace. */
 export function tracedRun(warn: Warn): RunMiddleware | undefined {
   const api = registered(warn);
   if (!api) return undefined;
@@ -69,6 +79,7 @@ export function tracedRun(warn: Warn): RunMiddleware | undefined {
     const parent = job.batch ? toContext() : contextOf(api, job);
     const run = (context: Context) => {
       const traceId = (context.getValue(SPAN) as Span | undefined)?.spanContext().traceId;
+      // A trace id of zeros means that there is no trace.
       if (/[^0]/.test(traceId ?? '')) job.traceId = traceId;
       return next();
     };
@@ -76,12 +87,13 @@ export function tracedRun(warn: Warn): RunMiddleware | undefined {
   };
 }
 
+/** Returns the trace context that the producer has put in a job's headers. */
 function contextOf(api: Registered, { headers }: Pick<Job, 'headers'>): Context {
   const get = (_: unknown, name: string) => (typeof headers[name] === 'string' ? headers[name] : undefined);
   return api.propagation?.extract(toContext(), headers, { get, keys: Object.keys }) ?? toContext();
 }
 
-/** Encloses one call of a step's function. A replay makes no call, and has no span. */
+/** Wraps a step's function so that each call has a span. A replayed step calls no function, and so has no span. */
 export function tracedStep<Value>(job: StepJob, step: Operation, run: () => Value): () => Value | Promise<Value> {
   const { trace, context } = registered() ?? {};
   if (!trace || !context || step.sort !== 'step') return run;
@@ -102,6 +114,7 @@ export function tracedStep<Value>(job: StepJob, step: Operation, run: () => Valu
   };
 }
 
+/** Calls `step` in a span with OpenTelemetry's attributes for messaging, and records its error there. */
 async function inSpan<Result>(
   api: Registered,
   operation: keyof typeof KINDS,
@@ -120,12 +133,12 @@ async function inSpan<Result>(
   };
   const tracer = api.trace?.getTracer('queen-broker');
   const name = spanName(operation, queue, task);
-  // A span has one parent, so that of a batch links to its producers instead.
+  // A span can have only one parent, so the span of a batch has links to the spans of its producers instead.
   const producers = batch?.flatMap((job) => (contextOf(api, job).getValue(SPAN) as Span | undefined) ?? []);
   const links = producers?.map((each) => ({ context: each.spanContext() }));
   const span = tracer?.startSpan(name, { kind: KINDS[operation], attributes, links }, parent);
   const context = span ? parent.setValue(SPAN, span) : parent;
-  // A handler that has timed out may never return.
+  // A timeout ends the span at once, because the handler may never return.
   signal?.addEventListener('abort', () => {
     if ((signal.reason as { interruption?: string }).interruption !== 'timeout') return;
     recordError(span, 'timeout', 'the job timed out');
@@ -148,7 +161,10 @@ function recordError(span: Span | undefined, type: string, message: string, stac
   span.recordException({ name: type, message, stack });
 }
 
-/** Without `values`, this is a root context: a job inherits nothing from the worker or from another job. */
+/**
+ * Implements OpenTelemetry's `Context`. Without `values`, the result is a root context, so that a job inherits nothing
+ * from the worker or from another job.
+ */
 function toContext(values: Readonly<Record<symbol, unknown>> = {}): Context {
   return {
     getValue: (key) => values[key],
@@ -157,7 +173,10 @@ function toContext(values: Readonly<Record<symbol, unknown>> = {}): Context {
   };
 }
 
-/** OpenTelemetry's convention has few distinct names, and leaves the detail to attributes. */
+/**
+ * Returns the name of a span. `detail` is the name of the task or the step. `QUEEN_SPAN_NAMES=standard` omits it,
+ * because OpenTelemetry's convention keeps the number of names small, and leaves details to attributes.
+ */
 function spanName(operation: string, subject?: string, detail?: string): string {
   return [operation, subject, process.env.QUEEN_SPAN_NAMES !== 'standard' && detail].filter(Boolean).join(' ');
 }

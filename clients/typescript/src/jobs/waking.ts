@@ -1,4 +1,8 @@
-// Converts the arguments of a job that has run before, and reports what has changed since.
+// Converts a job's arguments with its task's schema, just before the handler is called. client/task.ts uses this for
+// single jobs and for batches.
+//
+// A job with steps wakes after each wait: its handler starts again, and its arguments are converted again. A schema
+// that depends on the time or on chance may then reject or change them, so this file also reports those two mistakes.
 import { setTimeout } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { convert, type Schema } from '../base/arguments.js';
@@ -6,11 +10,15 @@ import { ArgumentError, isPermanent } from '../base/errors.js';
 import type { Attempt } from './attempt.js';
 import type { Envelope } from './task-queue.js';
 
-/** The jobs of a workflow that one process compares. A guess. */
+/** For how many woken jobs of each workflow a process compares two conversions. The number is a guess. */
 const MAX_COMPARED = 100;
-/** Lets the clock move between two conversions. */
+/** The pause between the two conversions, so that a default such as the current time differs. */
 const TICK_MS = 2;
 
+/**
+ * Returns the function that converts the arguments of a task's jobs. For the first jobs of a workflow that wake, it
+ * converts them twice, and warns once if the results differ.
+ */
 export function argumentsOf(task: string, schema: Schema, isWorkflow: boolean) {
   let comparisons = isWorkflow ? MAX_COMPARED : 0;
   const convertAgain = async (given: unknown): Promise<Record<string, unknown>> => {
@@ -46,7 +54,11 @@ function show(value: unknown): string {
   return inspect(value, { depth: Infinity });
 }
 
-/** Returns the jobs that a task's handler receives. One whose arguments `convert` rejects fails alone. */
+/**
+ * Sets `args` on the jobs of a batch, and returns those that the handler receives. A job whose arguments `convert`
+ * rejects fails and is left out. In an ordered queue, so that none overtakes it, the later jobs of its partition are
+ * left out too.
+ */
 export async function withArguments(call: Attempt, convert?: (job: Attempt) => unknown): Promise<Attempt[]> {
   const stoppedPartitions = new Set<string>();
   for (const job of call.batch!) {
