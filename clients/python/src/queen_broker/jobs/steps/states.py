@@ -23,19 +23,12 @@ The worker or the test mode provides it. The future holds the response, and a fa
 too, with a `status` and an `error`. The kinds are:
 
 - "write": applies one JSON item, such as a save, to the job's steps.
-
 - "create": stores children, which the text lists as JSON.
-
 - "read": reads the job's steps or children. The text is the end of the path.
-
 - "notice": like "read", but for the failed job that a failure hook handles.
-
 - "progress": like "write", but the response does not wait for the broker.
-
 - "overrun": makes the worker time the attempt out, with the text as its error.
-
 - "line": adds a JSON object to the job's log. Nothing waits for the response.
-
 - "value": adds a value to the job's output. The text has the step and the value as two lines of
   JSON. Without a value, it says that the step restarts. Nothing waits for the response.
 """
