@@ -102,7 +102,9 @@ class Worker:
     def __init__(self, case, broker):
         from queen_broker import App, Batch
         from queen_broker.protocol.queues import QueueSettings
-        from queen_broker.worker import options, pool, turns
+        from queen_broker.worker import WorkerOptions
+        from queen_broker.worker.run.slots import SharedSlots
+        from queen_broker.worker.schedule import pool, turns
 
         self.pending = self.failed_calls = 0
         self._case, self._broker, self._busy_at = case, broker, 0
@@ -118,25 +120,25 @@ class Worker:
         if any(each[0] == "mail" for each in case.steady):
             app.task(queue="q", name="mail")(lambda: None)
         state = SimpleNamespace(
-            options=options.WorkerOptions(drain=case.drain, concurrency=case.slots), loop=clock,
-            stopped=False, notify=lambda: None, transport=SimpleNamespace(failing=False),
-            steps=SimpleNamespace(link=None, on_overrun=[]))
+            options=WorkerOptions(drain=case.drain, concurrency=case.slots), loop=clock,
+            stopped=False, notify=lambda: None, transport=SimpleNamespace(failing=False))
+        shared = pool.Shared(state, SimpleNamespace(link=None, on_overrun=[]), self,
+                             turns.Turns(SharedSlots(self, None), state.options, 1))
         pool.Acks = lambda *_: self
-        self._pool = pool.Pool(state, turns.Turns(self, state.options, 1),
-                               app._registry.subscriptions[0], None)
+        self._pool = pool.Pool(shared, app._registry.subscriptions[0], None)
         self._poll()
 
     @property
     def has_drained(self):
         return self._case.drain and clock.now > self._busy_at + 1
 
-    def start(self, slot, returned):
-        kinds = {self._broker.jobs[job.offset].kind for job in slot.job.batch or [slot.job]}
+    def start(self, call, owner):
+        kinds = {self._broker.jobs[job.offset].kind for job in call.job.batch or [call.job]}
         fails = "bad" in kinds or "good" in kinds and self._is_down()
         self.failed_calls += fails
-        slot.started_at = clock.now
+        call.started_at = clock.now
         clock.call_later(self._case.failure if fails else self._case.success,
-                         returned, slot, {"status": "failed" if fails else "completed"})
+                         owner.returned, call, {"status": "failed" if fails else "completed"})
 
     def add(self, job, outcome):
         self.pending += 1
@@ -159,18 +161,20 @@ class Worker:
         return clock.now < self._case.down and clock.now % period < period - up
 
     def _poll(self):
+        from queen_broker.worker.fetch.demand import demand
+
         clock.call_later(REQUEST, self._poll)
         pool = self._pool
-        if self._broker.has_due_jobs() and (demand := pool.demand) > 0:
-            self._deliver(self._broker.pop(demand), demand)
-        elif self._case.drain and pool.demand > 0:
+        if self._broker.has_due_jobs() and (count := demand(pool, False)) > 0:
+            self._deliver(self._broker.pop(count), count)
+        elif self._case.drain and demand(pool, False) > 0:
             pool.batches.flush()
-            pool.fill()
+            pool.scheduler.fill()
         if self._case.drain and (not pool.idle or pool.batches.gate.expects_jobs()):
             self._busy_at = clock.now
 
     def _deliver(self, popped, demand):
-        from queen_broker.worker.delivery import Delivery
+        from queen_broker.worker.common.delivery import Delivery
 
         messages = {job.offset: to_message(job) for jobs in popped for job in jobs}
         lease = SimpleNamespace(
@@ -179,7 +183,7 @@ class Worker:
         sequences = [[Delivery("q", messages[job.offset], lease, self._settings)
                       for job in reversed(jobs)] for jobs in popped]
         self._pool.batches.note_pop(sequences, demand)
-        self._pool.add(sequences, lease)
+        self._pool.scheduler.add(sequences, lease)
 
 
 def to_message(job):

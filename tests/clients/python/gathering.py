@@ -4,9 +4,10 @@ from typing import Any
 from unittest import IsolatedAsyncioTestCase, TestCase, mock
 
 from queen_broker.protocol.queues import QueueSettings
-from queen_broker.worker import WorkerOptions, gathering
-from queen_broker.worker.acks import Acks
-from queen_broker.worker.delivery import Delivery
+from queen_broker.worker import WorkerOptions
+from queen_broker.worker.common.delivery import Delivery
+from queen_broker.worker.report import gathering
+from queen_broker.worker.report.acks import Acks
 from support.waiting import TIMEOUT
 
 SHORT, LONG = 3600, 7200
@@ -75,7 +76,7 @@ def long_wait(may_gather: bool = True, **changes: dict[str, Any]) -> float:
                "createdAt": "", "transactionId": "t", **changes.get("message", {})}
     lease = mock.Mock(**{"is_busy": True, "is_limited": False, **changes.get("lease", {})})
     settings = QueueSettings(**{"ordered": False, **changes.get("settings", {})})
-    acks = Acks(mock.Mock(options=WorkerOptions(gather="1s")), None)
+    acks = Acks(mock.Mock(options=WorkerOptions(gather="1s")), mock.Mock(), None)
     acks.may_gather = lambda: may_gather
     return acks._long_wait(Delivery("q", message, lease, settings),
                            {"status": "completed", **changes.get("outcome", {})})

@@ -12,7 +12,7 @@ from harness.output import OutputScenario
 from queen_broker import moved
 from queen_broker.base import asyncio_internals
 from queen_broker.base.private_names import warn_of_change
-from queen_broker.worker.executor_calls import ExecutorCalls
+from queen_broker.worker.run.executor_calls import ExecutorCalls
 
 WARNING = "is missing or has changed"
 DJANGO = """

@@ -2,8 +2,8 @@
 import unittest
 from types import SimpleNamespace
 
-from queen_broker.worker.options import WorkerOptions
-from queen_broker.worker.turns import Turns
+from queen_broker.worker import WorkerOptions
+from queen_broker.worker.schedule.turns import Turns
 
 
 class Yielding(unittest.TestCase):
@@ -11,9 +11,9 @@ class Yielding(unittest.TestCase):
         turns = Turns(SimpleNamespace(free=1), WorkerOptions(slots=1, **options), pools=2)
         pool, _ = turns.line = [
             SimpleNamespace(subscription=SimpleNamespace(queue=queue, source=None),
-                            running=[], wanted=wanted, must_yield=False)
+                            slots=SimpleNamespace(running=[]), wanted=wanted, must_yield=False)
             for queue, wanted in (("own", 1), ("other", others_want))]
-        turns.take(pool)
+        turns.note_start(pool)
         return pool.must_yield
 
     def test_a_job_knows_before_it_starts_that_another_queue_is_next(self):

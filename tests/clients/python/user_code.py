@@ -3,8 +3,8 @@ import asyncio
 import urllib.request
 from unittest.mock import Mock
 
-from queen_broker.worker.execution import Execution
-from queen_broker.worker.outcome import RELEASED
+from queen_broker.worker.report.outcome import RELEASED
+from queen_broker.worker.run.execution import Execution
 from support.broker import reserve_port
 from support.runner import slow
 from support.waiting import eventually

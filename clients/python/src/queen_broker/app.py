@@ -26,7 +26,7 @@ from .protocol.limits import Limit, check_weights, to_options
 from .protocol.message import Debounce, Id, NewJob, Receipt
 from .protocol.sql import SqlConnection
 from .worker import DEFAULT_GATHER, DEFAULT_GRACE, Worker, WorkerOptions
-from .worker.options import concurrency_of
+from .worker.common.options import concurrency_of
 
 P = ParamSpec("P")
 R = TypeVar("R")

@@ -17,10 +17,10 @@ from ..base.durations import seconds
 from ..client.handle import BEFORE_BLOCKING
 from ..errors import QueenError
 from ..worker import DEFAULT_CONCURRENCY, DEFAULT_GATHER, DEFAULT_GRACE, WorkerOptions
-from ..worker.execution import CLEANUP_TIME
-from ..worker.host import exit_now
-from ..worker.options import Processes, concurrency_of
-from ..worker.signals import ignore_repeats_until_exit
+from ..worker.common.options import Processes, concurrency_of
+from ..worker.common.signals import ignore_repeats_until_exit
+from ..worker.run.runner import CLEANUP_TIME
+from ..worker.worker import exit_now
 from .log import configure_logging
 
 log = logging.getLogger("queen_broker")

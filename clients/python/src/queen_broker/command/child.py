@@ -12,6 +12,7 @@ import signal
 import socket
 import sys
 import threading
+from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import replace
 from importlib import import_module
@@ -22,11 +23,11 @@ from ..errors import Interrupted
 from ..jobs.job import Handler, Job, as_batch
 from ..jobs.registry import Registry
 from ..jobs.steps.journal import NO_RESPONSE, OUTPUT_KINDS, new_response
-from ..worker.channel import Channel
-from ..worker.execution import Execution
-from ..worker.host import run_as_main
-from ..worker.local import local_runner
-from ..worker.signals import STOP_SIGNALS, default_signals_in_forks
+from ..worker.common.signals import STOP_SIGNALS, default_signals_in_forks
+from ..worker.processes.channel import Channel
+from ..worker.run.execution import Execution
+from ..worker.run.local import local_runner
+from ..worker.worker import run_as_main
 from . import load_app
 from .child_output import ChildOutput
 from .log import configure_logging
@@ -60,6 +61,22 @@ class _MainThread(Threads):
         if (job := self._job) and job is self._target:
             self._target = None
             raise Interrupted(f"{job} must stop: {job.interruption}")
+
+
+class _Reporter:
+    """The `Owner` of a child's executions. The supervisor has the slots, and chooses the jobs."""
+
+    def __init__(self, report: Callable[[object], None]) -> None:
+        self._report = report
+
+    def returned(self, _: Execution, outcome: object) -> None:
+        self._report(outcome)
+
+    def follow(self, *_: object) -> None:
+        pass
+
+    def vacate(self, *_: object) -> None:
+        pass
 
 
 def main() -> None:
@@ -122,7 +139,7 @@ async def _serve(registry: Registry, connection: socket.socket, main_thread: _Ma
         else:  # a thread or a task has outlived its handler
             response.set_result({"status": "lost"})
 
-    def report(_: Execution, outcome: object) -> None:
+    def report(outcome: object) -> None:
         nonlocal execution
         output.flush()
         execution = None
@@ -139,7 +156,7 @@ async def _serve(registry: Registry, connection: socket.socket, main_thread: _Ma
                     handler = subscriptions[jobs[0].queue, group].route(jobs[0].payload)
                     job = as_batch(jobs) if handler.batch else jobs[0]
                     handler = main_thread.guarded(handler)
-                    runner.start(execution := Execution(job, handler, link), report)
+                    runner.start(execution := Execution(job, handler, link), _Reporter(report))
                 case "stop", reason if execution:
                     runner.ask_to_stop(execution, reason)
                 case "interrupt", interruption if execution:

@@ -7,8 +7,8 @@ from contextlib import suppress
 from contextvars import Context
 
 from ..jobs.job import Job
-from ..worker.channel import Channel
-from ..worker.output import MAX_LOG
+from ..worker.processes.channel import Channel
+from ..worker.report.output import MAX_LOG
 
 _Entry = tuple[Job, str]
 

@@ -25,8 +25,8 @@ from ..jobs.registry import Subscription
 from ..protocol.compat import ALL_FEATURES
 from ..protocol.message import ONCE, Message, NewJob, Receipt
 from ..protocol.queues import QueueSettings
-from ..worker.execution import Execution
-from ..worker.outcome import RELEASED, Outcome, failed, is_failure
+from ..worker.report.outcome import RELEASED, Outcome, failed, is_failure
+from ..worker.run.execution import Execution
 from . import loop as testing_loop
 from .calls import call_as_job
 from .entities import RecordedEntities

@@ -21,7 +21,7 @@ from ..client.queue_state import (
     to_removal,
 )
 from ..errors import BrokerError
-from ..worker.timers import KEY_PREFIX
+from ..worker.declare.timers import KEY_PREFIX
 from .job import DUE, UNFINISHED, RecordedJob
 
 if TYPE_CHECKING:

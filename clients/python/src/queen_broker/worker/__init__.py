@@ -1,10 +1,10 @@
-"""Runs jobs.
+"""The worker, which takes jobs from the broker and runs their handlers.
 
-The control loop has a thread of its own, so pops, renewals, acks and timeouts do not depend on what
-handlers do. It passes each job to a runner: `local` has threads and the caller's event loop, and
-`processes` has child processes, each with a local runner.
+A job passes through the folders `fetch`, `schedule`, `run` and `report`; clients/README.md has the
+diagram. These parts run in the *control loop*, an event loop in a thread of its own. Pops, lease
+renewals, acks and timeouts therefore go on even while a handler blocks its thread.
 """
-from .host import Worker
-from .options import DEFAULT_CONCURRENCY, DEFAULT_GATHER, DEFAULT_GRACE, WorkerOptions
+from .common.options import DEFAULT_CONCURRENCY, DEFAULT_GATHER, DEFAULT_GRACE, WorkerOptions
+from .worker import Worker
 
 __all__ = ["DEFAULT_CONCURRENCY", "DEFAULT_GATHER", "DEFAULT_GRACE", "Worker", "WorkerOptions"]

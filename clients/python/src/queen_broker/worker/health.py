@@ -5,8 +5,8 @@ from pathlib import Path
 from time import monotonic
 
 from ..errors import QueenError
+from .common.options import WorkerOptions
 from .control import Control
-from .options import WorkerOptions
 
 # A worker is unhealthy if its handlers' event loop is blocked for this many seconds, unless a job
 # is running within its timeout. As in the TypeScript library.

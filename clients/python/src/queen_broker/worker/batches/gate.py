@@ -1,0 +1,74 @@
+"""Applies the breaker of each batch handler to its calls, and postpones the jobs that must wait."""
+import random
+from collections import defaultdict
+from collections.abc import Callable
+from time import monotonic
+
+from ...jobs.job import Handler
+from ..common.delivery import Delivery
+from ..report.acks import Acks, postponed
+from ..report.outcome import Outcome
+from .breaker import Breaker, heads
+from .plan import Plan
+
+
+class Gate:
+    def __init__(
+        self, acks: Acks, slots: Callable[[], int], drains: bool,
+        on_postponed: Callable[[Plan, Delivery, Outcome], None],
+    ) -> None:
+        self._acks = acks
+        self._slots = slots
+        self._on_postponed = on_postponed
+        self._breakers: defaultdict[Handler, Breaker] = defaultdict(
+            lambda: Breaker(drains, monotonic, random.random))
+        self._longest_delay = 0.0  # since the last call of `expects_jobs`
+        self._expected_until = 0.0
+
+    def enter(self, plan: Plan, jobs: list[Delivery]) -> bool:
+        """Returns whether the call may start, and otherwise postpones its jobs.
+
+        The search for a job that crashes its worker never waits.
+        """
+        breaker = self._breakers[plan.handler]
+        if not plan.is_isolated and breaker.must_wait(jobs, self._slots()):
+            self._postpone(plan, jobs, breaker.delay())
+            return False
+        plan.is_spared = breaker.start_call(jobs)
+        jobs[0].last_attempt &= not plan.is_spared
+        return True
+
+    def leave(self, plan: Plan, jobs: list[Delivery], outcome: Outcome) -> list[Outcome]:
+        """Takes the outcome of a call, and returns that of each of its jobs."""
+        outcomes = outcome.get("each", [outcome] * len(jobs))
+        if plan.is_spared is None:  # a last delivery, which runs without the gate
+            return outcomes
+        breaker = self._breakers[plan.handler]
+        breaker.end_call(jobs, outcome, plan.is_spared)
+        if plan.is_spared and outcomes[0]["status"] == "failed":
+            return [postponed(jobs[0], breaker.delay())]
+        return outcomes
+
+    def expects_jobs(self) -> bool:
+        """Whether a drain must still wait for postponed jobs that have not failed.
+
+        Call it only when the broker has every ack, because a delay begins with its ack.
+        """
+        now = monotonic()
+        self._expected_until = max(self._expected_until, now + self._longest_delay)
+        self._longest_delay = 0
+        return now < self._expected_until
+
+    def _postpone(self, plan: Plan, jobs: list[Delivery], delay: float) -> None:
+        """In an ordered partition, the first job gets the delay, and the others wait behind it."""
+        firsts = set(heads(jobs))
+        if not all(job.failures for job in firsts):
+            self._longest_delay = max(self._longest_delay, delay)
+        for job in jobs:
+            job.has_started = True  # it was due in time, so it must not expire
+            if job in firsts:
+                self._acks.add(job, outcome := postponed(job, delay))
+                self._on_postponed(plan, job, outcome)
+            else:
+                self._acks.release([job])
+        plan.release({job.partition_id for job in firsts if job._settings.ordered})

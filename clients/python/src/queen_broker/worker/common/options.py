@@ -1,0 +1,94 @@
+"""The options of a worker."""
+import os
+import re
+import sys
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
+
+from ...base.durations import Duration, limit, seconds
+
+DEFAULT_CONCURRENCY = 10
+DEFAULT_GRACE = 20
+DEFAULT_GATHER = 0.025
+
+_MAX_GATHER = 1  # the broker's limit
+_LABEL_PART = re.compile(r"[^=,\x00-\x1f\x7f]+")
+
+
+def concurrency_of(given: int | None, *shared: int | None) -> int:
+    """The default lets one queue use all slots or processes."""
+    return next(each for each in (given, *shared, DEFAULT_CONCURRENCY) if each is not None)
+
+
+@dataclass(frozen=True)
+class Processes:
+    count: int
+    app: str
+    """MODULE:NAME, from which each child loads the App."""
+    log_level: str
+    max_memory_mb: int | None
+    recycle_memory_mb: int | None
+    max_jobs: int | None
+    kill_after: float
+
+    def __post_init__(self) -> None:
+        if self.count < 1:
+            raise ValueError(f"processes must be positive, not {self.count}")
+        if os.name != "posix":
+            raise ValueError("processes are not available on this system")
+        for name, size in (("max", self.max_memory_mb), ("recycle", self.recycle_memory_mb)):
+            if size is not None and (size < 1 or sys.platform != "linux"):
+                raise ValueError(f"{name}-memory must be positive, and needs Linux")
+        if self.max_jobs is not None and self.max_jobs < 1:
+            raise ValueError(f"max-jobs must be positive, not {self.max_jobs}")
+        seconds("kill-after", self.kill_after)
+
+
+@dataclass(frozen=True)
+class WorkerOptions:
+    """See `App.work`."""
+
+    concurrency: int = DEFAULT_CONCURRENCY
+    queues: Collection[str] | None = None
+    grace: Duration = DEFAULT_GRACE
+    drain: bool = False
+    health_file: str | os.PathLike[str] | None = None
+    health_port: int | None = None
+    health_host: str | None = None
+    processes: Processes | None = None
+    log_jobs: bool | None = None
+    labels: Mapping[str, str] | None = None
+    slots: int | None = None
+    queue_order: Sequence[str] | None = None
+    gather: Duration = DEFAULT_GATHER
+    ready_path: str | None = None
+
+    def __post_init__(self) -> None:
+        if self.slots is not None and self.slots < 1:
+            raise ValueError(f"slots must be positive, not {self.slots}")
+        if self.queue_order and not (self.slots or self.processes):
+            raise ValueError("a queue order needs slots or processes, which the queues then share")
+        if self.concurrency < 1:
+            raise ValueError(f"concurrency must be positive, not {self.concurrency}")
+        if self.ready_path is not None and (self.health_port is None or self.ready_path[:1] != "/"):
+            raise ValueError("a ready path must begin with a slash, and needs a health port")
+        limit("grace", self.grace)
+        if self.gather_seconds > _MAX_GATHER:
+            raise ValueError(f"gather must be at most 1s, such as 25ms, not {self.gather}")
+        for label in (self.labels or {}).items():
+            if not all(isinstance(part, str) and _LABEL_PART.fullmatch(part) for part in label):
+                raise ValueError(f"a label needs a name and a value without = or , not {label}")
+        if len(self.labels or ()) > 8 or len(self.label_text.encode()) > 255:
+            raise ValueError("a worker may have 8 labels, of 255 bytes together")
+
+    @property
+    def label_text(self) -> str:
+        return ",".join(f"{name}={value}" for name, value in (self.labels or {}).items())
+
+    @property
+    def gather_seconds(self) -> float:
+        return seconds("gather", self.gather)
+
+    @property
+    def grace_seconds(self) -> float:
+        return limit("grace", self.grace)

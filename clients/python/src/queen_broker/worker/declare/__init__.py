@@ -1,0 +1,1 @@
+"""Sends the App's queue options and schedules to the broker."""

@@ -1,0 +1,135 @@
+"""Declares the App's queue options and schedules, at the start and for as long as the worker runs.
+
+The broker decides which version counts while workers with different code are running.
+"""
+import asyncio
+import math
+import os
+from time import monotonic
+from urllib.parse import quote
+from uuid import uuid4
+
+from ...base.arguments import to_json
+from ...errors import QueenError, describe
+from ...jobs.registry import Registry
+from ...protocol import compat
+from ...protocol.queues import Declaration, load_settings, log_warnings
+from ...protocol.transport import Transport
+from ..common.logs import worker_logger
+from .timers import Timers
+
+log = worker_logger("declarations")
+
+_DECLARATIONS_PER_RETENTION = 5
+_STOP_TIMEOUT = 3  # seconds; a guess
+
+
+class Declarations:
+    def __init__(
+        self, transport: Transport, registry: Registry, consumed: set[str], is_restricted: bool
+    ) -> None:
+        """Unless it `is_restricted` to the queues that it consumes, a worker declares all."""
+        self._transport = transport
+        self._registry = registry
+        self._retention = float(os.environ.get("QUEEN_SCHEDULE_RETENTION") or 300)
+        if not 0 < self._retention < math.inf:
+            raise ValueError("QUEEN_SCHEDULE_RETENTION must be a positive number of seconds")
+        self._retention_ms = math.ceil(self._retention * 1000)
+        self._queues = [each for name, each in registry.queues.items() if not each.is_empty and (
+            name in consumed or each.options is not None and not is_restricted)]
+        self._worker = str(uuid4())  # containers may share a host name and a process id
+        self._timers = Timers(transport, registry, consumed, self._retention_ms, self._worker)
+        self._features: compat.Features = frozenset()
+        self._problems: dict[str, str | None] = {}  # the last one of each queue
+        self._warnings: dict[str, list[str]] = {}  # of each queue's last response
+
+    async def start_queues(self) -> None:
+        self._features = await compat.features(self._transport)
+        for declared in self._queues:
+            if not await self._declare(declared, is_first=True):
+                # This also decides whether the worker may run with the options as they are.
+                await load_settings(self._transport, declared, declare=True, apply=True)
+
+    async def start_schedules(self) -> None:
+        await self._timers.start(self._features)
+
+    async def keep(self) -> None:
+        """Removes what has left the code only after a whole retention period without a gap.
+
+        After an outage, the workers of another version thus have time to declare theirs again.
+        """
+        interval = self._retention / _DECLARATIONS_PER_RETENTION
+        since = latest = monotonic()
+        while True:
+            await asyncio.sleep(interval)
+            try:
+                self._features = await compat.after_upgrade(self._transport, self._features,
+                                                            monotonic())
+                await asyncio.gather(*map(self._repeat, self._queues))
+                if (now := monotonic()) - latest > 2 * interval:
+                    since = now
+                stale = await self._timers.repeat(self._features, now - since >= self._retention)
+                latest = now
+                await asyncio.gather(*map(self._withdraw, stale))
+            except QueenError as error:
+                latest = -math.inf
+                log.warning("cannot declare the schedules, so old ones stay: %s", error)
+
+    async def stop(self) -> None:
+        """Lets an older version apply at once. Otherwise that waits for the retention period."""
+        if not compat.knows_live_workers(self._features):
+            return
+        bodies = [to_json(dict(self._identity(each.queue), stopped=True)) for each in self._queues]
+        requests = asyncio.gather(self._timers.stop(), *(
+            self._transport.request("declarations", body, expect="status", deadline=monotonic())
+            for body in bodies), return_exceptions=True)
+        try:
+            for result in await asyncio.wait_for(requests, _STOP_TIMEOUT):
+                if isinstance(result, Exception):
+                    raise result
+        except (QueenError, asyncio.TimeoutError) as error:
+            log.info("cannot end the worker's declarations: %s", describe(error))
+
+    def _identity(self, queue: str) -> dict[str, object]:
+        return {"queue": queue, "owner": self._registry.name or None, "worker": self._worker}
+
+    async def _repeat(self, declared: Declaration) -> None:
+        try:
+            await self._declare(declared, is_first=False)
+        except QueenError as error:
+            self._report(declared.queue, str(error))
+
+    async def _declare(self, declared: Declaration, is_first: bool) -> bool:
+        """Returns False if the broker has no versions, or if the worker's role is too low."""
+        queue, keyed = declared.queue, {"keyed": True} if declared.keyed else {}
+        fields = {
+            **self._identity(queue), "retentionMs": self._retention_ms,
+            "defaults": {**declared.defaults, **declared.implied, **keyed},
+            "options": None if declared.options is None else {**declared.options, **keyed}}
+        response = await compat.declare_version(self._transport, self._features, fields,
+                                                math.inf if is_first else monotonic())
+        if not response or is_first and response["status"] == "forbidden":
+            return False
+        if response["applied"]:
+            log.info("queue %s has new values for %s", queue, ", ".join(response["applied"]))
+        logged, self._warnings[queue] = self._warnings.get(queue, []), response.get("warnings", [])
+        log_warnings(queue, (each for each in self._warnings[queue] if each not in logged))
+        self._report(queue, response.get("detail"))
+        return True
+
+    async def _withdraw(self, queue: str) -> None:
+        declared = self._registry.queues.get(queue)
+        if declared and declared.options is not None:  # only the queue's workers are down
+            return
+        path = f"declarations/{quote(queue, safe='')}/{quote(self._registry.name or '', safe='')}"
+        try:
+            await self._transport.request(path, method="DELETE", expect="applied",
+                                          deadline=monotonic())
+            log.info("removed the options of queue %s, which no worker declares", queue)
+        except QueenError as error:
+            self._report(queue, str(error))
+
+    def _report(self, queue: str, problem: str | None) -> None:
+        if problem and problem != self._problems.get(queue):
+            log.warning("cannot apply the declaration of queue %s: %s", queue, problem)
+        self._problems[queue] = problem

@@ -1,0 +1,142 @@
+"""Keeps the broker's recurring timers in step with the App's schedules."""
+import hashlib
+import math
+from collections.abc import Iterable, Mapping
+from time import monotonic
+from typing import Any
+
+from ...base.arguments import to_json
+from ...errors import BrokerError
+from ...jobs.registry import Registry, Schedule
+from ...protocol import compat
+from ...protocol.queues import load_settings
+from ...protocol.transport import Transport
+from ..common.logs import worker_logger
+
+log = worker_logger("timers")
+
+KEY_PREFIX = "schedule:"
+_Key = tuple[str, str]  # a queue and a timer's key
+
+
+class Timers:
+    """Every worker keeps all schedules of its App, so none depends on the workers of one queue."""
+
+    def __init__(
+        self, transport: Transport, registry: Registry, queues: set[str], retention_ms: int,
+        worker: str,
+    ) -> None:
+        """`queues` are those that the worker consumes."""
+        self._transport = transport
+        self._registry = registry
+        self._queues = queues
+        self._retention_ms = retention_ms
+        self._worker = worker
+        self._schedules = {(queue, KEY_PREFIX + name): schedule
+                           for (queue, name), schedule in registry.schedules.items()}
+        self._features: compat.Features = frozenset()
+        self._waiting: set[_Key] = set()  # a newer version of these counts
+        self._can_declare = True
+
+    async def start(self, features: compat.Features) -> None:
+        """Also sets the unchanged timers, which thus take the queue's current encryption."""
+        self._features = features
+        for key, schedule in list(self._schedules.items()):
+            if schedule.cron and not schedule.timezone and (zone := self._registry.local_zone):
+                log.warning("schedule %s runs in UTC, not in %s; give it a timezone",
+                            schedule.name, zone)
+            if not await self._is_allowed(schedule):
+                del self._schedules[key]
+        queues = sorted({*self._queues, *(queue for queue, _ in self._schedules)})
+        try:
+            response = await self._declare(math.inf, {}, queues=queues)
+        except BrokerError as error:
+            response, self._can_declare = {}, not compat.lacks_route(error)
+            if self._registry.name:
+                log.warning("cannot declare the schedules, so old ones stay: %s", error)
+        for queue, name in map(_key, response.get("unowned", ())):
+            if name.startswith(KEY_PREFIX) and (queue, name) not in self._schedules:
+                log.warning("queue %s has the timer %s, which this App does not declare; it has no "
+                            "owner, so it stays until you cancel it", queue, name)
+        await self._set_all(key for key in self._schedules if key not in self._waiting)
+
+    async def repeat(self, features: compat.Features, removes: bool) -> list[str]:
+        """With `removes`, it returns the queues whose options no worker of the App declares."""
+        self._features, owner = features, self._registry.name
+        if not self._repeats():
+            return []
+        fields = {"removeAfterMs": self._retention_ms} if removes and owner else {}
+        # There is no second attempt, because one after an outage must not remove anything.
+        response = await self._declare(monotonic(), {}, **fields)
+        for queue, name in map(_key, response.get("removed", ())):
+            log.info("removed %s of queue %s, which no worker declares", name, queue)
+        await self._set_all(map(_key, response["missing"]))
+        return list(response.get("staleQueues", ()))
+
+    async def stop(self) -> None:
+        if self._repeats() and compat.knows_live_workers(self._features):
+            await self._declare(monotonic(), {}, stopped=True)
+
+    def _repeats(self) -> bool:
+        return self._can_declare and compat.repeats_timers(self._features, self._registry.name,
+                                                           bool(self._schedules))
+
+    async def _is_allowed(self, schedule: Schedule) -> bool:
+        try:
+            if schedule.queue not in self._queues:
+                await load_settings(self._transport, self._registry.queue(schedule.queue))
+        except BrokerError as error:
+            if error.code != "forbidden":
+                raise
+            log.warning("cannot set schedule %s: %s", schedule.name, error)
+            return False
+        return True
+
+    async def _declare(
+        self, deadline: float, message_ids: Mapping[_Key, str], **fields: object
+    ) -> Any:
+        timers = [{"queue": key[0], "timerKey": key[1], "version": _version(schedule),
+                   "messageId": message_ids.get(key)} for key, schedule in self._schedules.items()]
+        body = compat.timer_declaration(self._features, self._registry.name, timers,
+                                        self._retention_ms, self._worker)
+        response = await self._transport.request(
+            "timers/declare", to_json(body | fields), expect="missing", deadline=deadline)
+        waiting = set(map(_key, response.get("waiting", ())))
+        for queue, name in waiting - self._waiting:
+            log.warning("%s of queue %s waits, because it is an older version; it applies once "
+                        "the workers with newer code have stopped (see `queenctl workers`)",
+                        name, queue)
+        self._waiting = waiting
+        return response
+
+    async def _set_all(self, keys: Iterable[_Key]) -> None:
+        message_ids = {key: await self._set(self._schedules[key]) for key in keys}
+        try:
+            if message_ids and self._can_declare:
+                await self._declare(math.inf, message_ids)
+        except BrokerError as error:
+            log.info("cannot confirm the schedules, so they will be set again: %s", error)
+
+    async def _set(self, schedule: Schedule) -> str:
+        """Returns the timer's message id. An unchanged timer keeps its next occurrence."""
+        # A timer would create an ordered queue.
+        settings = await load_settings(self._transport, self._registry.queue(schedule.queue))
+        timer = compat.supported_timer(self._features, settings.is_current, _to_timer(schedule))
+        try:
+            response = await self._transport.request("timers", to_json([timer]), expect="results")
+        except BrokerError as error:
+            raise BrokerError(f"cannot set schedule {schedule.name} of queue {schedule.queue}: "
+                              f"{error}", error.status, error.code) from None
+        return str(response["results"][0]["messageId"])
+
+
+def _to_timer(schedule: Schedule) -> dict[str, object]:
+    return schedule.to_timer(KEY_PREFIX + schedule.name)
+
+
+def _version(schedule: Schedule) -> str:
+    return hashlib.sha256(to_json(_to_timer(schedule)).encode()).hexdigest()
+
+
+def _key(timer: dict[str, Any]) -> _Key:
+    return timer["queue"], timer["timerKey"]

@@ -1,0 +1,84 @@
+"""Reads the settings of a subscription's queue from the broker, at the start and then regularly.
+
+A pop does not report them, and the worker must know, above all, whether the queue is ordered. For
+a queue with failure hooks, this also keeps the broker sending failure notices.
+"""
+import asyncio
+import math
+from dataclasses import replace
+from time import monotonic
+
+from ...client.queue_checks import QueueChecks
+from ...errors import QueenError
+from ...jobs.registry import Registry, Subscription
+from ...protocol import compat
+from ...protocol.queues import Declaration, QueueSettings, load_settings, subscribe
+from ...protocol.transport import Transport
+from ..common.logs import worker_logger
+
+log = worker_logger("fetcher")
+
+# Seconds; both are guesses.
+_READ_INTERVAL = 30
+_SUBSCRIBE_INTERVAL = 3600
+
+
+class Settings:
+    def __init__(
+        self, transport: Transport, registry: Registry, subscription: Subscription
+    ) -> None:
+        self.current = QueueSettings()
+        self._transport = transport
+        self._registry = registry
+        self._subscription = subscription
+        self._queue = subscription.queue
+        self._declared = registry.queue(subscription.source or self._queue)
+        self._has_hooks = bool(registry.notices(self._declared.queue))
+        self._subscribed_at = -math.inf
+
+    async def read(self) -> None:
+        """Creates the queue if it is missing, and updates `current`."""
+        transport = self._transport
+        settings = await load_settings(transport, self._declared)
+        is_due = monotonic() - self._subscribed_at > _SUBSCRIBE_INTERVAL
+        if self._has_hooks and (is_due or not settings.has_notices):
+            if not await subscribe(transport, self._declared.queue):
+                raise QueenError(compat.too_old_for("failure hooks"))
+            self._subscribed_at = monotonic()
+        if self._subscription.source:  # the subscription reads the notices of the declared queue
+            settings = await load_settings(transport, Declaration(self._queue))
+        features = await compat.features(transport)
+        if self._subscription.compensates:
+            compat.require(features, "sagas", "hooks that compensate")
+        self.current = replace(settings, features=features, counts_failures=compat.counts_failures(
+            features, settings.is_current, settings.cumulative))
+
+    async def check(self) -> None:
+        """Raises if the broker cannot serve the handlers, and warns of surprising settings."""
+        settings, registry = self.current, self._registry
+        for name, handler in self._subscription.handlers.items():
+            if handler.is_workflow:
+                compat.require(settings.features, "workflows", f"workflows, such as {name}")
+            if handler.at_most_once:
+                compat.require(settings.features, "workflows", "at_most_once")
+        if registry.stores_logs and "output" not in settings.features:
+            registry.mistakes.warn(compat.too_old_for("store_logs, so no log is stored"))
+        if settings.ordered and self._declared.merged.get("ordering") == "none":
+            log.warning("queue %s is ordered, so each of its partitions runs one job at a time",
+                        self._queue)
+        if settings.encrypted:
+            await QueueChecks(registry, lambda: self._transport).check_moves(self._queue)
+
+    async def watch(self) -> None:
+        while compat.may_poll_settings(self.current.is_current, self.current.ordered):
+            await asyncio.sleep(_READ_INTERVAL)
+            before = self.current
+            try:
+                await self.read()
+            except QueenError as error:
+                log.warning("cannot read the settings of queue %s: %s", self._queue, error)
+            if self.current.ordered and not before.ordered:
+                log.warning("queue %s has become ordered", self._queue)
+            if before.encrypted and not self.current.encrypted:
+                log.warning("queue %s is no longer encrypted, so new payloads are readable",
+                            self._queue)

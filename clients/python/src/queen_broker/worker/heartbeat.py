@@ -1,0 +1,122 @@
+"""Reports the worker and its longest-running jobs to the broker, for operators."""
+import asyncio
+import os
+import socket
+from bisect import bisect
+from datetime import datetime, timezone
+from itertools import accumulate, zip_longest
+from time import monotonic, time
+from typing import Any
+
+from ..base.arguments import to_json
+from ..errors import BrokerError, QueenError
+from ..protocol.compat import Features, after_upgrade, report_worker
+from ..protocol.workers import takes_groups, takes_labels
+from ..version import __version__
+from .common.logs import worker_logger
+from .common.state import WorkerState
+from .schedule.pool import Pool
+
+log = worker_logger("reports")
+
+_INTERVAL = 8  # seconds, unless the broker names another
+# The broker's limits are 100 queues, 10 jobs and 64 KiB.
+_MAX_QUEUES = 100
+_MAX_JOBS = 10
+_MAX_TASK_BYTES = 20_000
+_MAX_TIMEOUT = 10**9  # seconds; JSON has no infinity
+
+
+class Heartbeat:
+    """A report that fails does not affect the work."""
+
+    def __init__(self, state: WorkerState, app: str | None, pools: list[Pool]) -> None:
+        self._state = state
+        self._pools = pools
+        self._features: Features = frozenset()
+        self._fields = {
+            "id": state.id, "app": app, "host": socket.gethostname(), "pid": os.getpid(),
+            "library": f"python/{__version__}", "startedAt": _to_text(time())}
+
+    async def keep(self) -> None:
+        while True:
+            interval = _INTERVAL
+            try:
+                self._features = await after_upgrade(self._state.transport, self._features)
+                if response := await self._send(False):
+                    interval = max(response["intervalMs"] / 1000, 1)
+            except QueenError as error:
+                if isinstance(error, BrokerError) and error.status in (400, 403):
+                    self._features = frozenset()
+                    return log.warning("operators will not see this worker: %s", error)
+            await asyncio.sleep(interval)
+
+    async def stop(self) -> None:
+        try:
+            await self._send(True)
+        except QueenError as error:
+            log.info("cannot report that the worker has stopped: %s", error)
+
+    async def _send(self, stopped: bool) -> Any:
+        running = sorted((call for pool in self._pools for call in pool.slots.running),
+                         key=lambda call: call.created_at)
+        # Queues take turns, so that the long jobs of one do not hide those of another.
+        by_queue = [[call for call in running if call.job.queue == queue]
+                    for queue in dict.fromkeys(call.job.queue for call in running)]
+        longest = [call for turn in zip_longest(*by_queue) for call in turn if call]
+        of_jobs = [pool for pool in self._pools if not pool.subscription.source]
+        report = {
+            **self._fields, "stopped": stopped, "running": len(running), "queues": self._queues(),
+            "slots": self._slots(of_jobs),
+            "sharesSlots": len(of_jobs) > 1 and of_jobs[0].scheduler.turns.is_shared,
+            "jobs": [{"queue": (job := call.job).queue, "taskName": job.task, "jobId": job.job_id,
+                      "partitionId": job.partition_id, "offset": job.offset,
+                      "startedAt": _to_text(time() - monotonic() + call.created_at),
+                      "timeoutMs": round(min(call.handler.timeout, _MAX_TIMEOUT) * 1000)}
+                     for call in longest[:_MAX_JOBS]]}
+        if takes_labels(self._features):
+            report["labels"] = self._state.options.label_text
+        return await report_worker(self._state.transport, self._features, report, monotonic())
+
+    def _slots(self, pools: list[Pool]) -> int:
+        slots = sum(pool.slots.concurrency for pool in pools)
+        slots = min(slots, self._state.options.slots or slots)
+        processes = self._state.options.processes
+        return min(slots, processes.count) if processes else slots
+
+    def _queues(self) -> list[object]:
+        names: dict[str, list[str]] = {}
+        for each in (pool.subscription for pool in self._pools[:_MAX_QUEUES]):
+            # A notice queue lists the tasks for which this worker has only hooks.
+            run = set(names.get(each.source, ())) if each.source else ()
+            names.setdefault(each.queue, []).extend(
+                name for name in each.handlers if name not in run)
+        queues: list[object] = []
+        room = _MAX_TASK_BYTES
+        for name, tasks in names.items():
+            sizes = list(accumulate(len(to_json(task).encode()) for task in tasks))
+            listed = tasks[:bisect(sizes, room)]
+            room -= sizes[len(listed) - 1] if listed else 0
+            queues.append({"name": name, "tasks": listed, "moreTasks": len(listed) < len(tasks),
+                           **self._load(name)})
+        return queues
+
+    def _load(self, queue: str) -> dict[str, object]:
+        pools = [pool for pool in self._pools if pool.subscription.queue == queue]
+        return {"slots": self._slots(pools),
+                "running": sum(len(pool.slots.running) for pool in pools),
+                "failedInARow": max(pool.endings.failed_in_a_row for pool in pools),
+                **({"groups": list(map(_group, pools))} if takes_groups(self._features) else {})}
+
+
+def _group(pool: Pool) -> dict[str, object]:
+    name = pool.subscription.group or None
+    if pool.scheduler.turns.keeps_waiting(pool.scheduler):
+        return {"name": name, "waitsFor": "slots"}
+    if wait := pool.batches.filling_wait:
+        return {"name": name, "waitsFor": "batch", "waitMs": round(wait * 1000)}
+    return {"name": name, "waitsFor": None}
+
+
+def _to_text(timestamp: float) -> str:
+    return datetime.fromtimestamp(timestamp, timezone.utc).isoformat(timespec="milliseconds")

@@ -1,0 +1,172 @@
+"""Sends the lines and values of all jobs in the background, with one request in flight.
+
+Saves and acks call `flush` first. Lines that the broker does not take are dropped, but values
+fail their attempt.
+"""
+import asyncio
+import itertools
+from collections import deque
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from contextvars import Context
+from time import monotonic
+from typing import Any, NamedTuple
+
+from ...base.arguments import to_json
+from ...client.outbox import take
+from ...errors import BrokerError, QueenError, is_invalid
+from ...protocol.compat import too_old_for
+from ..common.delivery import Delivery
+from ..common.logs import worker_logger
+from ..common.state import LEASE_PAUSE, WorkerState
+
+log = worker_logger("output")
+
+_PAUSE = 0.05  # seconds for which output gathers
+MAX_LOG = 2**20  # unsent characters of a job; the broker keeps no more
+_MAX_ITEM = 2**16  # characters; the broker deletes old lines by the item
+_MAX_REQUEST = 2**18  # characters, which stay below the 1 MiB that nginx accepts by default
+# These are guesses, and the times are in seconds.
+_LINE_TRIES, _VALUE_TRIES = 2, 5
+_TRY_TIME = 2
+_BACKOFF = 1
+
+
+class _Item(NamedTuple):
+    job: Delivery
+    text: str
+    has_values: bool
+
+
+class _Unsent:
+    """The output of one job."""
+
+    def __init__(self) -> None:
+        self._lines: deque[str] = deque()
+        self._size = 0
+        self._groups: list[tuple[str, bool, deque[str]]] = []  # a step, its restart and its values
+
+    def add_line(self, line: str) -> None:
+        self._lines.append(line)
+        self._size += len(line)
+        while self._size > MAX_LOG:
+            self._size -= len(self._lines.popleft())
+
+    def add_value(self, text: str) -> None:
+        step, _, value = text.partition("\n")
+        if not (value and self._groups and self._groups[-1][0] == step):
+            self._groups.append((step, not value, deque()))
+        if value:
+            self._groups[-1][2].append(value)
+
+    def members(self) -> Iterator[tuple[str, bool]]:
+        """Yields those of each item, and whether it has values."""
+        while self._lines:
+            yield f'"lines":[{",".join(take(self._lines, len, _MAX_ITEM))}]', False
+        for step, restarts, values in self._groups:
+            if restarts:
+                yield f'"step":{step},"restart":true,"values":[]', True
+            while values:
+                yield f'"step":{step},"values":[{",".join(take(values, len, _MAX_ITEM))}]', True
+
+
+class OutputWriter:
+    def __init__(self, state: WorkerState) -> None:
+        self._state = state
+        self._arrived: deque[tuple[Delivery, str, str]] = deque()
+        self._is_due = False
+        self._unsent: dict[Delivery, _Unsent] = {}
+        self._sending: dict[Delivery, _Unsent] = {}
+        self._turn = asyncio.Lock()
+        self._numbers = itertools.count(1)
+        self._last_error: str | None = None
+
+    def add(self, job: Delivery, kind: str, text: str) -> None:
+        """Takes a "line" or a "value" of a `Link`. Any thread may call it."""
+        self._arrived.append((job, kind, text))
+        if not self._is_due:
+            self._send_later()
+
+    async def flush(self, jobs: Iterable[Delivery]) -> None:
+        """Returns when the output that these jobs have so far is stored, or given up."""
+        self._collect()
+        unsent, sending = self._unsent, self._sending
+        if (unsent or sending) and any(job in unsent or job in sending for job in jobs):
+            await self._send_all()
+
+    def _send_later(self) -> None:
+        self._is_due, loop = True, self._state.loop
+        with suppress(RuntimeError):  # the worker has ended, and the loop is closed
+            # In the job's context, what the HTTP client logs would be stored with the job.
+            loop.call_soon_threadsafe(loop.call_later, _PAUSE, self._on_due, context=Context())
+
+    def _on_due(self) -> None:
+        self._is_due = False
+        self._collect()
+        if self._unsent and self._turn.locked():
+            self._send_later()
+        elif self._unsent:
+            self._state.spawn(self._send_all())
+
+    def _collect(self) -> None:
+        for _ in range(len(self._arrived)):
+            job, kind, text = self._arrived.popleft()
+            unsent = self._unsent.get(job) or self._unsent.setdefault(job, _Unsent())
+            if kind == "line":
+                unsent.add_line(text)
+            else:
+                unsent.add_value(text)
+
+    async def _send_all(self) -> None:
+        async with self._turn:
+            self._sending, self._unsent = self._unsent, {}
+            items = deque(
+                _Item(job, f'{{{job.fence},"seq":{next(self._numbers)},{members}}}', has_values)
+                for job, unsent in self._sending.items()
+                for members, has_values in unsent.members())
+            while items:
+                await self._send(take(items, lambda item: len(item.text), _MAX_REQUEST))
+            self._sending = {}
+
+    async def _send(self, batch: list[_Item]) -> None:
+        # No value may follow a gap.
+        batch = [each for each in batch if not (each.has_values and each.job.output_error)]
+        if not batch:
+            return
+        try:
+            for each in await self._request(batch):
+                if each["status"] == "rejected":
+                    self._give_up(batch[each["index"]], each["error"])
+        except QueenError as error:
+            if is_invalid(error) and (half := len(batch) // 2):  # one item can fail a request
+                await self._send(batch[:half])
+                await self._send(batch[half:])
+                return
+            is_old = isinstance(error, BrokerError) and error.unknown_route
+            for item in batch:
+                self._give_up(item, too_old_for("output") if is_old else str(error))
+
+    async def _request(self, batch: list[_Item]) -> Any:
+        """Outlasts any outage, but acks must not wait for a request that alone keeps failing."""
+        transport, items = self._state.transport, ",".join([item.text for item in batch])
+        body = f'{{"worker":{to_json(self._state.id)},"items":[{items}]}}'
+        for tries in itertools.count(1):
+            try:
+                return (await transport.request(
+                    "output", body, expect="unstored", deadline=monotonic() + tries * _TRY_TIME,
+                    max_pause=LEASE_PAUSE))["unstored"]
+            except QueenError as error:
+                has_values = any(item.has_values for item in batch)
+                if is_invalid(error) or tries == (_VALUE_TRIES if has_values else _LINE_TRIES):
+                    raise
+            await asyncio.sleep((tries - 1) * _BACKOFF)
+            with suppress(QueenError):  # returns once the broker takes writes
+                await transport.request("steps", '{"items":[]}', expect="results",
+                                        max_pause=LEASE_PAUSE)
+
+    def _give_up(self, item: _Item, error: str) -> None:
+        if item.has_values:
+            item.job.output_error = f"the job's values cannot be stored: {error}"
+        elif error != self._last_error:
+            self._last_error = error
+            log.warning("cannot store the log of %s: %s", item.job, error)

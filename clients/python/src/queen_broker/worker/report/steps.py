@@ -1,0 +1,210 @@
+"""Makes the requests for the steps of all running jobs.
+
+A lone write goes out at once, and those that arrive during a request share the next one.
+"""
+import math
+from collections import deque
+from collections.abc import Callable
+from concurrent.futures import Future
+from contextlib import suppress
+from time import monotonic
+from typing import Any, NamedTuple
+from urllib.parse import quote
+
+from ...base.arguments import to_json
+from ...base.background import Mailbox
+from ...client.outbox import take
+from ...errors import BrokerError, UnavailableError, is_invalid
+from ...jobs.job import Job
+from ...jobs.steps.journal import NO_RESPONSE, OUTPUT_KINDS, lacks_key, new_response
+from ...protocol.compat import too_old_for
+from ...protocol.message import job_path
+from ..common.delivery import Delivery
+from ..common.logs import worker_logger
+from ..common.state import LEASE_PAUSE, WorkerState
+from .output import OutputWriter
+from .progress import Progress, is_progress
+
+log = worker_logger("steps")
+
+_UNAVAILABLE = {"status": "unavailable"}
+_OVERDUE = 0.5  # seconds after which a write is probably being resent; a guess
+_RESEND_LEASES = 10  # for how long a workflow's save is resent after an error; a guess
+
+
+class _Write(NamedTuple):
+    job: Delivery
+    item: str
+    response: Future[Any]
+    arrived_at: float
+    failing_since: float | None = None
+
+
+class StepRequests:
+    def __init__(self, state: WorkerState) -> None:
+        self.progress = Progress(state, self._submit)
+        self.output = OutputWriter(state)
+        self.on_overrun: list[Callable[[Job, str], None]] = []
+        """Each receives a job whose step does not stop, and its error."""
+        self._state = state
+        self._oldest = math.inf
+        """When the oldest unconfirmed write arrived."""
+        self._mailbox = Mailbox(state.loop)
+        self._unsent: deque[_Write] = deque()
+        self._sending = False
+        self._paused = 0
+        """How many saves wait to be resent after an error."""
+        self._open: set[Future[Any]] = set()
+        self._closed = False
+
+    @property
+    def overdue(self) -> bool:
+        """Whether writes are waiting for the broker to return."""
+        return self._paused > 0 or monotonic() > self._oldest + _OVERDUE
+
+    def link(self, job: Job, kind: str, text: str) -> Future[Any]:
+        """A `Link`. Any thread may call it."""
+        assert isinstance(job, Delivery)
+        if kind in OUTPUT_KINDS:
+            if not self._closed:
+                self.output.add(job, kind, text)
+            return NO_RESPONSE
+        response = new_response()
+        self._open.add(response)
+        response.add_done_callback(self._open.discard)
+        if self._closed:
+            self.close()
+        else:
+            self._mailbox.post(self._start, job, kind, text, response)
+        return response
+
+    def close(self) -> None:
+        """Frees the handlers that have been left behind."""
+        self._closed = True
+        with suppress(KeyError):  # several threads may be emptying the set
+            while True:
+                self._open.pop().set_result(_UNAVAILABLE)
+
+    def _start(self, job: Delivery, kind: str, text: str, response: Future[Any]) -> None:
+        async def send(path: str, body: str | None, expect: str) -> None:
+            # After the length of a lease, the job must run again anyway.
+            deadline = monotonic() + job.lease.seconds
+            result = await self._request(path, body, expect, deadline)
+            if kind == "read" and "status" not in result and monotonic() > job.lease.certain_until:
+                result = await self._confirm_read(job, result)
+            response.set_result(result)
+
+        if self._closed:
+            return
+        if kind == "read":
+            path = f"{job_path(job.queue, job.job_id or '')}/{text}"
+            self._state.spawn(send(path, None, "children"))
+        elif kind == "notice":  # the steps of the job that has ended
+            queue, job_id, uid = (str(job.payload.get(key)) for key in ("queue", "jobId", "uid"))
+            path = f"{job_path(queue, job_id)}/{text}&uid={quote(uid)}"
+            self._state.spawn(send(path, None, "children"))
+        elif kind == "overrun":
+            for each in self.on_overrun:
+                each(job, text)
+            response.set_result({})
+        elif kind == "create":
+            self._state.spawn(send("steps/children", f"{{{job.fence},{text[1:]}", "status"))
+        elif kind == "progress":
+            self.progress.add(job, text)
+            response.set_result({"status": "saved"})
+        elif is_progress(text):
+            self.progress.add(job, text, response)
+        else:
+            self._submit(job, text, response)
+
+    async def _confirm_read(self, job: Delivery, read: Any) -> Any:
+        """Returns the response to a read if the job still has its lease, or else why it must stop.
+
+        A read names only the job's id, so after the lease it may show a later run or job. A write
+        names the lease, and the release of a wait that does not exist changes nothing. A broker
+        that lacks `release` rejects the request, and has no continuations either.
+        """
+        item = f'{{{job.fence},"op":"release","name":{to_json(f"$lease {job.lease.id}")}}}'
+        response = await self._request(
+            "steps", f'{{"items":[{item}]}}', "results", monotonic() + job.lease.seconds)
+        [result] = response.get("results", [response])
+        if result["status"] == "cancelled":
+            return {**read, "holderCancelled": True}
+        return read if result["status"] in ("saved", "rejected") else result
+
+    def _submit(self, job: Delivery, text: str, response: Future[Any]) -> None:
+        self._add(_Write(job, f"{{{job.fence},{text[1:]}", response, monotonic()))
+
+    def _add(self, write: _Write) -> None:
+        self._unsent.append(write)
+        self._oldest = min(self._oldest, write.arrived_at)
+        if not self._sending:
+            self._sending = True
+            self._state.spawn(self._write_all())
+
+    async def _write_all(self) -> None:
+        """A write outlasts any outage. The broker takes it unless another worker has the job."""
+        while self._unsent:
+            self._oldest = min(write.arrived_at for write in self._unsent)
+            batch = take(self._unsent, lambda write: len(write.item))
+            await self.output.flush(write.job for write in batch)
+            for write in filter(_lacks_values, batch):
+                write.response.set_result({"status": "failed", "error": write.job.output_error})
+            if batch := [write for write in batch if not _lacks_values(write)]:
+                await self._write(batch)
+        self._sending, self._oldest = False, math.inf
+
+    async def _write(self, batch: list[_Write]) -> None:
+        body = '{"items":[' + ",".join(write.item for write in batch) + "]}"
+        response = await self._request("steps", body, "results", math.inf)
+        # One item can fail a request.
+        if len(batch) > 1 and ("error" in response or lacks_key(response)):
+            await self._write(batch[:len(batch) // 2])
+            await self._write(batch[len(batch) // 2:])
+            return
+        results = response.get("results", [response] * len(batch))
+        for write, result in zip(batch, results):
+            if _must_resend(write, result):
+                self._resend(write, result["error"])
+            else:
+                write.response.set_result(result)
+
+    def _resend(self, write: _Write, error: str) -> None:
+        """In the end the value counts as unstorable, so that its step does not run again."""
+        def resume() -> None:
+            self._paused -= 1
+            if not self._closed:
+                self._add(write._replace(failing_since=since))
+
+        since = write.failing_since or monotonic()
+        if monotonic() > since + _RESEND_LEASES * write.job.lease.seconds:
+            return write.response.set_result({"status": "rejected", "error": error})
+        if not write.failing_since:
+            log.warning("a save of %s failed and will be repeated: %s", write.job, error)
+        self._paused += 1
+        self._state.loop.call_later(LEASE_PAUSE, resume)
+
+    async def _request(self, path: str, body: str | None, expect: str, deadline: float) -> Any:
+        try:
+            return await self._state.transport.request(
+                path, body, expect=expect, deadline=deadline, max_pause=LEASE_PAUSE)
+        except UnavailableError:
+            return _UNAVAILABLE
+        except BrokerError as error:
+            if error.unknown_route:
+                return {"status": "failed", "error": too_old_for(f"steps: {error}")}
+            return {"status": "rejected" if is_invalid(error) else "failed", "error": str(error),
+                    "code": error.code, "tooLarge": error.status == 413,
+                    "notFound": error.status == 404}
+
+
+def _lacks_values(write: _Write) -> bool:
+    """A saved step does not run again, so nothing would replace its lost values."""
+    return bool(write.job.output_error) and write.item.startswith(
+        f'{{{write.job.fence},"op":"save","value"')
+
+
+def _must_resend(write: _Write, result: Any) -> bool:
+    """Whether an error such as 500 or 403 has hit a workflow's save. Only those have `renew`."""
+    return (result.get("status") == "failed" and not lacks_key(result)
+            and write.item.endswith(',"renew":true}'))

@@ -1,0 +1,26 @@
+"""Warns when a job has completed without receiving all its messages."""
+from contextlib import suppress
+from time import monotonic
+
+from ...errors import QueenError
+from ...protocol.message import job_path
+from ...protocol.transport import Transport
+from ..common.delivery import Delivery
+from ..common.logs import worker_logger
+
+log = worker_logger("unread")
+
+_TIMEOUT = 2  # seconds; a guess
+
+
+async def warn_of_unread(transport: Transport, job: Delivery) -> None:
+    """Follows the job's ack, because a message can arrive until then."""
+    if "entities" not in job._settings.features:
+        return
+    with suppress(QueenError):
+        status = await transport.request(job_path(job.queue, job.job_id or ""), expect="state",
+                                         deadline=monotonic() + _TIMEOUT)
+        if status["state"] == "completed" and status.get("unreadMessages") and not status["entity"]:
+            log.warning("%s has completed with %d unread messages, which expire with it; send them "
+                        "with `start`, so that another job receives them", job,
+                        status["unreadMessages"])

@@ -1,0 +1,99 @@
+"""Decides how a job ends once its call is over, and passes that outcome to the acks.
+
+The outcome starts as the handler's own (see `results`). A timeout can replace it, and a failure
+gets the retry policy. If a call with several jobs fails, none is acknowledged: they run again in
+smaller calls, until the bad job fails alone.
+"""
+import math
+from collections.abc import Callable
+from time import monotonic
+
+from ...jobs.job import Handler
+from ..batches.batches import Batches
+from ..batches.plan import Plan
+from ..common.delivery import Delivery
+from ..report.acks import Acks
+from ..report.outcome import COMPLETED, Outcome, is_failure, with_retry_policy
+from . import job_log
+from .call import Call, Refusal
+
+
+class Endings:
+    """Ends the jobs of one subscription."""
+
+    def __init__(
+        self, acks: Acks, batches: Batches, logs_jobs: bool, on_hold: Callable[[str | None], None]
+    ) -> None:
+        """`on_hold` receives the id of a partition that a job has throttled, or None for all."""
+        self.failed_in_a_row = 0
+        """How many calls have failed since the last one that completed, for the heartbeat."""
+        self._acks = acks
+        self._batches = batches
+        self._logs_jobs = logs_jobs
+        self._on_hold = on_hold
+
+    def refuse(self, refusal: Refusal) -> None:
+        """Ends a job that has not run, and releases the jobs that wait behind it."""
+        self._acks.add(refusal.job, refusal.outcome)
+        self._acks.release(reversed(refusal.rest))
+
+    def end(self, call: Call, outcome: Outcome) -> Outcome:
+        """Takes the handler's own outcome, and returns the one that counts."""
+        # A handler that completes late has still done its work. A call with a successor ended in
+        # time, although the control loop had not yet learned that at the deadline.
+        if call.overdue and not call.successor and outcome["status"] != "completed":
+            outcome = call.overdue
+        if call.grace:
+            call.grace.cancel()
+        job, ended_at = call.job, call.ended_at or monotonic()
+        if outcome["status"] == "completed":
+            self.failed_in_a_row = 0
+        else:
+            self.failed_in_a_row += is_failure(outcome)
+        if self._logs_jobs:
+            job_log.ended(job, outcome, ended_at - call.created_at)
+        if call.plan:
+            _measure_batch(call, ended_at)
+            self._end_batch(call, call.plan, outcome)
+        else:
+            if call.started_at is not None:
+                job.measure(call.started_at, round((ended_at - call.started_at) * 1000))
+            self._acknowledge(job, call.handler, outcome)
+        return outcome
+
+    def _end_batch(self, call: Call, plan: Plan, outcome: Outcome) -> None:
+        jobs = call.batch
+        outcomes = self._batches.gate.leave(plan, jobs, outcome)
+        if outcomes.count(COMPLETED) == len(jobs):
+            self._acks.complete(jobs)
+            self._batches.note_completed(plan, jobs)
+        elif len(jobs) > 1 and is_failure(outcome):
+            # After a stuck call the jobs run singly, because each half with the job that never
+            # returns would take another slot for good.
+            plan.split(jobs, 1 if call.is_stuck else math.ceil(len(jobs) / 2))
+        else:
+            for job, each in zip(jobs, outcomes):
+                self._batches.note_end(plan, job, self._acknowledge(job, plan.handler, each))
+            plan.release({job.partition_id for job, each in zip(jobs, outcomes)
+                          if _stops_partition(job, each)})
+
+    def _acknowledge(self, job: Delivery, handler: Handler, outcome: Outcome) -> Outcome:
+        if outcome["status"] == "failed":
+            outcome = with_retry_policy(outcome, job, handler)
+        self._acks.add(job, outcome)
+        if hold := outcome.get("hold"):
+            self._on_hold(None if hold == "queue" else job.partition_id)
+        return outcome
+
+
+def _stops_partition(job: Delivery, outcome: Outcome) -> bool:
+    """Whether the later jobs of this job's partition must not run now."""
+    return "hold" in outcome or job._settings.ordered and outcome["status"] != "completed"
+
+
+def _measure_batch(call: Call, ended_at: float) -> None:
+    """Divides the duration of a call among its jobs, for the broker's statistics."""
+    if call.started_at is not None:
+        share, extra = divmod(round((ended_at - call.started_at) * 1000), len(call.batch))
+        for index, job in enumerate(call.batch):
+            job.measure(call.started_at, share + (index < extra))

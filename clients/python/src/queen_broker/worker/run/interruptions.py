@@ -1,0 +1,161 @@
+"""Stops the running calls of one subscription that must not go on.
+
+The causes are a timeout, a cancellation, a lost lease and the worker's shutdown. A handler is
+interrupted first. A thread cannot be killed, so a handler that ignores this is *abandoned* after
+the grace period: its job is acknowledged, and its slot stays taken until it returns.
+"""
+import asyncio
+import logging
+import math
+from collections.abc import Callable
+from time import monotonic
+
+from ...errors import QueenError
+from ...jobs.job import Interruption, Job
+from ..common.lease import Lease
+from ..common.limits import MAX_WAIT
+from ..common.logs import worker_logger
+from ..common.state import WorkerState
+from ..report.outcome import RELEASED, failed, still_running
+from ..report.steps import StepRequests
+from .call import Call
+from .runner import Runner
+from .slots import Slots
+
+log = worker_logger("pool")
+
+# For so many seconds after its timeout, a running coroutine may just be handling its cancellation.
+_CANCELLATION_TIME = 1.0  # a guess
+
+
+class Interruptions:
+    def __init__(
+        self, state: WorkerState, steps: StepRequests, runner: Runner, slots: Slots,
+        on_abandoned: Callable[[Call], None],
+    ) -> None:
+        """`on_abandoned` must end the call, whose handler still runs."""
+        self._state = state
+        self._steps = steps
+        self._runner = runner
+        self._slots = slots
+        self._on_abandoned = on_abandoned
+        # One timer for the earliest deadline is cheaper than a timer for each call.
+        self._timer: asyncio.TimerHandle | None = None
+        self._due_at = math.inf
+        steps.on_overrun.append(self._on_overrun)
+
+    def watch(self, call: Call) -> None:
+        """Applies the timeout to a call that has just got its slot."""
+        if call.deadline < self._due_at:
+            self._check_at(call.deadline)
+
+    def catch_up(self, call: Call) -> None:
+        """Passes on a stop that came after a thread had taken this call, and before `watch`."""
+        if self._state.stopped:
+            self._runner.ask_to_stop(call, "shutdown")
+        if not call.job.may_start:
+            self.on_lease_change(call.job.lease)
+
+    def on_lease_change(self, lease: Lease) -> None:
+        """Stops the calls whose job has been cancelled, or whose lease is lost."""
+        for call in self._slots.running:
+            job = call.job
+            if job.interruption:
+                continue
+            if call.plan:  # the cancellation of one job must not interrupt the rest of its batch
+                if not all(each.lease.live for each in call.batch):
+                    self._stop(call, "lease_lost")
+                    log.warning("%s has lost its lease", job)
+            elif job.lease is lease and not (call.grace or job.may_start):
+                self._stop(call, "cancelled" if job.cancelled else "lease_lost")
+                log.log(logging.INFO if job.cancelled else logging.WARNING, "%s has %s", job,
+                        "been cancelled" if job.cancelled else "lost its lease")
+
+    def ask_all_to_stop(self) -> None:
+        """Begins the grace period of the worker's shutdown."""
+        for call in self._slots.running:
+            self._runner.ask_to_stop(call, "shutdown")
+
+    def interrupt_all(self) -> None:
+        """Ends the grace period of the worker's shutdown."""
+        for call in self._slots.running:
+            self._end_grace(call, "shutdown")
+
+    def abandon_all(self) -> None:
+        for call in list(self._slots.running):
+            self._abandon(call)
+
+    def abandon_after_grace(self, call: Call) -> None:
+        self._state.loop.call_later(self._state.options.grace_seconds, self._abandon, call)
+
+    def _stop(self, call: Call, reason: Interruption) -> None:
+        """Interrupts a call. A workflow first gets the grace period to finish its running steps."""
+        if not call.handler.is_workflow or call.handler.interruptible:
+            return self._runner.interrupt(call, reason)
+        self._runner.ask_to_stop(call, reason)
+        call.grace = self._state.loop.call_later(
+            self._state.options.grace_seconds, self._end_grace, call, reason)
+
+    def _end_grace(self, call: Call, reason: Interruption) -> None:
+        if not call.job.interruption:
+            log.warning("%s is interrupted, because the grace period has ended", call.job)
+            self._runner.interrupt(call, reason)
+
+    def _check_at(self, time: float) -> None:
+        if self._timer:
+            self._timer.cancel()
+        self._due_at = time
+        if time < math.inf:
+            self._timer = self._state.loop.call_later(time - monotonic(), self._check_timeouts)
+
+    def _check_timeouts(self) -> None:
+        """A timeout counts from the handler's start, which may be after the call's creation."""
+        now, running = monotonic(), self._slots.running
+        for call in running:
+            if call.started_at is not None and not call.overdue:
+                call.deadline = call.started_at + call.handler.timeout
+            if call.deadline <= now:
+                self._time_out(call, f"the job timed out after {call.handler.timeout:g} s")
+        self._check_at(min((call.deadline for call in running), default=math.inf))
+
+    def _on_overrun(self, job: Job, error: str) -> None:
+        """Times a job out, because one of its steps has not stopped after the step's timeout."""
+        for call in self._slots.running:
+            if call.job is job and not call.overdue:
+                call.overrun = error
+                self._time_out(call, error)
+
+    def _time_out(self, call: Call, error: str) -> None:
+        call.deadline = math.inf
+        # A job that has not started has not failed. It has waited for a blocked event loop.
+        call.overdue = RELEASED if call.started_at is None else failed(call.job, error, "Timeout")
+        self._runner.interrupt(call, "timeout")
+        if not self._state.options.processes:  # a child process is killed instead
+            grace = self._state.options.grace_seconds
+            log.warning("%s keeps its slot until its handler returns, and its lease for at most "
+                        "%g s", call.job, grace)
+            self._state.loop.call_later(grace, self._abandon, call, _CANCELLATION_TIME - grace)
+
+    def _abandon(self, call: Call, time_to_cancel: float = 0) -> None:
+        """Ends a call whose handler does not return, and fails the worker if no job can run now.
+
+        A coroutine that is running at this moment first gets `time_to_cancel` more seconds.
+        """
+        state = self._state
+        if call not in self._slots.running:
+            return
+        if self._steps.overdue and not state.stopped:  # the handler may be waiting for its save
+            state.loop.call_later(MAX_WAIT, self._abandon, call)
+            return
+        blocks_loop = call.task and asyncio.current_task(call.task.get_loop()) is call.task
+        if blocks_loop and time_to_cancel > 0:
+            state.loop.call_later(time_to_cancel, self._abandon, call)
+            return
+        log.warning("the handler of %s ignores its interruption, and is left behind", call.job)
+        if call.overrun and not state.stopped:  # at a shutdown, the step ends with the process
+            call.overdue = still_running(call.job, call.overrun)
+        self._on_abandoned(call)
+        if (blocks_loop or self._slots.are_stuck) and not state.stopped:
+            held = "the event loop" if blocks_loop else f"every slot of queue {call.job.queue}"
+            state.fail(QueenError(f"{held} has a handler that has outlived its timeout; "
+                                  "--processes can end such handlers"))

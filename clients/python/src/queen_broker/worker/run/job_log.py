@@ -1,0 +1,40 @@
+"""Logs the start and end of each job. Arguments and results stay out, as they may be secret."""
+import logging
+import sys
+
+from ...jobs.job import Job
+from ...protocol.message import CONTINUE
+from ..report.outcome import RELEASED, Outcome
+
+log = logging.getLogger("queen_broker.jobs")
+
+_ENDINGS = {"completed": "completed", "failed": "failed", "dlq": "failed",
+            "postponed": "was postponed", "suspended": "began to wait"}
+
+
+def is_wanted(log_jobs: bool | None) -> bool:
+    try:
+        return sys.stderr.isatty() if log_jobs is None else log_jobs
+    except (AttributeError, ValueError):  # an application may replace or close the stream
+        return False
+
+
+def started(job: Job) -> None:
+    _write(f"{job} started attempt {job.attempt}")
+
+
+def ended(job: Job, outcome: Outcome, seconds: float) -> None:
+    _write(f"{job} {ending_of(outcome)} after {seconds:.3f} s")
+
+
+def ending_of(outcome: Outcome) -> str:
+    if "wait" in outcome and outcome["wait"][0] == CONTINUE:
+        return "continued"
+    return "was released" if outcome == RELEASED else _ENDINGS[outcome["status"]]
+
+
+def _write(line: str) -> None:
+    if log.hasHandlers():
+        log.info("%s", line)
+    else:  # logging would drop it
+        print(line, file=sys.stderr)

@@ -1,0 +1,135 @@
+"""Runs plain handlers in threads, and async handlers in the application's event loop."""
+import asyncio
+import sys
+from collections.abc import AsyncIterator, Awaitable, Callable
+from concurrent.futures import Future
+from contextlib import AsyncExitStack, asynccontextmanager, closing
+from contextvars import copy_context
+from functools import partial
+from typing import Any
+
+from ...base.background import Mailbox, Threads
+from ...base.own_log import enable_own_loggers
+from ...jobs.context import call_hook
+from ...jobs.generators import is_unfinished
+from ...jobs.job import Interruption
+from ...jobs.registry import Registry
+from ..report.outcome import Outcome
+from .execution import Execution
+from .executor_calls import ExecutorCalls
+from .runner import Owner
+
+
+class LocalRunner:
+    """Create it in the application's event loop. Handlers inherit the creator's context."""
+
+    free = sys.maxsize
+
+    def __init__(
+        self, registry: Registry, control_loop: asyncio.AbstractEventLoop, threads: Threads
+    ) -> None:
+        self._registry = registry
+        self._hooks = registry.run_hooks()
+        self._context, self._task_context = copy_context(), copy_context()
+        self._loop = asyncio.get_running_loop()
+        self._calls = ExecutorCalls.of(self._loop)
+        self._to_handlers = Mailbox(self._loop)
+        self._to_control = Mailbox(control_loop)
+        self._threads = threads
+
+    def start(self, execution: Execution, owner: Owner) -> None:
+        if execution.handler.is_async:
+            self._to_handlers.post(self._start_task, execution, owner)
+        else:
+            self._threads.start(partial(self._run_in_thread, execution, owner))
+
+    def ask_to_stop(self, execution: Execution, reason: Interruption) -> None:
+        if not execution.job.interruption:
+            execution.job._stop(reason)
+            if execution.job.interruption:  # it has no running step
+                self._to_handlers.post(self._cancel, execution)
+
+    def interrupt(self, execution: Execution, interruption: Interruption) -> None:
+        execution.job._interrupt(interruption)
+        self._to_handlers.post(self._cancel, execution)
+
+    def close(self) -> None:
+        self._threads.close()
+
+    def _run_in_thread(self, execution: Execution, owner: Owner) -> None:
+        current: Execution | None = execution
+        while current:
+            outcome = self._context.copy().run(current.run, self._hooks, self._wait)
+            current = self._report(current, outcome, owner)
+
+    def _start_task(self, execution: Execution, owner: Owner) -> None:
+        execution.task = self._loop.create_task(self._run_in_task(execution, owner))
+
+    async def _run_in_task(self, execution: Execution, owner: Owner) -> None:
+        if successor := self._report(execution, await execution.run_async(self._hooks), owner):
+            self._task_context.run(self._start_task, successor, owner)
+
+    def _report(self, ended: Execution, outcome: Outcome, owner: Owner) -> Execution | None:
+        """Returns a successor of the same kind, plain or async, and starts any other itself."""
+        ended.free_frames()
+        job = ended.job
+        if job.interruption and outcome["status"] != "completed" and self._calls.running(job):
+            # The ack would let a retry, a failure hook or the job's parent run beside the threads.
+            self._to_control.post(owner.vacate, ended, self._is_followed(ended))
+            self._calls.after(job, partial(self._to_control.post, owner.returned, ended, outcome))
+            return None
+        successor = owner.follow(ended, outcome)
+        self._to_control.post(owner.returned, ended, outcome, urgent=successor is None)
+        if successor and successor.handler.is_async != ended.handler.is_async:
+            self.start(successor, owner)
+            return None
+        return successor
+
+    def _is_followed(self, ended: Execution) -> bool:
+        """Whether a replay of its steps, a failure hook or a parent acts on the job's end."""
+        job = ended.job
+        has_steps = job.has_steps or bool(job._steps and job._steps.branches.reached)
+        is_invoked = any(each._is_invoked for each in job.batch or [job])
+        return has_steps or is_invoked or self._registry.may_have_hook(job, ended.handler)
+
+    def _cancel(self, execution: Execution) -> None:
+        # A task that has not started sees the interruption itself, and must report its outcome.
+        if execution.task and execution.started_at is not None:
+            execution.task.cancel()
+
+    def _wait(self, execution: Execution, awaitable: Awaitable[Any]) -> Any:
+        result: Future[Any] = Future()
+
+        async def run() -> None:
+            try:
+                execution.task = asyncio.current_task()
+                if execution.job.interruption:
+                    self._loop.call_soon(self._cancel, execution)
+                result.set_result(await awaitable)
+            except BaseException as error:
+                result.set_exception(error)
+
+        asyncio.run_coroutine_threadsafe(run(), self._loop)
+        return result.result()
+
+
+@asynccontextmanager
+async def local_runner(
+    registry: Registry, control_loop: asyncio.AbstractEventLoop, threads: Threads | None = None
+) -> AsyncIterator[LocalRunner]:
+    """Calls the start and stop hooks around the life of a runner."""
+    threads = threads or Threads("queen-handler")  # before a hook can apply gevent's patch
+    for hook in registry.on_start:
+        await _call(registry, hook)
+    enable_own_loggers()
+    async with AsyncExitStack() as stack:
+        for hook in registry.on_stop:
+            stack.push_async_callback(_call, registry, hook)
+        # A start hook may have configured Django or an error tracker.
+        yield stack.enter_context(closing(LocalRunner(registry, control_loop, threads)))
+
+
+async def _call(registry: Registry, hook: Callable[[], Any]) -> None:
+    if is_unfinished(await call_hook(hook)):
+        registry.mistakes.warn("a start or stop hook has returned a generator, which nothing runs; "
+                               "declare one hook for the start and one for the stop, without yield")

@@ -1,0 +1,105 @@
+"""Turns what a handler has returned or raised into the outcome of its job.
+
+This runs where the handler has run, which may be a child process. `endings` has the last word.
+"""
+import math
+from contextlib import suppress
+from typing import Any
+
+from ...base.arguments import to_stored
+from ...errors import Postpone, Retry, Throttled, decisive, is_permanent
+from ...jobs.job import Handler, Job
+from ...jobs.middleware import RunHooks
+from ...jobs.steps.failures import to_failure
+from ...protocol.compat import has_holds
+from ..report.outcome import COMPLETED, RELEASED, Outcome, failed, without_result
+
+Emits = dict[Job, list[str]]
+"""The messages that each job of a call has emitted, as JSON."""
+
+
+def returned(job: Job, handler: Handler, result: object, emits: Emits) -> Outcome:
+    """The job has completed, unless it has begun to wait or its result cannot be stored."""
+    if job._attempt and (suspension := job._attempt.suspension):
+        return {"status": "suspended", "wait": suspension}
+    outcome = COMPLETED
+    if result is not None and _keeps_result(job, handler):
+        try:
+            outcome = {"status": "completed", "result": to_stored(result)}
+        except Exception as error:
+            return without_result(job, COMPLETED, error)
+    if job._steps and job._steps.journal.has_mail:
+        outcome = outcome.copy()
+        outcome["has_mail"] = True
+    if emits and job in emits:
+        outcome = outcome.copy()
+        outcome["emits"] = ",".join(emits[job])
+    return outcome
+
+
+def batch_returned(call: Job, handler: Handler, results: Any, emits: Emits) -> Outcome:
+    """Gives each job its own outcome, because the handler may have failed some of them.
+
+    In an ordered partition, the jobs behind one that has not completed are released.
+    """
+    jobs = call.batch
+    if not (isinstance(results, (list, tuple)) and len(results) == len(jobs)):
+        if results is not None and handler.stores_result:
+            raise TypeError("a tracked batch must return None, or a result for each job")
+        if not emits and all(job._failure is None for job in jobs):
+            return {"status": "completed", "each": [COMPLETED] * len(jobs)}
+        results = [None] * len(jobs)
+    outcomes, stopped_partitions = [], set()
+    for job, result in zip(jobs, results):
+        if job.partition in stopped_partitions:
+            outcome = RELEASED
+        elif job._failure is None:
+            outcome = returned(job, handler, result, emits)
+        else:
+            outcome = raised(job, handler, job._failure)
+        if outcome["status"] != "completed" and job._settings.ordered:
+            stopped_partitions.add(job.partition)
+        outcomes.append(outcome)
+    return {"status": "completed", "each": outcomes}
+
+
+def raised(job: Job, handler: Handler, error: BaseException) -> Outcome:
+    """The job is postponed if the error asks for that. Otherwise it has failed."""
+    cause = decisive(error)
+    if isinstance(cause, Postpone):
+        outcome: Outcome = {"status": "postponed", "delayMs": math.ceil(cause.delay * 1000)}
+        if isinstance(cause, Throttled) and has_holds(job._settings.features):
+            outcome["hold"] = "queue" if cause.queue else "partition"
+        return outcome
+    is_final = job._steps is not None and job._steps.branches.is_final
+    permanent = is_final or is_permanent(cause) or not handler.may_retry(cause)
+    origin = cause.__cause__ or cause if isinstance(cause, Retry) else cause
+    outcome = failed(job, error, type(origin).__name__, permanent=permanent)
+    # The parent of an invoked job receives the error itself, as the job's result.
+    if job._is_invoked and isinstance(error, Exception):
+        with suppress(Exception):  # it is too large or unreadable, so the parent gets only its text
+            outcome["result"] = to_stored(to_failure(origin if isinstance(error, Retry) else error))
+    if job._steps and not permanent:
+        outcome["error"] += job._steps.branches.advice
+    if isinstance(cause, Retry) and not permanent:
+        outcome["delayMs"] = math.ceil(cause.delay * 1000)
+    return outcome
+
+
+async def encode_emitted(call: Job, emits: Emits, hooks: RunHooks, is_async: bool) -> None:
+    """Passes the newly emitted messages of a job or a batch through the hooks, into `emits`."""
+    for job in call.batch or [call]:
+        if job._emitted and job._failure is None:
+            job._require_no_steps()
+            encoded = emits.setdefault(job, [])
+            source = job._encrypted_queue
+            for emitted in job._emitted[len(encoded):]:
+                own_id, message = str(emitted.id), await hooks.encode(emitted, is_async, source)
+                if message.id != own_id:  # a duplicate would keep the job from completing
+                    raise TypeError("a hook cannot give an id to an emitted message")
+                encoded.append(message.json)
+
+
+def _keeps_result(job: Job, handler: Handler) -> bool:
+    """Only a tracked job has a place for its result. A parent always gets that of its child."""
+    return bool(job.job_id) and (handler.stores_result or job._is_invoked)
