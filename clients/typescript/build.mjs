@@ -18,7 +18,7 @@ execFileSync(process.execPath, ['node_modules/typescript/bin/tsc'], { stdio: 'in
 chmodSync('dist/cli.js', 0o755);
 
 // The thread's program is a string in the library, so an application's bundler has no separate file to lose.
-const thread = await build({ ...options, entryPoints: ['dist/worker/keeper/thread.js'], bundle: true, write: false });
+const thread = await build({ ...options, entryPoints: ['dist/worker/keeper-thread.js'], bundle: true, write: false });
 writeFileSync('dist/worker/keeper/source.js', `export const SOURCE = ${JSON.stringify(thread.outputFiles[0].text)};\n`);
 
 const files = readdirSync('dist', { recursive: true }).filter((file) => !file.startsWith('cli.'));

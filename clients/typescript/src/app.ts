@@ -35,8 +35,9 @@ import { Tokens } from './protocol/http/tokens.js';
 import { Transport } from './protocol/http/transport.js';
 import { PUSH, type PushOptions, type Receipt } from './protocol/message.js';
 import { QUEUE, type QueueOptions } from './protocol/queues.js';
-import { isChild, serveSupervisor } from './worker/child.js';
-import { WORK, Worker, type WorkOptions } from './worker/worker.js';
+import { WORK, type WorkOptions } from './worker/common/options.js';
+import { isChild, serveSupervisor } from './worker/processes/child.js';
+import { Worker } from './worker/worker.js';
 
 /** Workers renew their leases, so a longer one is probably meant as milliseconds. */
 const LONG_LEASE_SECONDS = 3600;

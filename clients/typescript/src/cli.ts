@@ -11,7 +11,7 @@ import { internalsOf } from './client/internals.js';
 import { delayCrashes } from './command/crashes.js';
 import { UsageError, workWith, type ForeignHandler } from './command/foreign.js';
 import { VERSION } from './version.js';
-import { MAX_GATHER_MS, type WorkOptions } from './worker/worker.js';
+import { MAX_GATHER_MS, type WorkOptions } from './worker/common/options.js';
 
 const USAGE = `Usage: queen-broker worker MODULE[:EXPORT] [OPTION...]
        queen-broker worker --queue NAME --exec COMMAND [OPTION...] [-- ARGUMENT...]

@@ -95,4 +95,4 @@ export type {
   RetryOptions,
   UnreadMessage,
 } from './protocol/status.js';
-export type { WorkOptions } from './worker/worker.js';
+export type { WorkOptions } from './worker/common/options.js';

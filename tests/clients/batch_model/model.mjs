@@ -7,9 +7,11 @@ import { internalsOf } from '../dist/client/internals.js';
 import { App } from '../dist/index.js';
 import { outcomeOf } from '../dist/jobs/outcome.js';
 import { ALL_FEATURES } from '../dist/protocol/compat.js';
-import { Pool } from '../dist/worker/pool.js';
-import { WorkerState } from '../dist/worker/state.js';
-import { Turns } from '../dist/worker/turns.js';
+import { IMPLICIT_QUEUE } from '../dist/protocol/queues.js';
+import { WorkerState } from '../dist/worker/common/state.js';
+import { demand } from '../dist/worker/fetch/demand.js';
+import { Pool } from '../dist/worker/schedule/pool.js';
+import { Turns } from '../dist/worker/schedule/turns.js';
 
 const [REQUEST, END] = [0.02, 4000]; // seconds
 const DEFAULTS = {
@@ -111,7 +113,7 @@ class Broker {
 /** Stands for the fetcher, the keeper and the runner of one real pool. */
 class Worker {
   free = true;
-  consumers = [];
+  turns = new Turns(Infinity, [], 1);
   failedCalls = 0;
   /** Whether the pool may have started work that continues in a promise. */
   isStirred = false;
@@ -129,10 +131,11 @@ class Worker {
     if (steady.some(([kind]) => kind === 'mail')) app.task('mail', { queue: 'q' }, () => undefined);
     const quiet = () => undefined;
     this.state = new WorkerState({ info: quiet, warn: quiet, error: quiet });
-    const shared = { state: this.state, keeper: this, runner: this, turns: new Turns(Infinity, [], 1) };
-    const pool = (this.#pool = new Pool(shared, internalsOf(app).registry.subscriptions[0], slots, {}));
-    pool.settings = { ...pool.settings, ordering: partitions ? 'partition' : 'none', ackMode: 'individual' };
-    Object.assign(pool, { features: ALL_FEATURES, drains: drain });
+    const shared = { state: this.state, keeper: this, runner: this, turns: this.turns };
+    const [subscription] = internalsOf(app).registry.subscriptions;
+    const settings = { ...IMPLICIT_QUEUE, ordering: partitions ? 'partition' : 'none', ackMode: 'individual' };
+    const queue = { subscription, settings, features: ALL_FEATURES, concurrency: slots, drains: drain, limited: false };
+    this.#pool = new Pool(shared, queue, {});
     this.#poll();
   }
 
@@ -172,18 +175,18 @@ class Worker {
   #poll() {
     clock.after(REQUEST, () => this.#poll());
     const [pool, { drain }] = [this.#pool, this.options];
-    if (this.broker.hasDueJobs && pool.demand > 0) this.#deliver(pool.demand);
-    else if (drain && pool.demand > 0) pool.batches.flush();
+    if (this.broker.hasDueJobs && demand(pool, this.turns) > 0) this.#deliver(demand(pool, this.turns));
+    else if (drain && demand(pool, this.turns) > 0) pool.batches.flush();
     if (drain && (!pool.idle || this.#pending > 0 || pool.batches.gate.expectsJobs())) this.#busyAt = clock.now;
   }
 
-  #deliver(demand) {
+  #deliver(count) {
     const messages = [];
     const arrival = { at: performance.now(), meanBytes: 200, original: (index) => messages[index] };
     const toDelivery = (job) => ({ message: toMessage(job), index: messages.push(toMessage(job)) - 1, times: [] });
-    const sequences = this.broker.pop(demand).map((jobs) => jobs.map((job) => ({ ...toDelivery(job), arrival })));
-    this.#pool.batches.notePop(sequences, demand);
-    this.#pool.add(sequences);
+    const sequences = this.broker.pop(count).map((jobs) => jobs.map((job) => ({ ...toDelivery(job), arrival })));
+    this.#pool.batches.notePop(sequences, count);
+    this.#pool.scheduler.add(sequences);
     this.isStirred = true;
   }
 }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
-import { Gathering } from '../../dist/worker/keeper/gathering.js';
+import { Gathering } from '../../dist/worker/report/gathering.js';
 import { summarize } from '../../dist/worker/keeper/summary.js';
 
 const LONG_MS = 3_600_000;

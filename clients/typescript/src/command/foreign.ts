@@ -4,7 +4,7 @@ import { toTime } from '../base/durations.js';
 import type { Checked } from '../base/options.js';
 import { internalsOf } from '../client/internals.js';
 import { App, type HandlerOptions, type RunningJob, type WorkOptions } from '../index.js';
-import { onStopRequest } from '../worker/signals.js';
+import { onStopRequest } from '../worker/common/signals.js';
 import { Worker } from '../worker/worker.js';
 import { Endpoint } from './endpoint.js';
 import { NUMBER_TAG } from './exchange.js';

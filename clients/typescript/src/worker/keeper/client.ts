@@ -1,14 +1,13 @@
 import { Worker as Thread } from 'node:worker_threads';
 import { QueenError } from '../../base/errors.js';
 import { now } from '../../base/time.js';
-import type { PoppedMessage } from '../../jobs/attempt.js';
 import type { Policy } from '../../jobs/job.js';
 import { RELEASED, type Outcome } from '../../jobs/outcome.js';
 import { isOutput, NO_RESPONSE, type StepLink } from '../../protocol/steps.js';
-import type { GroupReport } from '../../protocol/workers.js';
-import { Channel } from '../channel.js';
-import { MAX_WAIT_MS } from '../prefetch.js';
-import type { WorkerState } from '../state.js';
+import { Channel } from '../common/channel.js';
+import { Arrival, type Delivery } from '../common/delivery.js';
+import { MAX_WAIT_MS } from '../common/limits.js';
+import type { WorkerState } from '../common/state.js';
 import {
   DONE,
   ENDED,
@@ -29,46 +28,6 @@ import { summarize } from './summary.js';
 /** A released message that is this close to its queue's maximum age may expire before its next pop. A guess. */
 const NEAR_REMOVAL_MS = 3_600_000;
 
-/** A message that the keeper holds for this worker. */
-export interface Delivery {
-  readonly message: PoppedMessage;
-  readonly leaseId: string;
-  readonly cells: Int32Array;
-  readonly times: Float64Array;
-  /** The position of the message in its pop. */
-  readonly index: number;
-  readonly receivedAt: number;
-  /** Only a subscription with batches has this. */
-  readonly arrival?: Arrival;
-  /** Its outcome must follow those messages to the keeper, which a cell would overtake. */
-  hasOutput?: true;
-}
-
-/** The jobs that a pop took from an ordered partition, or a single job. */
-export type Sequence = Delivery[];
-
-/** What a batch needs to know of a pop. */
-export class Arrival {
-  readonly at = now();
-  /** Of a message. */
-  readonly meanBytes: number;
-  /** The text of the pop or, once one is needed, of each message. */
-  #text: string | string[];
-
-  constructor(text: string, messages: number) {
-    this.meanBytes = text.length / messages;
-    this.#text = text;
-  }
-
-  /** Returns a message as it has arrived. A handler may have changed its payload since. */
-  original(index: number): PoppedMessage {
-    if (typeof this.#text === 'string') {
-      this.#text = (JSON.parse(this.#text) as PopBody).messages.map((each) => JSON.stringify(each));
-    }
-    return JSON.parse(this.#text[index]!) as PoppedMessage;
-  }
-}
-
 export interface Popped {
   readonly deliveries: Delivery[];
   readonly transferMs: number;
@@ -85,8 +44,6 @@ export interface Refill {
 /** Starts the keeper's thread, and is the host's way to it. */
 export class KeeperClient {
   readonly channel: Channel<KeeperApi>;
-  /** The pools, which add themselves for the worker's reports. */
-  readonly consumers: { readonly subscription: { readonly queue: string }; readonly report?: GroupReport }[] = [];
   readonly #state: WorkerState;
   readonly #thread: Thread;
   readonly #policyIds = new Map<Policy, number>();
@@ -99,7 +56,7 @@ export class KeeperClient {
     // The application's loaders and instrumentation have no business in this thread.
     const env = { ...process.env, NODE_OPTIONS: '' };
     const thread = (this.#thread = new Thread(SOURCE, { eval: true, workerData: options, execArgv: [], env }));
-    const api: ClientApi = { ...host, groups: () => this.#groups(), setCutOff: (value) => (this.#isCutOff = value) };
+    const api: ClientApi = { ...host, setCutOff: (value) => (this.#isCutOff = value) };
     this.channel = new Channel((envelope) => thread.postMessage(envelope), api);
     thread.on('message', (messages: unknown[]) => messages.forEach((message) => this.channel.receive(message)));
     thread.on('error', (cause) => state.fail(new QueenError('the thread that renews leases has failed', { cause })));
@@ -233,14 +190,6 @@ export class KeeperClient {
       this.#closing = true;
       await this.#thread.terminate();
     }
-  }
-
-  #groups(): Map<string, GroupReport[]> {
-    const groups = new Map<string, GroupReport[]>();
-    for (const { subscription, report } of this.consumers) {
-      if (report) groups.set(subscription.queue, [...(groups.get(subscription.queue) ?? []), report]);
-    }
-    return groups;
   }
 
   #idOf(policy: Policy): number {

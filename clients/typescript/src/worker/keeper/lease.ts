@@ -5,12 +5,9 @@ import type { Interruption, Policy } from '../../jobs/job.js';
 import { COMPLETED, RELEASED, stillRunning, type Outcome } from '../../jobs/outcome.js';
 import { objectWith } from '../../protocol/http/shapes.js';
 import type { Transport } from '../../protocol/http/transport.js';
-import type { Channel } from '../channel.js';
-import { MAX_WAIT_MS } from '../prefetch.js';
-import type { WorkerState } from '../state.js';
-import type { Ack, Acks } from './acks.js';
-import type { OutputWriter } from './output.js';
-import type { Progress } from './progress.js';
+import type { Channel } from '../common/channel.js';
+import { MAX_WAIT_MS } from '../common/limits.js';
+import type { WorkerState } from '../common/state.js';
 import {
   DONE,
   HELD,
@@ -21,9 +18,8 @@ import {
   type PopBody,
   type PopRequest,
   type PopResult,
+  type Summary,
 } from './protocol.js';
-import type { StepRequests } from './steps.js';
-import type { Summary } from './summary.js';
 
 /** The pause after the broker has rejected a renewal. A guess. */
 const RETRY_MS = 1000;
@@ -49,18 +45,34 @@ export function keyOf({ lease, index }: Held): string {
   return `${lease.id} ${index}`;
 }
 
+export interface Ack {
+  readonly lease: Lease;
+  readonly index: number;
+  readonly outcome: Outcome;
+  /** Asks for a job in place of this one. */
+  readonly next?: { readonly request: PopRequest; resolve(popped?: PopBody): void };
+}
+
+/** What a lease needs from the acks of its subscription. */
+export interface AckQueue {
+  /** Whether a request is in flight, or about to be sent. */
+  readonly isSending: boolean;
+  /** Announces the jobs of a pop. Each of them must be added once. */
+  expect(jobs: number): void;
+  add(ack: Ack): void;
+}
+
 /** What leases and acks need from the keeper. */
 export interface Context {
   readonly host: Channel<ClientApi>;
   readonly state: WorkerState;
   readonly transport: Transport;
-  readonly steps: StepRequests;
-  readonly progress: Progress;
-  readonly output: OutputWriter;
   readonly policies: ReadonlyMap<number, Policy>;
   readonly holdMs: number;
   /** Whether acks may wait for `gatherMs`. */
   readonly gathers: boolean;
+  /** Whether saves of steps are waiting for the broker to return. */
+  readonly hasOverdueSteps: boolean;
   readonly consumerId: string;
   readonly consumerLabels?: string;
   /** Whether a pop might take a job from this worker, whose save the broker then rejects. */
@@ -100,7 +112,7 @@ export class Lease {
   unacknowledged: number;
 
   readonly #context: Context;
-  readonly #acks: Acks;
+  readonly #acks: AckQueue;
   readonly #request: PopRequest;
   readonly #summary: Summary;
   /** The text of the pop until `messages` is used. */
@@ -115,7 +127,7 @@ export class Lease {
   #staleAt = now() + MAX_WAIT_MS;
   #lostAt = Infinity;
 
-  constructor(context: Context, acks: Acks, pop: Pop, summary: Summary) {
+  constructor(context: Context, acks: AckQueue, pop: Pop, summary: Summary) {
     const { request, text, cells, times, sentAt, grantedAt } = pop;
     this.id = summary.leaseId;
     this.queue = request.queue;
@@ -321,7 +333,7 @@ export class Lease {
     if (this.#lostAt < Infinity) report('lease_lost');
     if (time >= deadline) report('timeout');
     // During an outage, the handler may only be waiting for its save.
-    if (time < deadline + this.#context.holdMs || this.#context.steps.overdue) return;
+    if (time < deadline + this.#context.holdMs || this.#context.hasOverdueSteps) return;
     if (Atomics.compareExchange(this.cells, index, policyId, policy.batch ? HELD : WITHDRAWN) !== policyId) return;
     this.times[2 * index + 1] = Math.max(Date.now() - this.times[2 * index]!, 0);
     if (!policy.batch) this.#endSequence(index, stillRunning(policy, this.messages[index]!.failures ?? 0, overrun));

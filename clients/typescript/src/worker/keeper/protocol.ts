@@ -8,7 +8,7 @@ import type { Description } from '../../protocol/compat.js';
 import type { TransportSettings } from '../../protocol/http/settings.js';
 import type { StepRequest, StepResponse } from '../../protocol/steps.js';
 import type { GroupReport } from '../../protocol/workers.js';
-import type { Summary } from './summary.js';
+import type { HealthOptions } from '../common/options.js';
 
 // Each job of a pop has a cell in shared memory, which the threads change by compare-and-exchange. Starting and
 // completing a job therefore cost no message. A positive value means that the job is running, and names its policy.
@@ -24,17 +24,6 @@ export const WITHDRAWN = -3;
 export const HELD = -4;
 /** Such a job has been cancelled, or its lease has ended, so it must not start. */
 export const REVOKED = -5;
-
-export interface HealthOptions {
-  /** A file that is touched every second while the worker is healthy. */
-  healthFile?: string;
-  /** A port that responds to HTTP with 200 while the worker is healthy, and otherwise with 503. */
-  healthPort?: number;
-  /** The address of that port. The default is all addresses. */
-  healthHost?: string;
-  /** This path of that port responds with 200 only while the worker takes jobs. */
-  readyPath?: string;
-}
 
 /** What the host reports for the probes. */
 export interface Health {
@@ -98,6 +87,23 @@ export interface PopResult {
   readonly transferMs: number;
 }
 
+/** The fields of a pop's acks, in a form that threads copy cheaply. A typed array has an entry per job. */
+export interface Summary {
+  readonly leaseId: string;
+  /** Members of a JSON object that name a partition, the lease and a task. Consecutive jobs share them. */
+  readonly labels: string[];
+  readonly labelIndexes: Uint32Array;
+  readonly offsets: Float64Array;
+  /** 1 if the job runs after the one before it. A pop groups its messages by partition. */
+  readonly continues: Uint8Array;
+  /** The index of the first job of each ordered partition, by its id. */
+  readonly firsts: Map<string, number>;
+  /** When the job entered its queue, or 0 if it has started before. */
+  readonly queuedAt: Float64Array;
+  /** 1 if the job's ack may wait for `gatherMs`. Missing if none may. */
+  readonly gathers?: Uint8Array;
+}
+
 /** What the host can ask of the keeper. */
 export interface KeeperApi {
   start(): Promise<void>;
@@ -142,13 +148,13 @@ export interface HostApi {
   abandoned(leaseId: string, index: number): void;
   /** A lease whose jobs may be in batches has ended. */
   lost(leaseId: string): void;
+  /** The subscriptions of each queue, for the next report. */
+  groups(): Map<string, GroupReport[]>;
   ping(): void;
 }
 
 /** What the keeper's client adds to that. */
 export interface ClientApi extends HostApi {
-  /** The subscriptions of each queue, for the next report. */
-  groups(): Map<string, GroupReport[]>;
   /** The keeper's requests have begun to fail, or get through again. */
   setCutOff(isCutOff: boolean): void;
 }

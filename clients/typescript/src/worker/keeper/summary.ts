@@ -1,26 +1,9 @@
 // Parsing a pop is the largest cost of a short job. The host must do it, so it sends the keeper a summary.
 import { isFirstStart } from '../../jobs/attempt.js';
-import type { PopBody, PopRequest } from './protocol.js';
+import type { PopBody, PopRequest, Summary } from './protocol.js';
 
 /** Any producer can write a payload, and its task must not make the broker reject a batch of acks. */
 const TASK_NAME = /^\P{Cs}{1,255}$/u;
-
-/** The fields of a pop's acks, in a form that threads copy cheaply. A typed array has an entry per job. */
-export interface Summary {
-  readonly leaseId: string;
-  /** Members of a JSON object that name a partition, the lease and a task. Consecutive jobs share them. */
-  readonly labels: string[];
-  readonly labelIndexes: Uint32Array;
-  readonly offsets: Float64Array;
-  /** 1 if the job runs after the one before it. A pop groups its messages by partition. */
-  readonly continues: Uint8Array;
-  /** The index of the first job of each ordered partition, by its id. */
-  readonly firsts: Map<string, number>;
-  /** When the job entered its queue, or 0 if it has started before. */
-  readonly queuedAt: Float64Array;
-  /** 1 if the job's ack may wait for `gatherMs`. Missing if none may. */
-  readonly gathers?: Uint8Array;
-}
 
 export function summarize(body: PopBody, request: PopRequest): Summary {
   const { leaseId, messages } = body;

@@ -1,0 +1,153 @@
+// The rule for the failing calls of a batch handler. The Python library has the same one.
+//
+// A worker cannot tell an outage of the handler's sink from a run of bad jobs. It therefore halves and retries as
+// always, which finds the good jobs, and holds back only two things. While calls keep failing, the handler gets at most
+// half of the slots. While many jobs are failing, a failed last retry only postpones its job, which is then called
+// *spared*.
+import type { Attempt } from '../../jobs/attempt.js';
+import type { Outcome } from '../../jobs/outcome.js';
+
+// All constants are guesses.
+/** So many failed calls in a row, or failing jobs, do not look like an outage. */
+const FEW = 5;
+/** After this time, one job fewer counts as failing. */
+const MEMORY_MS = 20_000;
+/** The time between two spared calls, and for which calls must fail before slots are held back. */
+const PAUSE_MS = 1000;
+/** The longest delay of a postponed job. */
+const LONGEST_DELAY_MS = 10_000;
+/** How many failing jobs are remembered. */
+const MAX_SEEN = 10_000;
+
+/** Returns the milliseconds on a monotonic clock. */
+type Clock = () => number;
+
+/** Counts the jobs that have failed alone. Time and successes lower the count. */
+class FailingJobs {
+  readonly #clock: Clock;
+  /** When the count will be 0, unless another job fails or completes. */
+  #zeroAt = 0;
+  readonly #seen = new Set<string>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get count(): number {
+    return Math.max(this.#zeroAt - this.#clock(), 0) / MEMORY_MS;
+  }
+
+  /** A job counts once, however often it fails. */
+  add({ offset, partition }: Attempt): void {
+    const key = `${offset} ${partition}`;
+    if (this.#seen.has(key)) return;
+    if (this.#seen.size >= MAX_SEEN) this.#seen.clear();
+    this.#seen.add(key);
+    this.#zeroAt = Math.max(this.#zeroAt, this.#clock()) + MEMORY_MS;
+  }
+
+  subtract(jobs: number): void {
+    this.#zeroAt -= Math.min(jobs, this.count) * MEMORY_MS;
+  }
+}
+
+/** Follows the calls of one handler. Each `startCall` needs an `endCall`. */
+export class Breaker {
+  readonly #drains: boolean;
+  readonly #clock: Clock;
+  readonly #random: () => number;
+  readonly #failing: FailingJobs;
+  #running = 0;
+  #failedInARow = 0;
+  #failingSince = 0;
+  #pausedUntil = 0;
+  /**
+   * In an ordered queue, the one partition whose first job was not spared. Only the job behind that one can show that
+   * the sink works, and that the failing jobs are bad.
+   */
+  #testedPartition?: string;
+  /** Whether a retry has completed since. The failures then came from an outage. */
+  #isTestVoid = false;
+
+  /** `random` returns a number from 0 to 1. */
+  constructor(drains: boolean, clock: Clock, random: () => number) {
+    this.#drains = drains;
+    this.#clock = clock;
+    this.#random = random;
+    this.#failing = new FailingJobs(clock);
+  }
+
+  /** Whether these jobs must be postponed without a call. */
+  mustWait(jobs: readonly Attempt[], slots: number): boolean {
+    const isPaused = this.#clock() < this.#pausedUntil;
+    return this.#hasItsShare(slots) || (isPaused && heads(jobs).every((job) => this.#maySpare(job)));
+  }
+
+  /**
+   * Returns the time for which to postpone a job. It grows while calls keep failing.
+   *
+   * The delay is random, so that the same bad job does not always return first. A drain ends only after a second
+   * without jobs, so its jobs return together.
+   */
+  delayMs(): number {
+    const time = this.#clock();
+    const longest = Math.min(Math.max(time - this.#failingSince, PAUSE_MS), LONGEST_DELAY_MS);
+    return Math.round(this.#drains ? longest - (time % longest) : (longest * (1 + this.#random())) / 2);
+  }
+
+  /** Returns whether the call is spared. */
+  startCall(jobs: readonly Attempt[]): boolean {
+    this.#running++;
+    const job = jobs[0]!;
+    if (jobs.length > 1 || !this.#maySpare(job)) return false;
+    if (!job.isOrdered || this.#testedPartition !== undefined) return true;
+    this.#testedPartition = job.partition;
+    return false;
+  }
+
+  /** Neither a permanent error nor a postponement shows whether the sink works. */
+  endCall(jobs: readonly Attempt[], { status }: Outcome, isSpared: boolean): void {
+    this.#running--;
+    if (status === 'completed') this.#noteSuccess(heads(jobs));
+    else if (status === 'failed') this.#noteFailure(jobs, isSpared);
+  }
+
+  /** Whether calls keep failing, and the handler has all the slots that it then gets. */
+  #hasItsShare(slots: number): boolean {
+    const keepsFailing = this.#failedInARow >= FEW && this.#clock() - this.#failingSince > PAUSE_MS;
+    return keepsFailing && this.#running >= Math.max(Math.floor(slots / 2), 1);
+  }
+
+  /** A job without retries is never spared. */
+  #maySpare(job: Attempt): boolean {
+    return job.lastAttempt && job.failures > 0 && this.#failing.count > FEW;
+  }
+
+  /** Only first attempts lower the count, because retries also complete in a flapping sink. */
+  #noteSuccess(firsts: readonly Attempt[]): void {
+    this.#failedInARow = 0;
+    this.#pausedUntil = 0;
+    this.#failing.subtract(firsts.filter(({ failures }) => failures === 0).length);
+    if (this.#testedPartition !== undefined) {
+      this.#isTestVoid ||= firsts.some(({ failures }) => failures > 0);
+      const hasPassed = firsts.some(({ partition }) => partition === this.#testedPartition);
+      if (hasPassed && !this.#isTestVoid) this.#failing.subtract(this.#failing.count);
+    }
+    if (this.#failing.count < 1) [this.#testedPartition, this.#isTestVoid] = [undefined, false];
+  }
+
+  #noteFailure(jobs: readonly Attempt[], isSpared: boolean): void {
+    const time = this.#clock();
+    if (this.#failedInARow === 0) this.#failingSince = time;
+    this.#failedInARow++;
+    // A drain leaves such jobs in the queue, like others in their back-off.
+    if (isSpared) this.#pausedUntil = this.#drains ? Infinity : time + PAUSE_MS;
+    if (jobs.length === 1) this.#failing.add(jobs[0]!);
+  }
+}
+
+/** Returns the first job of each ordered partition or, without ordering, all jobs. */
+export function heads(jobs: readonly Attempt[]): readonly Attempt[] {
+  if (!jobs[0]!.isOrdered) return jobs;
+  return [...new Map([...jobs].reverse().map((job) => [job.partition, job])).values()];
+}

@@ -1,0 +1,88 @@
+// Applies the breaker of each batch handler to its calls, and postpones the jobs that must wait.
+import { now } from '../../base/time.js';
+import type { Handler } from '../../jobs/job.js';
+import { RELEASED, type Outcome } from '../../jobs/outcome.js';
+import { ackFields } from '../../protocol/compat.js';
+import type { Delivery } from '../common/delivery.js';
+import type { Queue } from '../common/queue.js';
+import type { KeeperClient } from '../keeper/client.js';
+import { Breaker, heads } from './breaker.js';
+import type { BatchCall, Plan } from './plan.js';
+
+type OnPostponed = (plan: Plan, delivery: Delivery, outcome: Outcome) => void;
+
+export class Gate {
+  readonly #keeper: KeeperClient;
+  readonly #queue: Queue;
+  readonly #onPostponed: OnPostponed;
+  readonly #breakers = new Map<Handler, Breaker>();
+  /** The longest delay since the last call of `expectsJobs`. */
+  #longestDelayMs = 0;
+  #expectedUntil = 0;
+
+  constructor(keeper: KeeperClient, queue: Queue, onPostponed: OnPostponed) {
+    this.#keeper = keeper;
+    this.#queue = queue;
+    this.#onPostponed = onPostponed;
+  }
+
+  /**
+   * Returns whether the call may start, and otherwise postpones its jobs.
+   * The search for a job that crashes its worker never waits, and nor does a last delivery.
+   */
+  enter(call: BatchCall): boolean {
+    const { plan, deliveries, jobs } = call;
+    const breaker = this.#breakerOf(plan.handler);
+    const mayWait = !plan.isIsolated && !deliveries[0]!.message.lastDelivery;
+    if (mayWait && breaker.mustWait(jobs, this.#queue.concurrency)) {
+      this.#postpone(call, breaker.delayMs());
+      return false;
+    }
+    plan.isSpared = breaker.startCall(jobs);
+    if (plan.isSpared) jobs[0]!.lastAttempt = false;
+    return true;
+  }
+
+  /** Takes the outcome of a call, and returns that of each of its jobs. */
+  leave({ plan, jobs }: BatchCall, outcome: Outcome): readonly Outcome[] {
+    const outcomes = outcome.each ?? jobs.map(() => outcome);
+    const breaker = this.#breakerOf(plan.handler);
+    breaker.endCall(jobs, outcome, plan.isSpared);
+    return plan.isSpared && outcomes[0]!.status === 'failed' ? [this.#released(breaker.delayMs())] : outcomes;
+  }
+
+  /**
+   * Whether a drain must still wait for postponed jobs that have not failed.
+   * BatchCall it only when the broker has every ack, because a delay begins with its ack.
+   */
+  expectsJobs(): boolean {
+    const time = now();
+    this.#expectedUntil = Math.max(this.#expectedUntil, time + this.#longestDelayMs);
+    this.#longestDelayMs = 0;
+    return time < this.#expectedUntil;
+  }
+
+  #breakerOf(handler: Handler): Breaker {
+    if (!this.#breakers.has(handler)) this.#breakers.set(handler, new Breaker(this.#queue.drains, now, Math.random));
+    return this.#breakers.get(handler)!;
+  }
+
+  /** In an ordered partition, the first job gets the delay, and the others wait behind it. */
+  #postpone({ plan, deliveries, jobs }: BatchCall, delayMs: number): void {
+    const firsts = new Set(heads(jobs));
+    if ([...firsts].some(({ failures }) => failures === 0))
+      this.#longestDelayMs = Math.max(this.#longestDelayMs, delayMs);
+    jobs.forEach((job, index) => {
+      const outcome = this.#released(firsts.has(job) ? delayMs : undefined);
+      this.#keeper.finish(deliveries[index]!, outcome, []);
+      if (firsts.has(job)) this.#onPostponed(plan, deliveries[index]!, outcome);
+    });
+    if (jobs[0]!.isOrdered) plan.release(new Set(jobs.map(({ partition }) => partition)));
+  }
+
+  /** The job was due in time, so it counts as started, and must not expire afterwards. */
+  #released(delayMs?: number): Outcome {
+    const { reportsInterruptions } = ackFields(this.#queue.features, this.#queue.settings, false);
+    return { ...RELEASED, delayMs, ...(reportsInterruptions && { interrupted: true }) };
+  }
+}

@@ -1,0 +1,86 @@
+// The calls in which the jobs of one batch run: one if it succeeds, and otherwise its halves.
+import type { Attempt } from '../../jobs/attempt.js';
+import type { Handler } from '../../jobs/job.js';
+import { RELEASED, type Outcome } from '../../jobs/outcome.js';
+import type { Admission, Delivery, Sequence } from '../common/delivery.js';
+import type { KeeperClient } from '../keeper/client.js';
+
+export interface BatchCall {
+  readonly plan: Plan;
+  readonly deliveries: Delivery[];
+  readonly jobs: Attempt[];
+  /** Missing if no job can run. */
+  handler?: Handler;
+}
+
+/** The jobs of an ordered partition are adjacent, and are acknowledged in their order. */
+export class Plan {
+  /** Each is one call. */
+  parts: Delivery[][];
+  /** Whether its jobs are suspected of a crash, so that the pool runs nothing else. */
+  isIsolated = false;
+  /** How many of its deliveries have completed. */
+  completed = 0;
+  /** Whether a failure of its running call only postpones that call's job. */
+  isSpared = false;
+  readonly #keeper: KeeperClient;
+
+  /** `tails` are the further jobs of the batch's ordered partitions, which run after it. */
+  constructor(
+    keeper: KeeperClient,
+    readonly handler: Handler,
+    readonly deliveries: Delivery[],
+    public tails: Sequence[],
+  ) {
+    this.#keeper = keeper;
+    this.parts = deliveries.length > 0 ? [deliveries] : [];
+  }
+
+  /** Passes the jobs of the next part that must not run to `refuse`, and returns the others. */
+  nextCall(
+    admit: (delivery: Delivery) => Admission,
+    refuse: (delivery: Delivery, job: Attempt, outcome: Outcome) => void,
+  ): BatchCall {
+    const call: BatchCall = { plan: this, deliveries: [], jobs: [] };
+    const stopped = new Set<string>();
+    const part = this.parts.shift() ?? [];
+    for (const delivery of part) {
+      const { job, handler, outcome = RELEASED } = admit(delivery);
+      const mayStart = this.#keeper.hold(delivery) && !(stopped.size > 0 && stopped.has(job.partition));
+      if (mayStart && handler) {
+        call.deliveries.push(delivery);
+        call.jobs.push(job);
+        call.handler = handler;
+      } else if (job.isOrdered && call.jobs.at(-1)?.partition === job.partition) {
+        this.parts.unshift(part.slice(part.indexOf(delivery))); // its nack must follow the acks before it
+        break;
+      } else {
+        if (mayStart) refuse(delivery, job, outcome);
+        else this.#keeper.release([delivery]);
+        if (job.isOrdered) stopped.add(job.partition);
+      }
+    }
+    this.release(stopped);
+    return call;
+  }
+
+  /** Schedules the jobs of a failed call again, in calls of `size`. */
+  split(deliveries: readonly Delivery[], size: number): void {
+    const renewed = deliveries.map((each) => {
+      const { data, headers } = each.arrival!.original(each.index);
+      return { ...each, message: { ...each.message, data, headers } };
+    });
+    const parts = [];
+    while (renewed.length > 0) parts.push(renewed.splice(0, size));
+    this.parts = [...parts, ...this.parts];
+  }
+
+  /** Gives up the jobs that are not running, or those of some partitions. */
+  release(partitions?: ReadonlySet<string>): void {
+    if (partitions?.size === 0) return;
+    const isKept = ({ message }: Delivery) => partitions?.has(message.partition) === false;
+    this.#keeper.release([...this.parts, ...this.tails].flat().filter((each) => !isKept(each)));
+    this.parts = this.parts.map((part) => part.filter(isKept)).filter(({ length }) => length > 0);
+    this.tails = this.tails.filter(([first]) => isKept(first!));
+  }
+}

@@ -1,0 +1,132 @@
+// Finds the job that crashes its worker, among the jobs of a batch whose lease was lost.
+//
+// A lost lease usually means a kill or an outage, so the first two only halve the batches. After that, the jobs are
+// suspects. They run in small calls, and then one by one. The worker holds no other job meanwhile, so a further crash
+// counts only against those of the call.
+import { now } from '../../base/time.js';
+import type { Attempt } from '../../jobs/attempt.js';
+import type { Handler, Policy } from '../../jobs/job.js';
+import type { Outcome } from '../../jobs/outcome.js';
+import { countsFailures } from '../../protocol/compat.js';
+import { isCumulative, type QueueSettings } from '../../protocol/queues.js';
+import type { Delivery, Sequence } from '../common/delivery.js';
+import type { Queue } from '../common/queue.js';
+import type { KeeperClient } from '../keeper/client.js';
+import { Plan } from './plan.js';
+
+/** Lost leases. A guess. */
+const TOLERATED = 2;
+/** A job with this many excess losses has lost one in a call of its own. */
+export const CRASHED_ALONE = 3;
+/** For this long, a new worker runs other jobs before such a one. A guess. */
+const HEAD_START_MS = 2000;
+/** How many are remembered. */
+const MAX_PARTITIONS = 10_000;
+
+export class Suspects {
+  // Both limit the next pop, most of which would be released again.
+  maxJobs = Infinity;
+  maxPartitions = Infinity;
+  readonly #keeper: KeeperClient;
+  readonly #queue: Queue;
+  readonly #handlerOf: (delivery: Delivery) => Handler | undefined;
+  readonly #failedAttempts = new Map<string, number>();
+  #headStartEnds?: number;
+  #hasPoppedAgain = false;
+
+  constructor(keeper: KeeperClient, queue: Queue, handlerOf: (delivery: Delivery) => Handler | undefined) {
+    this.#keeper = keeper;
+    this.#queue = queue;
+    this.#handlerOf = handlerOf;
+  }
+
+  /** A cumulative partition passes its count of deliveries on, which looks like a loss. */
+  noteFailure({ message }: Delivery): void {
+    if (!isCumulative(this.#queue.settings)) return;
+    if (this.#failedAttempts.size >= MAX_PARTITIONS) this.#failedAttempts.clear();
+    this.#failedAttempts.set(message.partitionId, message.deliveryAttempt);
+  }
+
+  losses(delivery: Delivery): number {
+    const { deliveryAttempt, partitionId, failures = 0 } = delivery.message;
+    if (deliveryAttempt === 1) return 0;
+    const counts = this.#handlerOf(delivery) && countsFailures(this.#queue.features, this.#queue.settings);
+    const failed = Math.max(failures, this.#failedAttempts.get(partitionId) ?? 0);
+    return counts ? Math.max(deliveryAttempt - 1 - failed, 0) : 0;
+  }
+
+  /** A low limit tolerates fewer, because the search must begin before the last delivery. */
+  excessLosses(delivery: Delivery): number {
+    const spare = Math.max((this.#queue.settings.maxDeliveries || Infinity) - CRASHED_ALONE, 0);
+    return Math.max(this.losses(delivery) - Math.min(spare, TOLERATED), 0);
+  }
+
+  /** The size of a batch of jobs like this one. */
+  shrink(size: number, delivery: Delivery): number {
+    return Math.max(size >> Math.min(this.losses(delivery), TOLERATED), 1);
+  }
+
+  /** If a pop has suspects, returns those to run now, if any, and releases its other jobs. */
+  screen(sequences: readonly Sequence[], isCutShort: boolean): Plan | undefined {
+    const { settings, drains } = this.#queue;
+    this.maxJobs = this.maxPartitions = Infinity;
+    this.#headStartEnds ??= drains ? -Infinity : now() + HEAD_START_MS;
+    const suspects = sequences.filter((each) => this.excessLosses(each[0]!) > 0);
+    if (suspects.length === 0) return undefined;
+    const first = suspects.reduce((a, b) => (this.losses(b[0]!) < this.losses(a[0]!) ? b : a));
+    const [handler, losses] = [this.#handlerOf(first[0]!)!, this.losses(first[0]!)];
+    const plan = new Plan(this.#keeper, handler, [], []);
+    plan.isIsolated = true;
+    const excess = this.excessLosses(first[0]!);
+    const hasCrashed = excess >= CRASHED_ALONE;
+    const delayMs = Math.ceil(this.#headStartEnds - now());
+    if (hasCrashed && delayMs > 0) {
+      if (this.#keeper.hold(first[0]!)) this.#keeper.finish(first.shift()!, { status: 'postponed', delayMs }, []);
+    } else if (isCumulative(settings) && !this.#hasPoppedAgain && (isCutShort || (hasCrashed && first.length > 1))) {
+      // Such a lease cannot be released in part, and completing a short one resets the count.
+      this.#hasPoppedAgain = true;
+      if (hasCrashed) this.maxJobs = 1;
+    } else {
+      this.#hasPoppedAgain = false;
+      const alike = suspects.filter(([each]) => this.losses(each!) === losses && this.#handlerOf(each!) === handler);
+      const { size, maxBytes } = handler.policy.batch!;
+      const full = Math.min(size, maxBytes / first[0]!.arrival!.meanBytes);
+      const small = Math.min(Math.floor(Math.sqrt(full)), this.shrink(full, first[0]!));
+      this.#take(plan, alike, excess === 1 ? Math.max(small, 1) : 1);
+    }
+    this.#keeper.release(sequences.flat());
+    return plan;
+  }
+
+  /** Moves jobs to the plan, for calls of `size`. */
+  #take(plan: Plan, sequences: readonly Sequence[], size: number): void {
+    const jobs: Delivery[] = [];
+    const cumulative = isCumulative(this.#queue.settings);
+    for (const [index, sequence] of sequences.entries()) {
+      let most = size - jobs.length;
+      if (most <= 0) break;
+      if (cumulative) {
+        // After a failure, the count says nothing about the later jobs.
+        most = sequence[0]!.message.failures ? 1 : sequence.length;
+        this.maxPartitions = 2 * (index + 1);
+      }
+      while (most-- > 0 && sequence[0] && this.#handlerOf(sequence[0]) === plan.handler) jobs.push(sequence.shift()!);
+      if (cumulative && sequence.length > 0) plan.tails.push(sequence.splice(0));
+    }
+    if (!cumulative) this.maxJobs = 2 * size;
+    for (const job of jobs) this.#keeper.hold(job);
+    while (jobs.length > 0) plan.parts.push(jobs.splice(0, size));
+  }
+}
+
+/**
+ * Keeps shared crashes from using a job's retries: a failure with its own limit does not count as a delivery.
+ * Where that adds no retry, one delivery is kept for a crash in the job's last batch.
+ * A cumulative queue keeps none, because the job's `attempt` would repeat.
+ */
+export function keepingRetries(outcome: Outcome, job: Attempt, { retries }: Policy, settings: QueueSettings): Outcome {
+  if (outcome.status !== 'failed' || retries !== undefined || job.lastAttempt) return outcome;
+  const { retryLimit, maxDeliveries, oldBroker } = settings;
+  const spare = Number(retryLimit < maxDeliveries && !isCumulative(settings));
+  return maxDeliveries > 0 && maxDeliveries <= job.attempt + spare && !oldBroker ? { ...outcome, retryLimit } : outcome;
+}

@@ -1,0 +1,72 @@
+import { BrokerError, describe, QueenError } from '../../base/errors.js';
+
+type Methods<Api> = Record<keyof Api, (...args: never[]) => unknown>;
+
+interface Envelope {
+  /** Tells these messages from any that a handler sends to its parent process. */
+  queen: true;
+  id?: number;
+  method?: string;
+  args?: unknown[];
+  value?: unknown;
+  error?: { message: string; status?: number; code?: string };
+}
+
+/** Calls the methods of an object in another thread or process, and serves that side's calls. */
+export class Channel<Remote extends Methods<Remote>> {
+  readonly #post: (envelope: Envelope) => void;
+  readonly #local: object;
+  readonly #calls = new Map<number, { resolve(value: unknown): void; reject(error: Error): void }>();
+  #nextId = 0;
+  #closed?: Error;
+
+  /** The owner passes each message that arrives to `receive`. */
+  constructor(post: (envelope: object) => void, local: object) {
+    this.#post = post;
+    this.#local = local;
+  }
+
+  /** Calls a method without waiting for it. An error is uncaught on the other side. */
+  notify<Name extends keyof Remote & string>(method: Name, ...args: Parameters<Remote[Name]>): void {
+    if (!this.#closed) this.#post({ queen: true, method, args });
+  }
+
+  call<Name extends keyof Remote & string>(method: Name, ...args: Parameters<Remote[Name]>) {
+    return new Promise<Awaited<ReturnType<Remote[Name]>>>((resolve, reject) => {
+      if (this.#closed) return reject(this.#closed);
+      const id = this.#nextId++;
+      this.#calls.set(id, { resolve, reject });
+      this.#post({ queen: true, id, method, args });
+    });
+  }
+
+  receive(message: unknown): void {
+    const { queen, id, method, args, value, error } = Object(message) as Envelope;
+    if (!queen) return;
+    if (method !== undefined) {
+      const run = () => (this.#local as Record<string, (...args: unknown[]) => unknown>)[method]!(...args!);
+      return void (id === undefined ? run() : this.#respond(id, run));
+    }
+    const call = this.#calls.get(id!);
+    this.#calls.delete(id!);
+    if (!error) call?.resolve(value);
+    else
+      call?.reject(error.status ? new BrokerError(error.message, error.status, error.code) : new Error(error.message));
+  }
+
+  /** Fails the calls in progress, and all later ones. */
+  close(reason: string): void {
+    this.#closed ??= new QueenError(reason);
+    for (const call of this.#calls.values()) call.reject(this.#closed);
+    this.#calls.clear();
+  }
+
+  async #respond(id: number, run: () => unknown): Promise<void> {
+    try {
+      this.#post({ queen: true, id, value: await run() });
+    } catch (error) {
+      const { status, code } = error instanceof BrokerError ? error : ({} as Partial<BrokerError>);
+      this.#post({ queen: true, id, error: { message: describe(error), status, code } });
+    }
+  }
+}

@@ -1,0 +1,23 @@
+// What a worker knows about the queue of one subscription, which is a queue with a consumer group and its handlers.
+import type { Subscription } from '../../jobs/job.js';
+import type { Features } from '../../protocol/compat.js';
+import type { QueueSettings } from '../../protocol/queues.js';
+
+/** All parts of the subscription's pool read this. Only the fetcher and the worker itself change it. */
+export interface Queue {
+  readonly subscription: Subscription;
+  /** Whether the worker stops once its queues are empty. */
+  readonly drains: boolean;
+  /** How many calls of the subscription may run at a time. */
+  concurrency: number;
+  settings: QueueSettings;
+  /** The features of the broker. */
+  features: Features;
+  /** Whether the queue has a limit on its running jobs or its rate, as the last pop said. */
+  limited: boolean;
+}
+
+/** Returns the queue that the program has declared. For failure hooks, that is the queue whose notices they read. */
+export function sourceOf({ queue, noticesOf }: Subscription): string {
+  return noticesOf ?? queue;
+}

@@ -1,0 +1,160 @@
+// Takes a worker from its start to its first pops, and later ends its jobs in order.
+import { now, pause, within } from '../base/time.js';
+import type { Internals } from '../client/internals.js';
+import { INTERRUPT_MS } from '../jobs/attempt.js';
+import {
+  featuresOf,
+  requireFeature,
+  supportedDescription,
+  tooOldFor,
+  watchUpgrade,
+  type Features,
+} from '../protocol/compat.js';
+import { POP_LINGER_MS } from './common/limits.js';
+import { sourceOf } from './common/queue.js';
+import { Declarations } from './declare/declarations.js';
+import { Drain } from './fetch/drain.js';
+import { Fetcher } from './fetch/fetcher.js';
+import { firstStart } from './fetch/group-start.js';
+import { readSettings, watchSettings } from './fetch/settings.js';
+import { describeSlots } from './heartbeat.js';
+import { Isolation } from './schedule/isolation.js';
+import type { Pool } from './schedule/pool.js';
+import type { Shared } from './schedule/shared.js';
+
+/** How long the first job waits for the schedules. A broker with a full disk takes no timers. A guess. */
+const SCHEDULE_TIMEOUT_MS = 5000;
+/** How often the keeper gets a new description of the worker. That is twice for each heartbeat. */
+const DESCRIBE_MS = 4000;
+
+export class Control {
+  /** Whether an uncaught error has stopped the worker. Any running job may be its cause, so none is released. */
+  hasCrashed = false;
+  readonly #app: Internals;
+  readonly #shared: Shared;
+  readonly #pools: readonly Pool[];
+  readonly #labels?: string;
+  readonly #fetching: Promise<void>[] = [];
+  #features: Features = [];
+  #declarations?: Declarations;
+  #isConsuming = false;
+
+  constructor(app: Internals, shared: Shared, pools: readonly Pool[], labels?: string) {
+    this.#app = app;
+    this.#shared = shared;
+    this.#pools = pools;
+    this.#labels = labels;
+  }
+
+  /** Runs the start hooks, declares the queues and schedules, and pops until the worker stops or has drained. */
+  async serve(drains = false): Promise<void> {
+    const { state, keeper, runner } = this.#shared;
+    const { transport } = this.#app.producer;
+    const { signal } = state.stopping;
+    const startedAt = now();
+    await keeper.channel.call('start');
+    signal.throwIfAborted();
+    await runner.start();
+    keeper.channel.notify('setHealth', { isStarting: false });
+    signal.throwIfAborted();
+
+    await this.#checkBroker();
+
+    const isolation = runner.kills ? undefined : new Isolation(this.#shared);
+    const drain = drains ? new Drain(this.#shared, this.#pools) : undefined;
+    const queues = new Set(this.#pools.map(({ subscription }) => sourceOf(subscription)));
+    const declarations = (this.#declarations = new Declarations(this.#app, () => this.#features, signal));
+    const declared = new Map([...queues].map((queue) => [queue, declarations.startQueue(queue)]));
+    const scheduled = Promise.all(declared.values()).then(() => declarations.startSchedules([...queues]));
+    scheduled.catch(() => undefined); // it is awaited below, unless a queue has failed
+    const prepared = this.#pools.map(async (pool) => {
+      const { scheduler, queue } = pool;
+      await scheduler.during(declared.get(sourceOf(pool.subscription))!);
+      await within(SCHEDULE_TIMEOUT_MS, scheduled);
+      await scheduler.during(readSettings(this.#app, queue, signal));
+      const start = await scheduler.during(firstStart(queue, transport, startedAt, signal));
+      this.#fetching.push(state.supervise(new Fetcher(this.#shared, pool, isolation, drain).run(start)));
+      void state.supervise(watchSettings(this.#app, queue, signal));
+    });
+    await Promise.all(prepared);
+    this.#isConsuming = true;
+    this.reportReadiness();
+    void state.supervise(this.#keepDescribing());
+    await scheduled;
+    void state.supervise(declarations.maintain());
+    await Promise.all(this.#fetching);
+    if (drain?.finished) await drain.warnOfDueJobs(transport);
+  }
+
+  /** Releases the waiting jobs of a stopped worker, and gives the running ones the grace period. */
+  async finishJobs(): Promise<void> {
+    const { state, keeper, graceMs } = this.#shared;
+    const pools = this.#pools;
+    keeper.channel.notify('setHealth', { takesJobs: false, hasFailed: state.failure !== undefined });
+    keeper.channel.notify('stopGathering');
+    if (!this.hasCrashed) for (const pool of pools) pool.interruptions.askAllToStop();
+    state.log.info(`stopping; running jobs have ${graceMs / 1000} s to finish`);
+    for (const pool of pools) pool.scheduler.releaseWaiting();
+    const linger = setTimeout(() => keeper.channel.notify('abortPops'), POP_LINGER_MS);
+    const idle = state.until(() => pools.every((pool) => pool.idle));
+    if (!(await within(graceMs, idle)) && !this.hasCrashed) {
+      for (const pool of pools) pool.interruptions.interruptAll();
+      if (!(await within(INTERRUPT_MS, idle))) for (const pool of pools) pool.releaseRunning();
+    }
+    // This wait is limited, because a pop may be waiting for a token that never comes.
+    await within(2 * POP_LINGER_MS, Promise.all(this.#fetching));
+    clearTimeout(linger);
+  }
+
+  /** Notifies the broker that this worker's queue options and schedules no longer count. */
+  endDeclarations(): Promise<void> | undefined {
+    return this.#declarations?.stop();
+  }
+
+  /** Updates what the readiness probe responds. */
+  reportReadiness(): void {
+    const { state, keeper } = this.#shared;
+    const isPaused = this.#pools.some(({ scheduler }) => scheduler.paused);
+    keeper.channel.notify('setHealth', { takesJobs: this.#isConsuming && !state.stopped && !isPaused });
+  }
+
+  /** Updates what the heartbeat says about this worker. */
+  describe(): void {
+    const { keeper, turns } = this.#shared;
+    const own = { app: this.#app.ownership.owner, labels: this.#labels, ...describeSlots(this.#pools, turns) };
+    const description = supportedDescription(this.#features, own);
+    if (description) keeper.channel.notify('describe', description);
+  }
+
+  /** Throws if the broker lacks a feature that a handler needs, and notices when an upgrade adds features. */
+  async #checkBroker(): Promise<void> {
+    const { transport } = this.#app.producer;
+    const { signal } = this.#shared.state.stopping;
+    const use = (features: Features) => {
+      this.#features = features;
+      for (const pool of this.#pools) pool.queue.features = features;
+    };
+    use(await featuresOf(transport, { signal }));
+    if (this.#app.storesLogs && !this.#features.includes('output'))
+      this.#app.registry.warn(tooOldFor('storeLogs, so no log is stored'));
+    for (const { subscription } of this.#pools) {
+      const { queue, noticesOf, hasWorkflows, hasAtMostOnce, compensates } = subscription;
+      if (noticesOf) requireFeature(this.#features, 'notices', `failure hooks, which queue ${noticesOf} has`);
+      if (hasAtMostOnce) requireFeature(this.#features, 'workflows', `atMostOnce, which queue ${queue} has`);
+      if (compensates) requireFeature(this.#features, 'sagas', `hooks that compensate, which queue ${noticesOf} has`);
+      if (hasWorkflows) requireFeature(this.#features, 'workflows', `workflows, which queue ${queue} has`);
+    }
+    void watchUpgrade(transport, this.#features, signal, (features) => {
+      use(features);
+      this.describe();
+    });
+  }
+
+  async #keepDescribing(): Promise<void> {
+    const { signal } = this.#shared.state.stopping;
+    do {
+      this.describe();
+      await pause(DESCRIBE_MS, signal);
+    } while (!signal.aborted);
+  }
+}

@@ -1,0 +1,134 @@
+// Keeps the broker's recurring timers in step with the schedules of the code.
+import { createHash } from 'node:crypto';
+import { BrokerError, describe } from '../../base/errors.js';
+import { now } from '../../base/time.js';
+import type { Internals } from '../../client/internals.js';
+import { lacksRoute, repeatsTimers, supportedTimer, timerDeclaration, type Features } from '../../protocol/compat.js';
+import { objectWith } from '../../protocol/http/shapes.js';
+import type { RequestOptions } from '../../protocol/http/transport.js';
+import { KEY_PREFIX, toOperation, type Declarer, type Operation, type Timer } from '../../protocol/schedules.js';
+
+interface Declared {
+  missing: Timer[];
+  removed?: Timer[];
+  unowned?: Timer[];
+  waiting?: Timer[];
+  staleQueues?: string[];
+}
+
+export class Timers {
+  readonly #app: Internals;
+  readonly #declarer: Declarer;
+  readonly #features: () => Features;
+  readonly #signal: AbortSignal;
+  /** They are encoded once, because the application may change an object that it has passed. */
+  readonly #timers: Operation[];
+  /** A newer version of these counts. */
+  #waiting: Operation[] = [];
+  #canDeclare = true;
+
+  constructor(app: Internals, declarer: Declarer, features: () => Features, signal: AbortSignal) {
+    this.#app = app;
+    this.#declarer = declarer;
+    this.#features = features;
+    this.#signal = signal;
+    this.#timers = app.registry.schedules.map(toOperation);
+  }
+
+  /** Logs the other schedules of `queues`. It also sets unchanged timers, which thus take the current encryption. */
+  async start(queues: readonly string[]): Promise<void> {
+    const { registry, ownership, log } = this.#app;
+    for (const { checked } of registry.schedules) await checked;
+    try {
+      const { unowned = [] } = await this.#declare({ queues });
+      for (const timer of unowned) {
+        if (!timer.timerKey.startsWith(KEY_PREFIX) || this.#find(timer)) continue;
+        log.warn(`${describeTimer(timer)} has no owner and is not declared here; cancel it if it is obsolete`);
+      }
+    } catch (error) {
+      if (!(error instanceof BrokerError)) throw error;
+      this.#canDeclare = !lacksRoute(error);
+      if (ownership.owner) log.warn(`schedules that leave the code will not be removed: ${describe(error)}`);
+    }
+    await this.#setAll(this.#timers.filter((timer) => !this.#waiting.includes(timer)));
+  }
+
+  /** With `removes`, it returns the queues whose options no worker of the App declares. */
+  async repeat(removes: boolean): Promise<string[]> {
+    const { owner, retentionMs } = this.#app.ownership;
+    if (!this.#repeats()) return [];
+    const removeAfterMs = removes && owner ? retentionMs : undefined;
+    // One attempt, because a removal must not be the first request after an outage.
+    const { missing, removed = [], staleQueues = [] } = await this.#declare({ removeAfterMs }, { deadline: now() });
+    for (const timer of removed) this.#app.log.warn(`removed ${describeTimer(timer)}, which no worker declares`);
+    await this.#setAll(missing.map((timer) => this.#find(timer)!));
+    return staleQueues;
+  }
+
+  async stop(request: RequestOptions): Promise<void> {
+    if (this.#repeats()) await this.#declare({ stopped: true }, request);
+  }
+
+  #repeats(): boolean {
+    return this.#canDeclare && repeatsTimers(this.#features(), this.#declarer, this.#timers);
+  }
+
+  #find({ queue, timerKey }: Timer): Operation | undefined {
+    return this.#timers.find((each) => each.queue === queue && each.timerKey === timerKey);
+  }
+
+  async #declare(fields: object, options?: RequestOptions, messageIds?: Map<Operation, string>): Promise<Declared> {
+    const { producer, log } = this.#app;
+    const timers = this.#timers.map((timer) => ({
+      queue: timer.queue,
+      timerKey: timer.timerKey,
+      version: createHash('sha256').update(JSON.stringify(timer)).digest('hex'),
+      messageId: messageIds?.get(timer),
+    }));
+    const body = JSON.stringify({ ...timerDeclaration(this.#features(), this.#declarer, timers), ...fields });
+    const request = { body, signal: this.#signal, ...options, expect: objectWith('missing') };
+    const declared = await producer.transport.request<Declared>('timers/declare', request);
+    const waiting = (declared.waiting ?? []).map((timer) => this.#find(timer)!);
+    for (const timer of waiting) {
+      if (this.#waiting.includes(timer)) continue;
+      log.warn(
+        `${describeTimer(timer)} waits, because it is an older version; ` +
+          'it applies once the workers with newer code have stopped (see `queenctl workers`)',
+      );
+    }
+    this.#waiting = waiting;
+    return declared;
+  }
+
+  async #setAll(timers: Operation[]): Promise<void> {
+    const messageIds = new Map<Operation, string>();
+    for (const timer of timers) messageIds.set(timer, await this.#set(timer));
+    try {
+      if (timers.length > 0 && this.#canDeclare) await this.#declare({}, undefined, messageIds);
+    } catch (error) {
+      if (!(error instanceof BrokerError)) throw error;
+      this.#app.log.info(`cannot confirm the schedules, so they will be set again: ${describe(error)}`);
+    }
+  }
+
+  /** Returns the timer's message id. An unchanged timer keeps its next occurrence. */
+  async #set(timer: Operation): Promise<string> {
+    type Response = { results: [{ messageId: string }] };
+    const { producer } = this.#app;
+    const signal = this.#signal;
+    await producer.createQueue(timer.queue, { signal });
+    const body = JSON.stringify([supportedTimer(this.#features(), timer)]);
+    try {
+      const request = { body, signal, expect: objectWith('results') };
+      return (await producer.transport.request<Response>('timers', request)).results[0].messageId;
+    } catch (error) {
+      if (!(error instanceof BrokerError)) throw error;
+      const message = `cannot set schedule ${timer.txn} of queue ${timer.queue}: ${error.message}`;
+      throw new BrokerError(message, error.status, error.code);
+    }
+  }
+}
+
+function describeTimer({ queue, timerKey }: Timer): string {
+  return `timer ${timerKey} of queue ${queue}`;
+}

@@ -1,0 +1,42 @@
+import { once } from 'node:events';
+import { rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { describe } from '../base/errors.js';
+import type { Logger } from '../base/logger.js';
+import type { HealthOptions } from './common/options.js';
+
+const INTERVAL_MS = 1000;
+
+/** Reports the worker's health to an orchestrator. Returns a function that ends this. */
+export async function reportHealth(
+  options: HealthOptions,
+  isHealthy: () => boolean,
+  isReady: () => boolean,
+  log: Logger,
+): Promise<() => void> {
+  const { healthFile, healthPort, healthHost, readyPath } = options;
+  if (healthFile === undefined && healthPort === undefined) return () => undefined;
+  const server = createServer((request, response) => {
+    const isUnready = request.url?.split('?')[0] === readyPath && !isReady();
+    const text = !isHealthy() ? 'unhealthy' : isUnready ? 'not ready' : 'ok';
+    response.writeHead(text === 'ok' ? 200 : 503, { 'content-type': 'text/plain', connection: 'close' });
+    response.end(`${text}\n`);
+  });
+  if (healthPort !== undefined) await once(server.listen(healthPort, healthHost), 'listening');
+
+  // This is synchronous, because handlers can fill the thread pool of asynchronous file operations.
+  const touch = () => isHealthy() && healthFile !== undefined && writeFileSync(healthFile, `${process.pid}\n`);
+  touch();
+  const timer = setInterval(() => {
+    try {
+      touch();
+    } catch (error) {
+      log.error(`cannot touch the health file: ${describe(error)}`);
+    }
+  }, INTERVAL_MS);
+  return () => {
+    clearInterval(timer);
+    server.close();
+    if (healthFile !== undefined) rmSync(healthFile, { force: true });
+  };
+}

@@ -1,0 +1,49 @@
+// Describes the worker for operators: its queues, tasks and slots, and what each consumer group is waiting for.
+// The keeper's thread adds the running jobs, and sends the heartbeat to the broker (see report/heartbeat.ts).
+import type { Subscription } from '../jobs/job.js';
+import type { Description } from '../protocol/compat.js';
+import { takesGroups, type GroupReport } from '../protocol/workers.js';
+import type { Pool } from './schedule/pool.js';
+import type { Turns } from './schedule/turns.js';
+
+export function describeSlots(pools: readonly Pool[], turns: Turns): Omit<Description, 'app' | 'labels'> {
+  const poolsOf = (counts: (subscription: Subscription) => boolean) =>
+    pools.filter((each) => counts(each.subscription));
+  const slotsOf = (some: Pool[]) =>
+    Math.min(
+      some.reduce((sum, { queue }) => sum + queue.concurrency, 0),
+      turns.slots,
+    );
+  const tasks = new Map<string, readonly string[]>();
+  for (const { subscription } of pools) {
+    tasks.set(subscription.queue, subscription.tasks ?? tasks.get(subscription.queue) ?? []);
+  }
+  const ofJobs = poolsOf(({ noticesOf }) => noticesOf === undefined);
+  return {
+    slots: slotsOf(ofJobs),
+    sharesSlots: turns.isShared && ofJobs.length > 1,
+    queues: [...tasks].map(([name, names]) => {
+      const own = poolsOf(({ queue }) => queue === name);
+      const failedInARow = Math.max(...own.map(({ endings }) => endings.failedInARow));
+      return { name, tasks: names, slots: slotsOf(own), failedInARow };
+    }),
+  };
+}
+
+/** Returns the consumer groups of each queue, unless the broker is too old for them. */
+export function describeGroups(pools: readonly Pool[], turns: Turns): Map<string, GroupReport[]> {
+  const groups = new Map<string, GroupReport[]>();
+  for (const pool of pools.filter(({ queue }) => takesGroups(queue.features))) {
+    const { queue } = pool.subscription;
+    groups.set(queue, [...(groups.get(queue) ?? []), describeGroup(pool, turns)]);
+  }
+  return groups;
+}
+
+function describeGroup({ subscription, scheduler, batches }: Pool, turns: Turns): GroupReport {
+  const name = subscription.group || null;
+  if (scheduler.paused) return { name, waitsFor: scheduler.paused };
+  if (turns.keepsWaiting(scheduler)) return { name, waitsFor: 'slots' };
+  const waitMs = Math.round(batches.fillingWaitMs);
+  return waitMs > 0 ? { name, waitsFor: 'batch', waitMs } : { name, waitsFor: null };
+}

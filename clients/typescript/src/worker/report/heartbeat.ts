@@ -1,0 +1,111 @@
+// Heartbeat the worker to the broker, for operators. A failed report never affects the work.
+import { hostname } from 'node:os';
+import { describe } from '../../base/errors.js';
+import { now, pause, within } from '../../base/time.js';
+import { supportedActivity, type Description } from '../../protocol/compat.js';
+import { objectWith } from '../../protocol/http/shapes.js';
+import type { GroupReport } from '../../protocol/workers.js';
+import { VERSION } from '../../version.js';
+import type { Context, Lease } from '../keeper/lease.js';
+
+// The broker's limits.
+const MAX_QUEUES = 100;
+const MAX_JOBS = 10;
+/** The share of a report's 64 KiB that the queues and their tasks may take. */
+const MAX_QUEUE_BYTES = 48_000;
+const MIN_INTERVAL_MS = 1000;
+/** If a handler blocks the host for longer, the report repeats the groups of the last one. A guess. */
+const HOST_TIMEOUT_MS = 500;
+
+export class Heartbeat {
+  readonly #context: Context;
+  readonly #leases: ReadonlyMap<string, Lease>;
+  readonly #startedAt = new Date();
+  readonly #ended = new AbortController();
+  #description?: Description;
+  #groups = new Map<string, GroupReport[]>();
+  #loop?: Promise<void>;
+  #intervalMs = 8000;
+  #failing = false;
+
+  constructor(context: Context, leases: ReadonlyMap<string, Lease>) {
+    this.#context = context;
+    this.#leases = leases;
+  }
+
+  describe({ queues, ...rest }: Description): void {
+    const listed = queues.slice(0, MAX_QUEUES).map(({ name, tasks, ...load }, _, { length }) => {
+      const size = (text: string) => Buffer.byteLength(JSON.stringify(text)) + 1;
+      let room = MAX_QUEUE_BYTES / length - size(name);
+      const fitting = tasks.filter((task) => (room -= size(task)) >= 0);
+      return { name, ...load, tasks: fitting, moreTasks: fitting.length < tasks.length || undefined };
+    });
+    this.#description = { ...rest, queues: listed };
+    this.#loop ??= this.#run();
+  }
+
+  /** Sends the last report. */
+  async close(): Promise<void> {
+    this.#ended.abort();
+    await this.#loop;
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#ended;
+    while (!signal.aborted) {
+      const updated = this.#context.host.call('groups').then((groups) => (this.#groups = groups));
+      await within(HOST_TIMEOUT_MS, updated);
+      await this.#send(false);
+      await pause(this.#intervalMs, signal);
+    }
+    await this.#send(true);
+  }
+
+  async #send(stopped: boolean): Promise<void> {
+    const { transport, state, consumerId: id } = this.#context;
+    const running = [...this.#leases.values()].flatMap((lease) =>
+      lease.running.map((index) => ({ lease, index, at: lease.times[2 * index]! })),
+    );
+    // Queues take turns, so that the long jobs of one do not hide those of another.
+    const counts = new Map<string, number>();
+    const ranked = running
+      .sort((a, b) => a.at - b.at)
+      .map((job) => {
+        const turn = counts.get(job.lease.queue) ?? 0;
+        counts.set(job.lease.queue, turn + 1);
+        return { ...job, turn };
+      });
+    const longest = ranked.sort((a, b) => a.turn - b.turn).slice(0, MAX_JOBS);
+    const queues = (this.#description?.queues ?? []).map((each) => ({
+      ...each,
+      running: counts.get(each.name) ?? 0,
+      groups: this.#groups.get(each.name),
+    }));
+    const jobs = longest.map(({ lease, index, at }) => {
+      const { jobId, partitionId, offset } = lease.messages[index]!;
+      const run = { startedAt: new Date(at), timeoutMs: lease.timeoutOf(index) };
+      return { queue: lease.queue, taskName: lease.taskOf(index), jobId, partitionId, offset, ...run };
+    });
+    const activity = supportedActivity(queues, jobs);
+    const origin = {
+      id,
+      host: hostname(),
+      pid: process.pid,
+      library: `typescript/${VERSION}`,
+      startedAt: this.#startedAt,
+    };
+    try {
+      const { intervalMs } = await transport.request<{ intervalMs: number }>('workers', {
+        body: JSON.stringify({ ...origin, ...this.#description, ...activity, running: running.length, stopped }),
+        expect: objectWith('intervalMs'),
+        deadline: now() + (stopped ? 0 : this.#intervalMs),
+        signal: state.closed.signal,
+      });
+      this.#intervalMs = Math.max(intervalMs, MIN_INTERVAL_MS);
+      this.#failing = false;
+    } catch (error) {
+      if (!this.#failing && !stopped) state.log.warn(`cannot report this worker to the broker: ${describe(error)}`);
+      this.#failing = true;
+    }
+  }
+}

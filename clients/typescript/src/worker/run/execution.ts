@@ -1,0 +1,97 @@
+// Calls a handler through the middleware. A worker, its child processes and the test mode share this.
+import { AsyncResource } from 'node:async_hooks';
+import type { Internals } from '../../client/internals.js';
+import type { Attempt } from '../../jobs/attempt.js';
+import { isGeneratorFunction, isGeneratorObject, neverRan, onIteration } from '../../jobs/generators.js';
+import type { Handler } from '../../jobs/job.js';
+import { RELEASED, type Outcome } from '../../jobs/outcome.js';
+import { OUTPUT } from '../../jobs/output.js';
+import type { Started } from '../../jobs/registry.js';
+import { withStoredLog } from '../../jobs/stored-log.js';
+import { runAtMostOnce } from './at-most-once.js';
+import { endingOf } from './job-log.js';
+import { completion, encodeEmitted, failureOf, outcomesOf } from './results.js';
+
+/** Receives a job's outcome, and the error that the handler threw in this process, if any. */
+export type Done = (outcome: Outcome, error?: unknown) => void;
+
+/** Runs a job that a broker has delivered. */
+export function execute(app: Internals, { context }: Started, job: Attempt, handler: Handler, done: Done): void {
+  const call = (end: Done) => context.runInAsyncScope(callIsolated, undefined, app, job, handler, end);
+  if (handler.atMostOnce) void runAtMostOnce(job, app.log, () => new Promise(call)).then(done);
+  else call(done);
+}
+
+/** Calls a handler in a copy of the current context. Before Node 24, `enterWith` writes to the current resource. */
+export function callIsolated(app: Internals, job: Attempt, handler: Handler, done: Done): void {
+  const storesLog = app.storesLogs && job.jobId !== undefined && !job.batch && job.features.includes('output');
+  const call = storesLog ? callLogged : callHandler;
+  new AsyncResource('queen-broker.job').runInAsyncScope(call, undefined, app, job, handler, done);
+}
+
+function callLogged(app: Internals, job: Attempt, handler: Handler, done: Done): void {
+  const output = job[OUTPUT];
+  const end: Done = (outcome, error) => {
+    const isLate = job.interruption === 'timeout' && outcome.status !== 'completed';
+    output.endAttempt(isLate ? 'failed' : endingOf(outcome));
+    done(outcome, error);
+  };
+  output.startAttempt();
+  withStoredLog(output, app.registry.warn, () => callHandler(app, job, handler, end));
+}
+
+/** Calls a handler through the middleware. A callback reports the end one microtask sooner than a promise would. */
+function callHandler(
+  { registry: { aroundRun, warn }, producer, log, warnOfGuess }: Internals,
+  job: Attempt,
+  handler: Handler,
+  done: Done,
+): void {
+  const { workflow } = handler;
+  job.prepare(log, handler, warnOfGuess);
+  const end: Done = (ending, error) => {
+    if (job.steps) void job.steps.finish(ending, error).then((outcome) => done(outcome, error));
+    else done(ending, error);
+  };
+  const fail = (error: unknown) => {
+    job.hasEnded = true;
+    // A handler that stops because it is interrupted has not failed.
+    end(job.interruption ? RELEASED : failureOf(job, handler, error), error);
+  };
+  const complete = (result: unknown): Outcome =>
+    job.batch
+      ? { status: 'completed', each: outcomesOf(job.batch, handler, result) }
+      : completion(job, handler, result);
+  let hasUnusedGenerator: boolean | undefined;
+  const succeed = (result: unknown) => {
+    if (hasUnusedGenerator ?? isGeneratorObject(result)) {
+      if (isGeneratorFunction(handler.declared)) return fail(new TypeError(neverRan('the handler')));
+      // Any other handler may have done its work before it returned one.
+      warn(`a handler of queue ${job.queue} has returned a generator, which nothing runs`);
+    }
+    job.hasEnded = true;
+    if (!job.emitted && !job.batch) return end(complete(result));
+    encodeEmitted(producer, job)
+      .then(() => complete(result))
+      .then(end, fail);
+  };
+  // Middleware must not take a suspension for a failure.
+  const run = async () => {
+    try {
+      const result = await (workflow ? job.steps!.run(() => handler.run(job)) : handler.run(job));
+      hasUnusedGenerator = isGeneratorObject(result);
+      if (isGeneratorObject(result)) onIteration(result, () => (hasUnusedGenerator = false));
+      if (job.emitted ?? job.batch) await encodeEmitted(producer, job); // in the middleware's context
+      return result;
+    } catch (error) {
+      if (job.steps?.replay.halted?.outcome?.status !== 'postponed') throw error;
+      return undefined;
+    }
+  };
+  const start = () => (aroundRun.isEmpty && !workflow ? handler.run(job) : aroundRun.call(job, run));
+  try {
+    Promise.resolve(job.hasSteps ? job.steps!.load().then(start) : start()).then(succeed, fail);
+  } catch (error) {
+    fail(error);
+  }
+}

@@ -1,0 +1,27 @@
+// Logs the start and end of each job. Arguments and results stay out, because they may be secret.
+import { defaultLogger, type Logger } from '../../base/logger.js';
+import type { Attempt } from '../../jobs/attempt.js';
+import type { Outcome } from '../../jobs/outcome.js';
+
+export class JobLog {
+  readonly #write: (line: string) => void;
+
+  constructor(log: Logger) {
+    // The default logger drops `info`, and its lines do not show their level.
+    this.#write = (line) => (log === defaultLogger ? log.warn(line) : log.info(line));
+  }
+
+  started(job: Attempt): void {
+    this.#write(`${job.toString()} started attempt ${job.attempt}`);
+  }
+
+  ended(job: Attempt, outcome: Outcome, durationMs: number): void {
+    this.#write(`${job.toString()} ${endingOf(outcome)} after ${(durationMs / 1000).toFixed(3)} s`);
+  }
+}
+
+export function endingOf({ status, wait, delayMs }: Outcome): string {
+  if (status !== 'postponed') return status === 'completed' ? status : 'failed';
+  if (wait) return wait.op === 'continue' ? 'continued' : 'began to wait';
+  return delayMs === undefined ? 'was released' : 'was postponed';
+}

@@ -1,0 +1,26 @@
+// The runner of a worker without child processes.
+import { within } from '../../base/time.js';
+import type { Internals } from '../../client/internals.js';
+import { INTERRUPT_MS } from '../../jobs/attempt.js';
+import type { Started } from '../../jobs/registry.js';
+import { execute } from './execution.js';
+import type { Runner } from './runner.js';
+
+/** Runs handlers in the worker's own event loop. */
+export function localRunner(app: Internals): Runner {
+  let starting: Promise<void> | undefined;
+  let started: Started | undefined;
+  return {
+    free: true,
+    kills: false,
+    start: () => (starting = app.registry.start().then((result) => void (started = result))),
+    run: (_, job, handler, done) => execute(app, started!, job, handler, done),
+    askToStop: (job, reason) => job.askToStop(reason),
+    interrupt: (job, interruption) => job.interrupt(interruption),
+    async stop() {
+      // A start hook may still be opening what a stop hook closes.
+      await within(INTERRUPT_MS, Promise.allSettled([starting]));
+      await started?.stop();
+    },
+  };
+}

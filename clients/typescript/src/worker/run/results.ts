@@ -1,0 +1,52 @@
+// The outcome of a job whose handler has returned or thrown, with the messages that it has emitted.
+import { randomUUID } from 'node:crypto';
+import type { Producer } from '../../client/producer.js';
+import type { Attempt } from '../../jobs/attempt.js';
+import type { Handler } from '../../jobs/job.js';
+import { COMPLETED, completedWith, outcomeOf, RELEASED, withSavedError, type Outcome } from '../../jobs/outcome.js';
+
+/** Passes the emitted messages of a job or a batch through the middleware, each once. */
+export async function encodeEmitted(producer: Producer, call: Attempt): Promise<void> {
+  for (const job of call.batch ?? [call]) {
+    if (!job.emitted || job.failure) continue;
+    job.requireNoSteps();
+    const source = job.isEncrypted ? job.queue : undefined;
+    for (const emitted of job.emitted.filter(({ item }) => item === undefined)) {
+      const id = randomUUID();
+      const options = { id, ...emitted.options };
+      const message = await producer.prepareEmitted(emitted.queue, JSON.parse(emitted.payload), options, source);
+      // A duplicate would keep the job from completing.
+      if (message.id !== id) throw new TypeError('middleware cannot give an id to an emitted message');
+      emitted.item = message.json;
+    }
+  }
+}
+
+/** Must follow `encodeEmitted`. */
+export function completion(job: Attempt, { storesResult }: Handler, result: unknown): Outcome {
+  const outcome = (storesResult && job.jobId !== undefined) || job.isInvoked ? completedWith(result) : COMPLETED;
+  if (!job.emitted?.length || outcome.status !== 'completed') return outcome;
+  return { ...outcome, emits: job.emitted.map(({ item }) => item).join(',') };
+}
+
+export function failureOf(job: Attempt, handler: Handler, error: unknown): Outcome {
+  const outcome = outcomeOf(error, handler, job.failures);
+  return job.isInvoked ? withSavedError(outcome, error) : outcome;
+}
+
+/** Throws unless a tracked task has returned nothing, or a result for each job. */
+export function outcomesOf(jobs: readonly Attempt[], handler: Handler, returned: unknown): Outcome[] {
+  const isList = Array.isArray(returned) && returned.length === jobs.filter((job) => !job.isLeftOut).length;
+  if (!isList && returned != null && handler.storesResult) {
+    throw new TypeError('a tracked batch must return nothing, or a result for each job');
+  }
+  const stoppedPartitions = new Set<string>();
+  let position = 0;
+  return jobs.map((job) => {
+    const result: unknown = isList && !job.isLeftOut ? returned[position++] : undefined;
+    if (stoppedPartitions.size > 0 && stoppedPartitions.has(job.partition)) return RELEASED;
+    const outcome = job.failure ? failureOf(job, handler, job.failure.error) : completion(job, handler, result);
+    if (outcome.status !== 'completed' && job.isOrdered) stoppedPartitions.add(job.partition);
+    return outcome;
+  });
+}

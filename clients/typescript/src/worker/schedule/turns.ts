@@ -1,0 +1,85 @@
+// Decides which subscription gets the next of the slots that all of them share.
+//
+// This matters only with the option `slots` or `processes`. A subscription competes while it has a waiting job, or a
+// backlog in the broker. The queue order gives each a rank, and the best rank wins. Within a rank, the one with the
+// fewest running jobs wins. Python has the same rules.
+import type { Subscription } from '../../jobs/job.js';
+import { sourceOf } from '../common/queue.js';
+import type { Slots } from '../run/slots.js';
+
+/** The scheduler of one subscription. */
+export interface Member {
+  readonly subscription: Subscription;
+  readonly slots: Slots;
+  /** How many more slots it could use now, or after one pop. */
+  readonly wanted: number;
+  /** Starts as many jobs as it may. */
+  fill(): void;
+}
+
+export class Turns {
+  /** Whether subscriptions compete for slots at all. */
+  readonly isShared: boolean;
+  /** All members. The one that has waited longest for a slot comes first, and wins a tie. */
+  readonly line = new Set<Member>();
+  readonly #ranks: Map<string, number>;
+
+  /** `slots` is the number of shared slots, which may be infinite. */
+  constructor(
+    readonly slots: number,
+    order: readonly string[],
+    members: number,
+  ) {
+    this.isShared = slots < Infinity && members > 1;
+    this.#ranks = new Map([...new Set(order)].map((queue, rank) => [queue, rank]));
+  }
+
+  /** Whether handlers that do not return have all shared slots. */
+  get isStuck(): boolean {
+    return [...this.line].reduce((sum, { slots }) => sum + slots.stuck, 0) >= this.slots;
+  }
+
+  /**
+   * Returns how many shared slots a member may take, after those kept for the others.
+   * A better rank keeps all that it wants. The same rank keeps enough to draw level.
+   */
+  freeFor(member: Member): number {
+    const { taken } = member.slots;
+    if (!this.isShared) return this.slots - taken;
+    const rank = this.#rank(member);
+    let free = this.slots;
+    let isAhead = true;
+    for (const other of this.line) {
+      const theirs = this.#rank(other);
+      isAhead &&= other !== member;
+      free -= other.slots.taken;
+      const lead = taken - other.slots.taken + Number(isAhead);
+      if (theirs < rank) free -= theirs >= 0 ? other.wanted : Math.min(other.wanted, 1);
+      else if (theirs === rank && lead > 0) free -= Math.min(other.wanted, lead);
+      if (free <= 0) break;
+    }
+    return free;
+  }
+
+  /** Whether the other members hold the slots that this one wants. */
+  keepsWaiting(member: Member): boolean {
+    const couldHaveMore = this.isShared && member.slots.taken < this.slots;
+    return couldHaveMore && member.wanted > 0 && this.freeFor(member) <= 0;
+  }
+
+  /** Sends a member that has started a call to the end of the line. */
+  noteStart(member: Member): void {
+    if (this.isShared && this.line.delete(member)) this.line.add(member);
+  }
+
+  /** Hands out the free slots. Call it when a slot is freed, or a member wants fewer. */
+  offer(): void {
+    for (const member of [...this.line]) member.fill();
+  }
+
+  /** A lower number is better. Failure hooks get their first slot before any job does. */
+  #rank({ subscription, slots }: Member): number {
+    if (subscription.noticesOf !== undefined && slots.taken === 0) return -1;
+    return this.#ranks.get(sourceOf(subscription)) ?? this.#ranks.size;
+  }
+}
