@@ -1,8 +1,9 @@
 """The libraries import by the layers of clients/README.md. They and the console have no cycles."""
+import math
 import os
 import re
 import unittest
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from graphlib import TopologicalSorter
 from pathlib import Path
 
@@ -10,9 +11,15 @@ CLIENTS = Path(__file__).resolve().parents[2] / "clients"
 PYTHON, TYPESCRIPT = CLIENTS / "python/src/queen_broker", CLIENTS / "typescript/src"
 CONSOLE = CLIENTS.parent / "console/src"
 README = (CLIENTS / "README.md").read_text()
-LAYERS = {subject: int(number)
-          for number, subjects in re.findall(r"(?m)^\| (\d+) \| (.*?) \|", README)
-          for subject in re.findall(r"`(\w+)`", subjects)}
+
+
+def layers_in(text: str) -> dict[str, int]:
+    return {subject: int(number)
+            for number, subjects in re.findall(r"(?m)^\| (\d+) \| (.*?) \|", text)
+            for subject in re.findall(r"`(\w+)`", subjects)}
+
+
+LAYERS, WORKER_LAYERS = map(layers_in, README.split("## The worker"))
 Import = tuple[Path, Path, bool]
 """A file, the file that it imports, and whether only a type checker does so."""
 
@@ -37,20 +44,35 @@ def typescript_imports(root: Path) -> Iterator[Import]:
             yield file, next(filter(Path.exists, files)), bool(is_type)
 
 
+def inside(folder: Path, imports: list[Import]) -> list[Import]:
+    return [each for each in imports if folder in each[0].parents and folder in each[1].parents]
+
+
 class Layers(unittest.TestCase):
     def check(self, root: Path, imports: list[Import]) -> None:
         def layer(file: Path) -> int:
             return LAYERS[file.relative_to(root).with_suffix("").parts[0]]
 
+        self.check_order(imports, layer)
+        self.check_no_cycles([each for each in imports if not each[2]])
+        for subject in ("jobs", "worker"):
+            self.check_no_cycles(inside(root / subject, imports))
+
+        def worker_layer(file: Path) -> float:
+            folder, *rest = file.relative_to(root / "worker").parts
+            return WORKER_LAYERS[folder] if rest else math.inf
+
+        self.check_order(inside(root / "worker", imports), worker_layer)
+
+    def check_order(self, imports: list[Import], layer: Callable[[Path], float]) -> None:
         self.assertEqual([f"{a} imports {b}" for a, b, _ in imports if layer(a) < layer(b)], [])
-        self.check_no_cycles(imports)
 
     def check_no_cycles(self, imports: list[Import]) -> None:
         self.assertGreater(len(imports), 100)
         order = TopologicalSorter[Path]()
-        for file, imported, is_type in imports:
-            order.add(file, *([] if is_type else [imported]))
-        order.prepare()  # raises if files import each other at run time
+        for file, imported, _ in imports:
+            order.add(file, imported)
+        order.prepare()  # raises if files import each other
 
     def test_python(self) -> None:
         self.check(PYTHON, list(python_imports()))
@@ -59,4 +81,4 @@ class Layers(unittest.TestCase):
         self.check(TYPESCRIPT, list(typescript_imports(TYPESCRIPT)))
 
     def test_console(self) -> None:
-        self.check_no_cycles(list(typescript_imports(CONSOLE)))
+        self.check_no_cycles([each for each in typescript_imports(CONSOLE) if not each[2]])

@@ -18,6 +18,7 @@ import {
   type TaskOptionsWithSchema,
   type WorkflowDeclaration,
 } from './client/task.js';
+import { HOOK, type EndedJobHook, type HookOptions } from './jobs/hooks.js';
 import {
   HANDLER,
   toPolicy,
@@ -28,7 +29,6 @@ import {
   type WorkflowJob,
 } from './jobs/job.js';
 import type { EnqueueMiddleware, RunMiddleware } from './jobs/middleware.js';
-import { HOOK, type EndedJobHook, type HookOptions } from './jobs/hooks.js';
 import { Registry, type Hook } from './jobs/registry.js';
 import { toSettings, type TransportOptions } from './protocol/http/settings.js';
 import { Tokens } from './protocol/http/tokens.js';

@@ -1,6 +1,7 @@
 """Names that programs for 0.3.0 use."""
 import logging
 import logging.config
+import sys
 import unittest
 from logging.handlers import BufferingHandler
 from unittest import mock
@@ -10,6 +11,9 @@ from queen_broker import App, Schedules, moved
 OLD, NEW = "queen_broker.producer", "queen_broker.client.producer"
 RENAMED = ["branches", "compat", "options", "producer", "queue_requests", "queues", "sender",
            "steps", "tracing", "transport", "waking"]
+WORKER = [f"queen_broker.worker.{name}" for name in """
+    acks admission at_most_once control declarations drain fetcher hookless_tasks host lease outcome
+    output pool processes progress reports state steps timers unread""".split()]
 log = logging.getLogger(NEW)
 
 
@@ -42,6 +46,11 @@ class Loggers(unittest.TestCase):
                 with self.assertLogs(name, logging.DEBUG) as logs:
                     logging.getLogger(moved.PATHS[old]).debug("text")
                 self.assertEqual(logs.output, [f"DEBUG:{name}:text"])
+
+    def test_the_worker_has_the_loggers_of_its_released_modules(self) -> None:
+        names = {vars(module)["log"].name for name, module in list(sys.modules.items())
+                 if name.startswith("queen_broker.worker.") and "log" in vars(module)}
+        self.assertEqual(names, {"queen_broker.jobs", *WORKER})
 
     def test_each_setting_works_under_either_name(self) -> None:
         settings = [("level", logging.DEBUG, ["debug", "info", "warning"]),
