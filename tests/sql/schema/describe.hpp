@@ -15,9 +15,12 @@ inline std::string file_text(const std::string& path) {
     return text.str();
 }
 
-/// The text of sql/schema.sql for this database.
-inline std::string describe_schema(SqlSession& session, bool sort_columns) {
-    return session.one(file_text(source_path("tests/sql/schema/describe.sql")), {sort_columns});
+/// The text of sql/schema.sql for this database. It has comments only with the text of
+/// `migrations`.
+inline std::string describe_schema(SqlSession& session, bool sort_columns,
+                                   const std::string& migrations = "") {
+    return session.one(file_text(source_path("tests/sql/schema/describe.sql")),
+                       {sort_columns, migrations});
 }
 
 } // namespace queen::test

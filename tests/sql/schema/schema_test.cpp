@@ -18,11 +18,25 @@ protected:
 
 TEST_F(Schema, TheGeneratedFileDescribesAFreshDatabase) {
     const std::string path = source_path("sql/schema.sql");
-    const std::string described = describe_schema(sql, false);
+    std::string migrations;
+    for (const store::SqlFile& file : store::embedded_sql()) {
+        migrations += file.name.starts_with("migrations/") ? file.text : "";
+    }
+    const std::string described = describe_schema(sql, false, migrations);
     if (update) {
         std::ofstream(path) << described;
     }
     EXPECT_EQ(file_text(path), described) << "run tools/update-schema";
+}
+
+TEST_F(Schema, TheInternalsGroupEveryColumnOfJobs) {
+    EXPECT_EQ(sql.query(R"sql(
+        select attname from pg_attribute
+        where attrelid = 'queen.jobs'::regclass and attnum > 0 and not attisdropped
+          and strpos(split_part(split_part($1, '### The columns of a job', 2), e'\n#', 1), '`' || attname || '`') = 0)sql",
+                        {file_text(source_path("docs/internals/deliveries.md"))})
+                  .column(0),
+              "");
 }
 
 TEST_F(Schema, TheRevisionRisesWhenAFunctionChanges) {
