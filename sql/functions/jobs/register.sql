@@ -1,6 +1,7 @@
 -- Creates tracked jobs, when their messages are appended or scheduled.
 
--- Most jobs finish within the extra minute, so maintenance visits their rows only once.
+-- When maintenance first tries to delete the row of a new job. Most jobs finish within the extra minute, so it visits
+-- their rows only once.
 CREATE OR REPLACE FUNCTION queen._job_check_time(q queen.queues, p_now timestamptz) RETURNS timestamptz
 LANGUAGE sql STABLE AS $$ SELECT p_now + make_interval(secs => q.job_retention_seconds) + interval '1 minute' $$;
 
@@ -13,37 +14,66 @@ BEGIN
               AND j.outcome = 'dead');
 END $$;
 
--- The key of one of many timers that are set together. A purge deletes it.
+-- The key of the nth of many timers that are set together. Its prefix makes a purge of the queue delete the timer.
 CREATE OR REPLACE FUNCTION queen._frame_timer(p_seed text, p_n bigint) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT 'delay:' || md5(p_seed || p_n::text) $$;
 
--- Creates a job for each frame: for the messages from p_base on in a locked partition, or else for the timer p_timer,
--- or with both p_base and p_timer for their _frame_timer. A scheduled job continues when its timer fires or is set
--- again, and a dead job when its dead letter is replayed.
+-- Says what a frame means for the job j, which has the frame's job id. A frame is a message that is being appended, or
+-- the timer p_timer that is being set. j is null if the id is free. p_replayed is the id of the dead job whose dead
+-- letter the frame replays, if any.
 --
--- Returns the frames whose id belongs to an unfinished job or to an earlier frame. If there are any, nothing
--- has changed. A frame whose transaction id starts with `$once:` does not take the id of a finished job either. That
--- id reaches this function through every timer, spool and older broker.
-CREATE OR REPLACE FUNCTION queen._register_jobs(
-    p_queue queen.queues, p_frames queen.job_frame_v2[], p_pid uuid, p_base bigint, p_timer text)
-RETURNS integer[]
+--   new          no job has the id
+--   duplicate    the id is taken, so nothing may be stored
+--   rescheduled  the job's own timer is set again
+--   fired        the job's own timer has fired
+--   resumed      the same, for a job that was suspended
+--   replayed     the dead job runs again
+--   handed_over  a new job takes the id of an entity, and gets its unread messages and its output
+--   displaced    a new job takes the id of a finished one, whose row stays under another id
+--   replaced     a new job takes the id of a finished one, whose row is deleted
+--
+-- A frame whose transaction id starts with `$once:` does not take the id of a finished job. The mark is part of that
+-- id, because only the id reaches this function through every timer, spool and older broker.
+CREATE OR REPLACE FUNCTION queen._frame_meaning(
+    j queen.jobs, q queen.queues, p_transaction_id text, p_timer text, p_replayed text, p_now timestamptz)
+RETURNS text
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    IF j.job_id IS NULL THEN
+        RETURN 'new';
+    ELSIF j.outcome IS NULL AND j.timer_key = p_timer THEN
+        RETURN 'rescheduled';
+    ELSIF queen._is_unfinished((queen._job_status(j)).state) THEN
+        RETURN 'duplicate';
+    ELSIF j.outcome IS NULL AND j.timer_key IS NOT NULL AND j.transaction_id = p_transaction_id THEN
+        RETURN CASE WHEN j.waits_for IS NULL THEN 'fired' ELSE 'resumed' END;
+    ELSIF j.job_id = p_replayed THEN
+        RETURN 'replayed';
+    ELSIF starts_with(p_transaction_id, '$once:') AND NOT queen._is_past_retention(j, q, p_now) THEN
+        RETURN 'duplicate';
+    ELSIF queen._hands_over(j, q) THEN
+        RETURN 'handed_over';
+    END IF;
+    RETURN CASE WHEN queen._outlasts_its_id(j) THEN 'displaced' ELSE 'replaced' END;
+END $$;
+
+-- Locks the jobs that have the ids of some frames, and lists what _register_jobs must do with them. It changes nothing.
+CREATE OR REPLACE FUNCTION queen._plan_registration(
+    p_queue queen.queues, p_frames queen.job_frame_v2[], p_timer text, p_now timestamptz,
+    OUT o_duplicates integer[],     -- the frames whose id belongs to a job or to an earlier frame
+    OUT o_continued  tid[],         -- the rows of the jobs that go on with their frame
+    OUT o_displaced  tid[],         -- the rows that must give up their id
+    OUT o_replaced   tid[],         -- the rows to delete
+    OUT o_resumed    queen.jobs[],  -- the jobs whose waits must be finished
+    OUT o_revived    queen.jobs[],  -- the dead jobs that are replayed, each with the id of its frame
+    OUT o_entities   queen.jobs[])  -- the entities that hand over to a new job
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_now        timestamptz := queen._clock();
-    v_duplicates integer[] := ARRAY(SELECT unnest((array_agg(f.frame ORDER BY f.frame))[2:])
-                                    FROM unnest(p_frames) f GROUP BY f.job_id COLLATE "C" HAVING count(*) > 1);
-    v_old        record;
-    v_job        queen.jobs;
-    v_replayed   queen.jobs;
-    v_continued  tid[] := '{}';
-    v_displaced  tid[] := '{}';
-    v_finished   tid[] := '{}';
-    v_resumed    queen.jobs[];
-    v_revived    queen.jobs[];
-    v_entities   queen.jobs[];
-    v_follows    jsonb;
-    v_count      integer;
+    v_old      record;
+    v_replayed queen.jobs;
 BEGIN
+    o_duplicates := ARRAY(SELECT unnest((array_agg(f.frame ORDER BY f.frame))[2:])
+                          FROM unnest(p_frames) f GROUP BY f.job_id COLLATE "C" HAVING count(*) > 1);
     FOR v_old IN
         SELECT f.frame, f.job_id, f.transaction_id, l.tid, l.job
         FROM (SELECT * FROM unnest(p_frames) f ORDER BY f.job_id COLLATE "C") f
@@ -51,46 +81,67 @@ BEGIN
                            WHERE j.queue_id = p_queue.id AND j.job_id = f.job_id COLLATE "C" FOR UPDATE) l ON true
         WHERE l.tid IS NOT NULL OR starts_with(f.transaction_id, 'dlq:')
     LOOP
-        v_job := v_old.job;
         v_replayed := CASE WHEN starts_with(v_old.transaction_id, 'dlq:')
                            THEN queen._replayed_job(v_old.transaction_id) END;
-        IF v_job.outcome IS NULL AND v_job.timer_key = p_timer THEN
-            v_continued := array_append(v_continued, v_old.tid);
-        ELSIF queen._is_unfinished((queen._job_status(v_job)).state) THEN
-            v_duplicates := array_append(v_duplicates, v_old.frame);
-        ELSIF v_job.outcome IS NULL AND v_job.timer_key IS NOT NULL AND v_job.transaction_id = v_old.transaction_id THEN
-            v_continued := array_append(v_continued, v_old.tid);
-            v_resumed := CASE WHEN v_job.waits_for IS NULL THEN v_resumed ELSE array_append(v_resumed, v_job) END;
-        ELSIF v_replayed.job_id = v_job.job_id THEN
-            v_continued := array_append(v_continued, v_old.tid);
-        ELSIF starts_with(v_old.transaction_id, '$once:') AND NOT queen._is_past_retention(v_job, p_queue, v_now) THEN
-            v_duplicates := array_append(v_duplicates, v_old.frame);
-        ELSIF queen._hands_over(v_job, p_queue) THEN
-            v_displaced := array_append(v_displaced, v_old.tid);
-            v_entities := array_append(v_entities, v_job);
-        ELSIF queen._outlasts_its_id(v_job) THEN
-            v_displaced := array_append(v_displaced, v_old.tid);
-        ELSIF v_old.tid IS NOT NULL THEN
-            v_finished := array_append(v_finished, v_old.tid);
-        END IF;
+        CASE queen._frame_meaning(v_old.job, p_queue, v_old.transaction_id, p_timer, v_replayed.job_id, p_now)
+        WHEN 'new' THEN
+            NULL;
+        WHEN 'duplicate' THEN
+            o_duplicates := array_append(o_duplicates, v_old.frame);
+        WHEN 'rescheduled', 'fired', 'replayed' THEN
+            o_continued := array_append(o_continued, v_old.tid);
+        WHEN 'resumed' THEN
+            o_continued := array_append(o_continued, v_old.tid);
+            o_resumed := array_append(o_resumed, v_old.job);
+        WHEN 'handed_over' THEN
+            o_displaced := array_append(o_displaced, v_old.tid);
+            o_entities := array_append(o_entities, v_old.job);
+        WHEN 'displaced' THEN
+            o_displaced := array_append(o_displaced, v_old.tid);
+        WHEN 'replaced' THEN
+            o_replaced := array_append(o_replaced, v_old.tid);
+        END CASE;
+        -- A replay also revives a dead job that has been displaced since. That job then gets its id back.
         IF v_replayed.queue_id = p_queue.id
            AND coalesce(queen._shown_job_id(v_replayed.job_id), v_old.job_id) = v_old.job_id THEN
             v_replayed.job_id := v_old.job_id;
-            v_revived := array_append(v_revived, v_replayed);
+            o_revived := array_append(o_revived, v_replayed);
         END IF;
     END LOOP;
-    IF v_duplicates <> '{}' THEN
-        RETURN ARRAY(SELECT DISTINCT unnest(v_duplicates) ORDER BY 1);
-    ELSIF v_displaced || v_finished <> '{}' THEN
-        v_follows := CASE WHEN v_displaced <> '{}' THEN queen._displace_jobs(v_displaced) END;
-        DELETE FROM queen.jobs j WHERE j.ctid = ANY (v_finished);
+END $$;
+
+-- Creates or continues a job for each frame; _frame_meaning has the cases. The frames are the messages from p_base on
+-- in the locked partition p_pid. Without p_pid they are the timer p_timer or, with p_base, a _frame_timer each.
+--
+-- Returns the frames that are duplicates. If there are any, nothing has changed.
+CREATE OR REPLACE FUNCTION queen._register_jobs(
+    p_queue queen.queues, p_frames queen.job_frame_v2[], p_pid uuid, p_base bigint, p_timer text)
+RETURNS integer[]
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_now     timestamptz := queen._clock();
+    v_plan    record := queen._plan_registration(p_queue, p_frames, p_timer, v_now);
+    v_rows    tid[] := v_plan.o_continued;
+    v_jobs    queen.jobs[];
+    v_follows jsonb;
+    v_count   integer;
+BEGIN
+    IF v_plan.o_duplicates <> '{}' THEN
+        RETURN ARRAY(SELECT DISTINCT unnest(v_plan.o_duplicates) ORDER BY 1);
     END IF;
-    IF v_resumed IS NOT NULL THEN
-        PERFORM queen._resume_job(v_resumed[i]) FROM generate_subscripts(v_resumed, 1) i;
+    IF v_plan.o_displaced IS NOT NULL THEN
+        v_follows := queen._displace_jobs(v_plan.o_displaced);
     END IF;
-    IF v_revived IS NOT NULL THEN
-        v_continued := v_continued || ARRAY(SELECT queen._revive_job(v_revived[i])
-                                            FROM generate_subscripts(v_revived, 1) i);
+    IF v_plan.o_replaced IS NOT NULL THEN
+        DELETE FROM queen.jobs j WHERE j.ctid = ANY (v_plan.o_replaced);
+    END IF;
+    IF v_plan.o_resumed IS NOT NULL THEN
+        v_jobs := v_plan.o_resumed;
+        PERFORM queen._resume_job(v_jobs[i]) FROM generate_subscripts(v_jobs, 1) i;
+    END IF;
+    IF v_plan.o_revived IS NOT NULL THEN
+        v_jobs := v_plan.o_revived;
+        v_rows := v_rows || ARRAY(SELECT queen._revive_job(v_jobs[i]) FROM generate_subscripts(v_jobs, 1) i);
     END IF;
     INSERT INTO queen.jobs AS j (queue_id, job_id, partition_id, "offset", timer_key, transaction_id, priority,
                                  task, created_at, check_at)
@@ -108,7 +159,7 @@ BEGIN
         result = NULL, started_at = CASE WHEN j.outcome IS NULL THEN j.started_at END,
         earlier_attempts = CASE WHEN j.outcome IS NULL THEN j.earlier_attempts END,
         earlier_failures = CASE WHEN j.outcome IS NULL THEN j.earlier_failures END
-    WHERE j.ctid = ANY (v_continued);
+    WHERE j.ctid = ANY (v_rows);
     GET DIAGNOSTICS v_count = ROW_COUNT;
     IF v_count < cardinality(p_frames) THEN
         RAISE EXCEPTION 'QJOB: another transaction has just created the same job' USING ERRCODE = '40001';
@@ -117,15 +168,16 @@ BEGIN
         WHERE j.ctid = ANY (ARRAY(
             SELECT r.tid FROM queen._job_rows(p_queue, ARRAY(SELECT jsonb_object_keys(v_follows))) r));
     END IF;
-    IF v_entities IS NOT NULL THEN
-        PERFORM queen._hand_over(v_entities[i]) FROM generate_subscripts(v_entities, 1) i;
+    IF v_plan.o_entities IS NOT NULL THEN
+        v_jobs := v_plan.o_entities;
+        PERFORM queen._hand_over(v_jobs[i]) FROM generate_subscripts(v_jobs, 1) i;
     END IF;
     RETURN '{}';
 END $$;
 
--- Whether the row of a finished job stays when a new job takes its id. A cancelled job has to keep its message from
--- being delivered, and a dead one has to keep its steps and its parent for a replay. A hook needs the steps too, and
--- so does a stop of its children.
+-- Whether the row of a finished job stays when a new job takes its id. The row of a cancelled job keeps its message
+-- from being delivered. That of a dead job has its steps and its parent, which a replay needs. A failure hook that has
+-- yet to run needs the steps too, and so does a stop of the job's children.
 CREATE OR REPLACE FUNCTION queen._outlasts_its_id(j queen.jobs) RETURNS boolean
 LANGUAGE sql STABLE AS $$
     SELECT queen._cancels_children(j) OR (j.undone OR j.stays_dead) IS TRUE
@@ -196,7 +248,8 @@ LANGUAGE sql IMMUTABLE AS $$
                 WHEN o.deduplicate THEN o.key END
 $$;
 
--- Until when that row is kept for a timer that is due at p_at. A queue that does not exist has the default window.
+-- Until when the row of a _call_key is kept, for a timer that is due at p_at. A queue that does not exist has the
+-- default deduplication window.
 CREATE OR REPLACE FUNCTION queen._call_expiry(q queen.queues, p_at timestamptz, p_now timestamptz) RETURNS timestamptz
 LANGUAGE sql STABLE AS $$ SELECT greatest(p_at, p_now) + coalesce(q.dedup_window_seconds, 3600) * interval '1 s' $$;
 

@@ -86,7 +86,7 @@ BEGIN
 END $$;
 
 -- The records of a job in the order of completion, and its steps that have children. There is no row for an unknown
--- job. With needs_sagas, a library without that feature would misread them. docs/api/steps.md describes the rest.
+-- job. With needs_sagas, a library without that feature would misread them. docs/reference/http/steps.md describes the rest.
 CREATE OR REPLACE FUNCTION queen.job_steps_v3(p_tenant uuid, p_queue text, p_id text, p_uid uuid)
 RETURNS TABLE (waits_for text, failed_step text, records queen.step_record[], fan_outs queen.fan_out[],
                needs_sagas boolean, holder_cancelled boolean, restarts integer, forgotten jsonb, uncertain text[],
