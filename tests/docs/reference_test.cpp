@@ -2,7 +2,6 @@
 // generated pages.
 #include "docs/manual.hpp"
 #include "http/routing/route_table.hpp"
-#include "pluginhost/library.hpp"
 #include "settings/table.hpp"
 #include "store/schema/installer.hpp"
 #include "support/paths.hpp"
@@ -18,7 +17,6 @@ namespace queen::docs {
 namespace {
 
 namespace fs = std::filesystem;
-using testing::ContainerEq;
 using Defaults = std::map<std::string, std::string>;
 
 /// The rows of a page's tables whose first columns are "Option" and "Default".
@@ -64,17 +62,6 @@ TEST(ManualReference, ListsOnlyRoutesThatExist) {
         }
     }
     EXPECT_THAT(documented, testing::IsSubsetOf(served)); // openapi.json lists all of them
-}
-
-TEST(ManualReference, ListsEveryCandidateSourceOptionWithItsDefault) {
-    Defaults actual;
-    for (const std::string& file :
-         {build_path("plugins/hotlist.so"), build_path("plugins/sqlscan.so")}) {
-        for (const auto& option : pluginhost::inspect(file).options) {
-            actual.emplace(option.name, option.fallback.value_or("required"));
-        }
-    }
-    EXPECT_THAT(documented_defaults("docs/strategies/hotlist.md"), ContainerEq(actual));
 }
 
 TEST(ManualReference, HttpLimitsMatchTheSettings) {

@@ -10,6 +10,7 @@ from manual.contents import address
 from manual.document import Document
 
 HTTP = "docs/reference/http"
+SOURCES = "docs/strategies/sources.md"
 
 # For each old page, the new place of its start ("") and of any heading that went elsewhere.
 # Other headings keep their anchors, on the page that has the start.
@@ -61,6 +62,36 @@ MOVED = {
         "#failure-notices": "docs/api/jobs.md#failure-notices",
         "#start-a-hook": "docs/internals/worker-contract.md#start-a-hook",
         "#worker-reports": f"{HTTP}/workers.md#post-apiv1workers",
+    },
+    "strategies/fairshare.html": {
+        "": f"{SOURCES}#fairshare",
+        "#what-is-shared": f"{SOURCES}#fairshare",
+        "#how-time-is-counted": f"{SOURCES}#fairshare",
+        "#limits": f"{SOURCES}#fairshare",
+        "#affinity": "docs/strategies/placement.md#keep-workers-warm",
+    },
+    "strategies/hotlist.html": {
+        "": f"{SOURCES}#hotlist-and-sqlscan",
+        "#sqlscan": f"{SOURCES}#hotlist-and-sqlscan",
+    },
+    "strategies/limits.html": {
+        "": f"{SOURCES}#limits",
+        "#what-the-limits-cover": f"{SOURCES}#limits",
+        "#several-brokers": f"{SOURCES}#limits",
+    },
+    "strategies/ranked.html": {
+        "": f"{SOURCES}#ranked",
+        "#limits": f"{SOURCES}#rules-of-ranked-sources",
+    },
+    "strategies/recordings.html": {
+        "": "docs/strategies/what-if.md#record-a-queue",
+        "#the-delivery-log": "docs/strategies/what-if.md#record-a-queue",
+        "#the-file": "docs/reference/comparisons.md#the-recording-file",
+    },
+    "strategies/sticky.html": {
+        "": f"{SOURCES}#sticky",
+        "#when-a-partition-moves": f"{SOURCES}#sticky",
+        "#several-brokers": f"{SOURCES}#sticky",
     },
     "workers/ci.html": {"": "docs/workers/testing.md#test-with-a-real-broker"},
     "workers/deploys.html": {"": "docs/workers/options.md#deploy-options-and-schedules"},
