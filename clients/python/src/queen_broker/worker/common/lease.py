@@ -1,4 +1,4 @@
-"""The lease of one pop, and the check for cancelled jobs."""
+"""The lease of one pop."""
 import asyncio
 import math
 from collections.abc import Callable

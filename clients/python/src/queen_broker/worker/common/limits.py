@@ -3,6 +3,7 @@
 MAX_POP = 1000
 """The most jobs that one pop asks for, unless a single batch has more."""
 MAX_PREFETCH = 2000
-"""The most jobs that wait for a slot, however short they are. A guess: two full pops."""
+"""The most jobs that wait for a slot, however short they are. A guess: two full pops.
+Pops also pause while more acks than this are unconfirmed."""
 MAX_WAIT = 1
 """The seconds after which a job that has not started is released for other workers. A guess."""

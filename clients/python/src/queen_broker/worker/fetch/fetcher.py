@@ -57,7 +57,7 @@ class Fetcher:
         self._settings = Settings(shared.state.transport, registry, pool.subscription)
         self._sequencer = Sequencer(pool.subscription.has_batches)
         self._is_limited = False
-        """Whether the queue has a limit on its running jobs or its rate, as the last pop said."""
+        """Whether the queue limits its running jobs or its rate, as of the last pop with jobs."""
         self._max_batch = MAX_SIZE
         """The most jobs of a pop. A slow network lowers it."""
         self._responded_at = 0.0

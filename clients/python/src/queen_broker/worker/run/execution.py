@@ -1,4 +1,4 @@
-"""One call of a handler, and the interface of what runs it."""
+"""One call of a handler."""
 import asyncio
 import inspect
 from collections.abc import Awaitable, Callable, Coroutine

@@ -1,8 +1,9 @@
 """Stops the running calls of one subscription that must not go on.
 
 The causes are a timeout, a cancellation, a lost lease and the worker's shutdown. A handler is
-interrupted first. A thread cannot be killed, so a handler that ignores this is *abandoned* after
-the grace period: its job is acknowledged, and its slot stays taken until it returns.
+interrupted first. A thread cannot be killed, so a handler that ignores this is *abandoned*: its job
+is acknowledged, and its slot stays taken until it returns. That happens a grace period after the
+job's timeout or, in a shutdown, a few seconds after the grace period.
 """
 import asyncio
 import logging
@@ -89,7 +90,10 @@ class Interruptions:
         self._state.loop.call_later(self._state.options.grace_seconds, self._abandon, call)
 
     def _stop(self, call: Call, reason: Interruption) -> None:
-        """Interrupts a call. A workflow first gets the grace period to finish its running steps."""
+        """Interrupts a call.
+
+        A workflow that is not `interruptible` first gets the grace period to finish its steps.
+        """
         if not call.handler.is_workflow or call.handler.interruptible:
             return self._runner.interrupt(call, reason)
         self._runner.ask_to_stop(call, reason)

@@ -42,7 +42,7 @@ class Slots:
 
     @property
     def free(self) -> int:
-        """The number of free slots. It is negative after the concurrency has been lowered."""
+        """The number of free slots. It can be negative after the concurrency is lowered."""
         return self.concurrency - len(self.running) - self._stuck + self._vacant
 
     @property
