@@ -1,8 +1,8 @@
 // The worker, which takes jobs from the broker and runs their handlers. This file builds its parts and runs them.
 //
 // A job passes through the folders `fetch`, `schedule`, `run` and `report`; clients/README.md has the diagram. The
-// requests for jobs are made by the *keeper*, a thread of its own. Pops, lease renewals, acks and timeouts therefore go
-// on even while a handler blocks the event loop.
+// requests for jobs are made by the *keeper*, a thread of its own. Lease renewals, acks and timeouts therefore go on
+// even while a handler blocks the event loop. The application's thread, the *host*, decides when to pop.
 import { hostname } from 'node:os';
 import { checkInteger, QueenError } from '../base/errors.js';
 import type { Checked } from '../base/options.js';

@@ -53,7 +53,7 @@ export class Gate {
 
   /**
    * Whether a drain must still wait for postponed jobs that have not failed.
-   * BatchCall it only when the broker has every ack, because a delay begins with its ack.
+   * Call it only when the broker has every ack, because a delay begins with its ack.
    */
   expectsJobs(): boolean {
     const time = now();

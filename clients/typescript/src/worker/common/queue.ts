@@ -3,7 +3,7 @@ import type { Subscription } from '../../jobs/job.js';
 import type { Features } from '../../protocol/compat.js';
 import type { QueueSettings } from '../../protocol/queues.js';
 
-/** All parts of the subscription's pool read this. Only the fetcher and the worker itself change it. */
+/** All parts of the subscription's pool read this. Only `fetch`, `Worker` and `Control` change it. */
 export interface Queue {
   readonly subscription: Subscription;
   /** Whether the worker stops once its queues are empty. */

@@ -1,4 +1,4 @@
-// Heartbeat the worker to the broker, for operators. A failed report never affects the work.
+// Reports the worker to the broker, for operators. A failed report never affects the work.
 import { hostname } from 'node:os';
 import { describe } from '../../base/errors.js';
 import { now, pause, within } from '../../base/time.js';

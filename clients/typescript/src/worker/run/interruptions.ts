@@ -33,7 +33,10 @@ export class Interruptions {
     this.#onAbandoned = onAbandoned;
   }
 
-  /** Interrupts a call. Unless it has timed out, a workflow first gets the grace period to finish its running steps. */
+  /**
+   * Interrupts a call. A workflow first gets the grace period to finish its running steps, unless it has timed out or
+   * is `interruptible`.
+   */
   interrupt(leaseId: string, index: number, interruption: Interruption): void {
     const call = this.#slots.find(leaseId, index);
     if (!call) return;

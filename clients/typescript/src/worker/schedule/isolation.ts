@@ -1,8 +1,8 @@
 // Runs a job that may have crashed an earlier worker without the other jobs of its queue.
 //
-// If the job crashes this worker too, it takes no other job along. The suspects are a job on its last delivery, and the
-// jobs of a batch that has lost its lease several times. A worker with child processes needs none of this, because a
-// crash there ends only one call.
+// If the job crashes this worker too, it takes no other job of that queue along. The suspects are a job on its last
+// delivery, and the jobs of a batch that has lost its lease several times. A worker with child processes needs none of
+// this, because a crash there ends only one call.
 import { within } from '../../base/time.js';
 import type { Plan } from '../batches/plan.js';
 import { CRASHED_ALONE } from '../batches/suspects.js';

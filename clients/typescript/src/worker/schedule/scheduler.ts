@@ -239,7 +239,7 @@ export class Scheduler implements Member {
     this.#shared.state.notify();
   }
 
-  /** Starts no job until the broker has the ack that throttles the queue, and enforces the hold itself. */
+  /** Starts no job until the broker has the ack that throttles the queue. From then on, the broker holds its jobs. */
   async #holdQueue(): Promise<void> {
     const { queue, group } = this.subscription;
     this.#queueHolds++;

@@ -40,8 +40,8 @@ export class Turns {
   }
 
   /**
-   * Returns how many shared slots a member may take, after those kept for the others.
-   * A better rank keeps all that it wants. The same rank keeps enough to draw level.
+   * Returns how many shared slots a member may take, after those kept for the others. A better rank keeps all that it
+   * wants, except that idle failure hooks keep only their first slot. The same rank keeps enough to draw level.
    */
   freeFor(member: Member): number {
     const { taken } = member.slots;
