@@ -22,8 +22,9 @@ MODULES = WORK / "typescript/node_modules"
 
 
 def guide_commands():
-    """Each command in the guide's `console` blocks, with the output that follows it."""
-    page = (ROOT / "docs/workers/README.md").read_text()
+    """Each command in the `console` blocks of the guide and its examples, with its output."""
+    page = "".join((ROOT / folder / "workers/README.md").read_text()
+                   for folder in ("docs", "examples"))
     blocks = "".join(re.findall(r"(?ms)^```console\n(.*?)^```$", page))
     return re.findall(r"(?m)^\$ (.*)\n((?:[^$].*\n)*)", blocks)
 

@@ -14,7 +14,7 @@ const GUIDES = {
   'dead letter': 'api/dead-letters.html',
   'write a plugin': 'strategies/plugins.html',
   'job result': 'workers/index.html',
-  'pause a queue': 'workers/queues.html',
+  'pause a queue': 'workers/finding-jobs.html',
   concurrency: 'workers/limits.html',
   'unit test': 'workers/testing.html',
   backup: 'operations/index.html',

@@ -69,7 +69,7 @@ TEST_F(ManualExamples, TutorialWorksBeforeAndAfterSwappingTheStrategy) {
     follow(tutorial, code_blocks(tutorial, "yaml").at(0));
 }
 
-TEST_F(ManualExamples, WorkersPageRunsItsExamplesAndQuotesThemExactly) {
+TEST_F(ManualExamples, WorkersPageQuotesItsExamplesExactly) {
     const std::string& page = pages().at("docs/workers/README.md");
     const auto sources =
         shell("ln -s " + source_path("examples") + "; cat examples/workers/*.{py,mjs}");
@@ -78,7 +78,10 @@ TEST_F(ManualExamples, WorkersPageRunsItsExamplesAndQuotesThemExactly) {
             EXPECT_THAT(sources.output, HasSubstr(code));
         }
     }
-    follow(page, "");
+}
+
+TEST_F(ManualExamples, WorkerWithoutALibraryPrintsTheOutputShown) {
+    follow(pages().at("docs/workers/any-language.md"), "");
 }
 
 TEST_F(ManualExamples, SignUpEnqueuesOnlyIfItsTransactionCommits) {

@@ -96,6 +96,10 @@ MOVED = {
     "workers/ci.html": {"": "docs/workers/testing.md#test-with-a-real-broker"},
     "workers/deploys.html": {"": "docs/workers/options.md#deploy-options-and-schedules"},
     "workers/http.html": {"": "docs/workers/any-language.md#write-a-worker-without-a-library"},
+    "workers/queues.html": {
+        "": "docs/workers/finding-jobs.md#control-a-queue",
+        "#listing-jobs": "docs/workers/finding-jobs.md#control-a-queue",
+    },
     "workers/retries.html": {
         "": "docs/workers/jobs.md#retry-with-backoff",
         "#a-tasks-retries": "docs/workers/jobs.md#retry-with-backoff",
