@@ -1,17 +1,19 @@
 """Collects the jobs of a pool's batch handlers, and decides when each batch is due."""
 import asyncio
 import math
-from collections import Counter, deque
-from collections.abc import Callable, Iterable
+from collections import deque
+from collections.abc import Callable
 from time import monotonic
 
 from ...base.durations import seconds
 from ...jobs.job import Handler, task_name
 from ...jobs.registry import Subscription
 from ..common.delivery import Delivery, Sequence
+from ..common.expiry import lifetime
 from ..common.limits import MAX_POP, MAX_WAIT
 from ..report.acks import Acks
 from ..report.outcome import COMPLETED, Outcome
+from .collector import Collector
 from .gate import Gate
 from .pacing import Pacing
 from .plan import Plan
@@ -19,59 +21,6 @@ from .suspects import Suspects
 
 _FIRST_POP = 32  # jobs, whose size is not known yet; a guess
 _MAX_PARTITIONS = 10_000  # that are remembered
-
-
-class _Collector:
-    """The jobs of one handler that wait for their batch."""
-
-    def __init__(self, handler: Handler, suspects: Suspects) -> None:
-        assert handler.batch
-        self._handler = handler
-        self._suspects = suspects
-        self.batch = handler.batch
-        self.wait = seconds("wait", self.batch.wait)
-        self.sequences: deque[Sequence] = deque()
-        self.fill = 0.0
-        """How many batches they make."""
-        self.due_at = math.inf
-        self.known_partitions: set[str] = set()
-        """Those of earlier batches, until they are more than a batch can hold."""
-
-    def size_for(self, job: Delivery) -> int:
-        """How many jobs like this one fill a batch."""
-        by_bytes = max(int(self.batch.max_bytes / job.lease.mean_bytes), 1)
-        size = min(self.batch.size, by_bytes, job._settings.max_running or by_bytes)
-        return self._suspects.shrink(size, job)
-
-    def update(self, new: Iterable[Sequence], has_waited: Callable[[Delivery], bool]) -> None:
-        """Follows each change of the sequences. `new` are those that `due_at` does not cover."""
-        self.fill = round(sum(len(each) / self.size_for(each[-1]) for each in self.sequences), 6)
-        now = monotonic()
-        if not self.sequences:
-            self.due_at = math.inf
-        elif self.fill >= 1 or not self.wait or self._blocks_all(blocked := self._blocked()):
-            self.due_at = min(self.due_at, now)
-        else:
-            for sequence in new:
-                job = sequence[-1]
-                since = -math.inf if has_waited(job) else job.lease.granted_at
-                if job.partition in blocked:  # it may have waited behind the last batch
-                    since = min(since, now - job.time_in_queue)
-                spare = min(each.lifetime(self._handler) / 2 - each.time_in_queue
-                            for each in sequence)
-                self.due_at = min(self.due_at, max(min(since + self.wait, now + spare), now))
-
-    def _blocked(self) -> set[str]:
-        """A partition delivers no more while the worker holds all that it may."""
-        settings = self.sequences[0][0]._settings
-        if not (most := 1 if settings.ordered else settings.max_in_flight):
-            return set()
-        held = Counter(each[0].partition for each in self.sequences)
-        return {partition for partition, count in held.items() if count >= most}
-
-    def _blocks_all(self, blocked: set[str]) -> bool:
-        return blocked == (self.known_partitions or {"Default"}) and all(
-            each[0].partition in blocked for each in self.sequences)
 
 
 class Batches:
@@ -92,7 +41,7 @@ class Batches:
         self._subscription = subscription
         self._acks = acks
         self._on_due = on_due
-        self._collectors: dict[Handler, _Collector] = {}
+        self._collectors: dict[Handler, Collector] = {}
         self._timer: asyncio.TimerHandle | None = None
         self._returned: dict[str, int] = {}  # the last offset of each partition that went back
         handlers = ({subscription.consumer} if subscription.consumer
@@ -154,9 +103,7 @@ class Batches:
             else:
                 others.append(sequence)
         for handler, new in added.items():
-            collector = self._collector(handler)
-            collector.sequences += new
-            collector.update(new, self._has_waited)
+            self._collector(handler).add(new)
         self._update()
         return others
 
@@ -167,7 +114,7 @@ class Batches:
         if self.plans:
             plan = self.plans.popleft()
         else:
-            plan = self._cut(*min(self._collectors.items(), key=lambda each: each[1].due_at))
+            plan = self._cut(min(self._collectors.values(), key=lambda each: each.due_at))
         self._update()
         return plan
 
@@ -201,8 +148,7 @@ class Batches:
     def flush(self) -> None:
         """Makes the collected jobs due."""
         for collector in self._collectors.values():
-            if collector.sequences:
-                collector.due_at = min(collector.due_at, monotonic())
+            collector.flush()
         self._update()
 
     def release(self, partition_id: str | None = None) -> None:
@@ -243,42 +189,25 @@ class Batches:
             self._returned.clear()
         self._returned[job.partition_id] = max(self._returned.get(job.partition_id, 0), job.offset)
 
-    def _collector(self, handler: Handler) -> _Collector:
+    def _collector(self, handler: Handler) -> Collector:
         if handler not in self._collectors:
-            self._collectors[handler] = _Collector(handler, self.suspects)
+            self._collectors[handler] = Collector(handler, self.suspects, self._has_waited)
         return self._collectors[handler]
 
-    def _cut(self, handler: Handler, collector: _Collector) -> Plan:
-        jobs: list[Delivery] = []
-        tails, room, sequences = [], 1.000001, collector.sequences
-        while sequences and (size := collector.size_for(sequences[0][-1])) * room >= 1:
-            sequence, before = sequences.popleft(), len(jobs)
-            if len(collector.known_partitions) <= collector.batch.size:
-                collector.known_partitions.add(sequence[0].partition)
-            for _ in range(min(len(sequence), int(size * room))):
-                if handler.task and self.handler_of(sequence[-1]) is not handler:
-                    break
-                jobs.append(sequence.pop())
-            room -= (len(jobs) - before) / size
-            if sequence:
-                tails.append(sequence)
-        if len(collector.known_partitions) > collector.batch.size:
-            self._pacing = None  # one job of each fills a batch
+    def _cut(self, collector: Collector) -> Plan:
+        """Takes the next batch from a collector, and lets the pacing set the next pop."""
+        jobs, tails = collector.cut(self.handler_of)
+        if collector.has_many_partitions:
+            self._pacing = None  # one job of each partition fills a batch, so no pop needs to wait
         if pacing := self._pacing_of(jobs[0]):
-            pacing.note_batch(jobs, min(collector.fill, 1), jobs[0].lifetime(handler))
-        collector.due_at = math.inf
-        collector.update(sequences, self._has_waited)
-        return Plan(handler, jobs, tails, self._acks)
+            pacing.note_batch(jobs, min(collector.fill, 1), lifetime(jobs[0], collector.handler))
+        collector.reschedule()  # this comes last, because `_has_waited` depends on the pacing
+        return Plan(collector.handler, jobs, tails, self._acks)
 
-    def _release_collected(self, collector: _Collector, partition_id: str | None = None) -> None:
-        sequences, collector.sequences = collector.sequences, deque()
-        for sequence in sequences:
-            if partition_id in (None, sequence[0].partition_id):
-                self._note_return(sequence[0])
-                self._acks.release(reversed(sequence))
-            else:
-                collector.sequences.append(sequence)
-        collector.update((), self._has_waited)
+    def _release_collected(self, collector: Collector, partition_id: str | None = None) -> None:
+        for sequence in collector.remove(partition_id):
+            self._note_return(sequence[0])
+            self._acks.release(reversed(sequence))
 
     def _update(self) -> None:
         collected = min((each.due_at for each in self._collectors.values()), default=math.inf)

@@ -6,8 +6,8 @@ from time import monotonic
 
 from ...jobs.job import Handler
 from ..common.delivery import Delivery
-from ..report.acks import Acks, postponed
-from ..report.outcome import Outcome
+from ..report.acks import Acks
+from ..report.outcome import Outcome, postponed
 from .breaker import Breaker, heads
 from .plan import Plan
 

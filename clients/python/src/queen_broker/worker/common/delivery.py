@@ -1,17 +1,14 @@
 """A leased message."""
-import math
 from functools import lru_cache
 from time import monotonic, time
 from typing import Any
 
 from ...base.iso import parse_time
-from ...jobs.job import Handler, Job, time_in
+from ...jobs.job import Handler, Job
 from ...protocol.compat import unstarted_fields
 from ...protocol.identity import first_ids
 from ...protocol.queues import QueueSettings
 from .lease import Lease
-
-_NEAR_REMOVAL = 3600  # seconds; a guess
 
 
 class Delivery(Job):
@@ -36,7 +33,7 @@ class Delivery(Job):
         self.offset: int = message["offset"]
         self.last_delivery: bool = message.get("lastDelivery", False)
         self.undecryptable: bool = message.get("undecryptable", False)
-        self._first_delivered_at: str | None = message.get("firstDeliveredAt")
+        self.first_delivered_at: str | None = message.get("firstDeliveredAt")
         self.lease = lease
         self.run_fields = unstarted_fields(settings.features)
         """The fields of the ack that say whether and how long the job ran, each after a comma."""
@@ -81,67 +78,15 @@ class Delivery(Job):
         self._count(handler, self.failures, self.failures + 1 if handler.batch else self.attempt)
 
     @property
-    def age(self) -> float:
-        """Seconds since the job entered its queue, or -1 if it has started before."""
-        is_first = self.attempt == 1 and not self.has_steps
-        return self.time_in_queue if is_first else -1
-
-    @property
     def time_in_queue(self) -> float:
-        return max(time() - _timestamp(self._created_at), 0)
-
-    @property
-    def is_near_removal(self) -> bool:
-        """Whether the queue's maximum age could remove the message soon, if it had no lease."""
-        return self.time_in_queue + _NEAR_REMOVAL >= self._settings.max_age
-
-    def lifetime(self, handler: Handler) -> float:
-        """Seconds from its entry into the queue until the job expires, or may be removed."""
-        limits = [self._settings.max_age, math.inf if handler.expires is None else handler.expires]
-        if handler.task:
-            if (at := time_in(self.payload, "expiresAt")) is not None:
-                limits.append(at - _timestamp(self._created_at))
-            if (within := time_in(self.payload, "expiresInMs")) is not None:
-                limits.append(self._due_at() + within - _timestamp(self._created_at))
-        return min(limits)
-
-    def expiry(self, handler: Handler) -> str | None:
-        """Returns the reason if the job must not start any more."""
-        has_own = self.task and ("expiresAt" in self.payload or "expiresInMs" in self.payload)
-        if handler.expires is None and not has_own:
-            return None
-        if self.has_started or self.failures or self.has_steps:
-            return None
-        start = self._earliest_start()
-        if handler.expires is not None and start - _timestamp(self._created_at) > handler.expires:
-            return f"the job expired, because it did not start within {handler.expires:g} s"
-        if not has_own:
-            return None
-        if (at := self._time_in_payload("expiresAt")) is not None and at < start:
-            return "the job expired, because it did not start in time"
-        within = self._time_in_payload("expiresInMs")
-        if within is not None and start - self._due_at() > within:
-            return f"the job expired, because it did not start within {within:g} s of its time"
-        return None
-
-    def _earliest_start(self) -> float:
-        """Nobody knows whether a job started in a delivery whose lease has expired."""
-        if self.attempt == 1:
-            return time()
-        return _timestamp(self._first_delivered_at or self._created_at)
-
-    def _due_at(self) -> float:
-        """The id of an occurrence ends with its time. After an outage, its message is younger."""
-        try:
-            return _timestamp((self._message_id or "").rpartition("@")[2])
-        except ValueError:
-            return _timestamp(self._created_at)
+        return max(time() - timestamp(self._created_at), 0)
 
     def measure(self, started_at: float, duration_ms: int) -> None:
         self.has_started = True
         self.run_fields = f',"durationMs":{duration_ms}'
-        if self.task and (age := self.age) >= 0:
-            wait = max(age - (monotonic() - started_at), 0)
+        is_first_start = self.attempt == 1 and not self.has_steps
+        if self.task and is_first_start:
+            wait = max(self.time_in_queue - (monotonic() - started_at), 0)
             self.run_fields += f',"waitMs":{round(wait * 1000)}'
 
 
@@ -150,5 +95,5 @@ Sequence = list[Delivery]
 
 
 @lru_cache(maxsize=64)  # the messages of one push have the same time
-def _timestamp(text: str) -> float:
+def timestamp(text: str) -> float:
     return parse_time(text).timestamp()

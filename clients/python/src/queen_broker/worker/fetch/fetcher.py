@@ -65,7 +65,7 @@ class Fetcher:
         """Whether the next pop creates a group of only new messages. It waits for no slot,
         because the group skips every message that arrives before it."""
         pool.acks.with_pop = self._acknowledge_and_pop
-        pool.acks.pop_must_wait = self._has_steps_to_save
+        pool.acks.requests.pop_must_wait = self._has_steps_to_save
         pool.acks.may_gather = self._may_delay_acks
 
     async def run(self) -> None:

@@ -7,29 +7,20 @@ their jobs. The acks of jobs that have emitted messages go in a transaction with
 import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterable
-from functools import lru_cache, partial
+from functools import partial
 from time import monotonic
 from typing import Any
 
 from ...base.arguments import to_json
 from ...client.outbox import take
-from ...errors import QueenError, is_invalid
 from ...jobs.steps.journal import lacks_key
-from ...protocol.compat import ack_members, keeps_interruptions
-from ...protocol.transport import parse
 from ..common.delivery import Delivery
 from ..common.logs import worker_logger
-from ..common.state import LEASE_PAUSE, WorkerState
+from ..common.state import WorkerState
+from .ack_requests import Ack, AckRequests
+from .emits import commit
 from .gathering import Gathering
-from .outcome import (
-    COMPLETED,
-    RELEASED,
-    UNDECRYPTABLE,
-    Outcome,
-    failed,
-    with_retry_policy,
-    without_result,
-)
+from .outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, failed, with_retry_policy
 from .steps import StepRequests
 from .unread import warn_of_unread
 
@@ -37,11 +28,7 @@ log = worker_logger("acks")
 
 _MAX_CHARACTERS = 2**19  # a guess, far below the broker's limit
 _WARNING_INTERVAL = 60  # seconds; a guess
-_REJECTION_DELAY = 5  # seconds for a job whose transaction fails while it has its lease; a guess
-_MAX_REJECTIONS = 2  # the first may be about one message, but these show that its lease has ended
-_quoted = lru_cache(maxsize=1024)(to_json)
 
-Ack = tuple[Delivery, Outcome]
 Send = Callable[[str], Awaitable[Any]]
 """Takes further members of the request, each after a comma. Returns None if the request fails."""
 
@@ -55,12 +42,11 @@ class Acks:
         """How many of the pending acks hold the whole queue."""
         self.with_pop: Callable[[Send], Awaitable[object]] = lambda send: send("")
         """The fetcher replaces this, so that a pop can share the request."""
-        self.pop_must_wait: Callable[[], bool] | None = None
         self.may_gather: Callable[[], bool] = lambda: False
         """Whether acks may wait for the worker's `gather` now. The fetcher replaces this."""
+        self.requests = AckRequests(state.transport, group)
         self._state = state
         self._steps = steps
-        self._group = group
         self._unsent: deque[Ack] = deque()
         self._gathering = Gathering()
         self._gather_seconds = state.options.gather_seconds
@@ -123,12 +109,12 @@ class Acks:
             await self._steps.output.flush(job for job, _ in batch)
             rest = batch = [_without_values(*ack) if ack[0].output_error else ack for ack in batch]
             if any("emits" in outcome or job.lease.stopped_partitions for job, outcome in batch):
-                rest = await self._commit(batch)
+                rest = await commit(self.requests, batch)
             # A pop would take the released jobs again.
             if not all(outcome == RELEASED for _, outcome in rest):
-                await self.with_pop(partial(self._send, rest))
+                await self.with_pop(partial(self.requests.send, rest))
             elif rest:
-                await self._send(rest)
+                await self.requests.send(rest)
             for job, outcome in batch:
                 self.queue_holds -= outcome.get("hold") == "queue"
                 job.lease.finish_one()
@@ -164,94 +150,6 @@ class Acks:
         self.pending -= 1
         self._state.notify()
 
-    async def _commit(self, batch: list[Ack]) -> list[Ack]:
-        """Stores the emitted messages. Returns the acks that must still be sent."""
-        committed: list[Ack] = []
-        rest: list[Ack] = []
-        for job, outcome in batch:
-            if job.partition_id in job.lease.stopped_partitions:
-                rest.append((job, RELEASED))
-            elif job.lease.rejections >= _MAX_REJECTIONS:
-                rest.append((job, RELEASED if "emits" in outcome else outcome))
-                if "emits" in outcome and job._settings.ordered:
-                    job.lease.stopped_partitions.add(job.partition_id)
-            elif "emits" in outcome or outcome["status"] == "completed" and job._settings.ordered:
-                committed.append((job, outcome))
-            else:
-                rest.append((job, outcome))
-        try:
-            if not committed or not (reason := await self._transact(committed)):
-                return rest
-            is_invalid_message = False
-        except QueenError as error:
-            reason, is_invalid_message = str(error), is_invalid(error)
-        if half := len(committed) // 2:  # one job fails the whole transaction
-            return [ack for part in (committed[:half], committed[half:], rest)
-                    for ack in await self._commit(part)]
-        job = committed[0][0]
-        if is_invalid_message:
-            outcome = failed(job, f"an emitted message cannot be stored: {reason}", "InvalidEmit",
-                             permanent=True)
-        else:
-            log.warning("the ack of %s was rejected: %s", job, reason)
-            job.lease.rejections += reason.startswith("QTXN")
-            outcome = postponed(job, _REJECTION_DELAY)
-        if job._settings.ordered:
-            job.lease.stopped_partitions.add(job.partition_id)
-        return [(job, outcome), *await self._commit(rest)]
-
-    async def _transact(self, batch: list[Ack]) -> str | None:
-        """Returns the reason if the transaction has not committed."""
-        head = f'{{"type":"ack","consumerGroup":{to_json(self._group)},'
-        operations = [head + _encode(job, outcome)[1:] for job, outcome in batch]
-        operations += [f'{{"type":"push","items":[{outcome["emits"]}]}}'
-                       for _, outcome in batch if "emits" in outcome]
-        response = await self._state.transport.request(
-            "transaction", f'{{"operations":[{",".join(operations)}]}}', expect="success",
-            max_pause=LEASE_PAUSE)
-        # The ids are random, so a duplicate means that an earlier send has committed.
-        has_committed = response["success"] or response["reason"] == "duplicate"
-        return None if has_committed else str(response["error"])
-
-    async def _send(self, batch: list[Ack], pop: str = "") -> Any:
-        try:
-            response = await self._request(batch, pop)
-        except QueenError as error:
-            # One invalid ack fails a whole request, and a proxy may limit its size.
-            if pop:
-                await self._send(batch)
-            elif is_invalid(error) and len(batch) > 1:
-                await self._send(batch[:len(batch) // 2])
-                await self._send(batch[len(batch) // 2:])
-            elif is_invalid(error) and "result" in batch[0][1]:
-                await self._send([(batch[0][0], without_result(*batch[0], error))])
-            else:
-                log.error("%d jobs of queue %s were not acknowledged and will return: %s",
-                          len(batch), batch[0][0].queue, error)
-            return None
-        for (job, outcome), result in zip(batch, response["results"] if pop else response):
-            # A job whose lease has ended is released already.
-            if not result["success"] and outcome != RELEASED:
-                log.warning("the ack of %s was rejected: %s", job, result["error"])
-        return response
-
-    async def _request(self, batch: list[Ack], pop: str) -> Any:
-        """Outlasts any outage, and repeats a rejected request for the length of a lease."""
-        acks = ",".join([_encode(job, outcome) for job, outcome in batch])
-        body = f'{{"consumerGroup":{to_json(self._group)},"acknowledgments":[{acks}]{pop}}}'
-        deadline = None
-        while True:
-            try:
-                return await self._state.transport.request(
-                    "ack/batch", body, expect="results" if pop else None, max_pause=LEASE_PAUSE,
-                    must_wait=self.pop_must_wait if pop else None, read=_read_results)
-            except QueenError as error:
-                deadline = deadline or monotonic() + batch[0][0].lease.seconds
-                if pop or is_invalid(error) or monotonic() > deadline:
-                    raise
-                log.warning("cannot acknowledge jobs of queue %s yet: %s", batch[0][0].queue, error)
-            await asyncio.sleep(LEASE_PAUSE)
-
 
 def _without_values(job: Delivery, outcome: Outcome) -> Ack:
     if outcome["status"] != "completed" or not (job.output_error and job._attempt):
@@ -260,43 +158,7 @@ def _without_values(job: Delivery, outcome: Outcome) -> Ack:
     return job, with_retry_policy(failure, job, job._attempt.handler)
 
 
-def _read_results(text: str) -> Any:
-    """Parsing them would take a tenth of an empty job's time, so one success stands for all."""
-    is_list = text.startswith('[{"index":0,"') and text.endswith("}]")
-    return [{"success": True}] if is_list and '"success":false' not in text else parse(text)
-
-
 def _size(ack: Ack) -> int:
     if ack[1] is COMPLETED:
         return 0
     return len(ack[1].get("result") or ack[1].get("error", "")) + len(ack[1].get("emits", ""))
-
-
-def _release(job: Delivery) -> Outcome:
-    """The worker itself gives the job up. If that has started, it must not expire afterwards."""
-    if job.has_started and keeps_interruptions(job._settings.features):
-        return {"status": "postponed", "interrupted": True}
-    return {"status": "postponed"}
-
-
-def postponed(job: Delivery, seconds: float) -> Outcome:
-    """A release with a delay."""
-    outcome = _release(job)
-    outcome["delayMs"] = round(seconds * 1000)
-    return outcome
-
-
-def _encode(job: Delivery, outcome: Outcome) -> str:
-    """The default status is `completed`."""
-    run = f',"taskName":{_quoted(job.task)}{job.run_fields}' if job.task else job.run_fields
-    run, outcome = ack_members(job._settings.is_current, run, outcome)
-    ack = f"{{{job.fence}{run}"
-    if "result" in outcome:
-        ack += f',"result":{outcome["result"]}'
-        outcome = outcome.copy()
-        del outcome["result"]
-    if outcome["status"] == "completed":
-        return ack + "}"
-    if outcome == RELEASED:
-        outcome = _release(job)
-    return f"{ack},{to_json(outcome)[1:]}"

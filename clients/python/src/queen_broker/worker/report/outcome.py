@@ -9,8 +9,9 @@ from ...errors import describe
 from ...jobs.handler_options import HandlerOptions
 from ...jobs.job import Job
 from ...jobs.tracing import in_trace_of
-from ...protocol.compat import takes_retry_limit
+from ...protocol.compat import keeps_interruptions, takes_retry_limit
 from ...protocol.queues import TASK_BACKOFF
+from ..common.delivery import Delivery
 from ..common.logs import worker_logger
 
 log = worker_logger("outcome")
@@ -48,6 +49,20 @@ UNDECRYPTABLE: Outcome = {"status": "postponed", "delayMs": 30_000, "errorType":
 
 def is_failure(outcome: Outcome) -> bool:
     return outcome["status"] in ("failed", "dlq")
+
+
+def given_up(job: Delivery) -> Outcome:
+    """The worker itself gives the job up. If that has started, it must not expire afterwards."""
+    if job.has_started and keeps_interruptions(job._settings.features):
+        return {"status": "postponed", "interrupted": True}
+    return {"status": "postponed"}
+
+
+def postponed(job: Delivery, seconds: float) -> Outcome:
+    """A release with a delay."""
+    outcome = given_up(job)
+    outcome["delayMs"] = round(seconds * 1000)
+    return outcome
 
 
 def without_result(job: Job, outcome: Outcome, error: Exception) -> Outcome:

@@ -6,6 +6,7 @@ from ...jobs.job import Handler
 from ...jobs.notices import NO_HOOK
 from ...jobs.registry import Subscription
 from ..common.delivery import Delivery
+from ..common.expiry import expiry_of
 from ..common.limits import MAX_PREFETCH
 from ..common.logs import worker_logger
 from ..report.outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, failed
@@ -43,7 +44,7 @@ class Admission:
         if handler is NO_HOOK:
             return COMPLETED
         job.assign(handler)
-        if reason := job.expiry(handler):
+        if reason := expiry_of(job, handler):
             return failed(job, reason, "Expired", permanent=True)
         return handler
 

@@ -13,6 +13,7 @@ from ...jobs.registry import Subscription
 from ..batches.batches import Batches
 from ..batches.plan import Plan
 from ..common.delivery import Delivery, Sequence
+from ..common.expiry import is_near_removal
 from ..common.lease import Lease
 from ..common.limits import MAX_WAIT
 from ..common.state import WorkerState
@@ -205,7 +206,7 @@ class Scheduler:
         """
         if monotonic() < job.lease.stale_at or self._state.transport.failing:
             return False
-        return not (job.last_delivery or job.is_near_removal)
+        return not (job.last_delivery or is_near_removal(job))
 
     def _release_stale(self, lease: Lease) -> None:
         """Leaves the jobs of a pop that have found no slot in time to other workers."""

@@ -1,0 +1,48 @@
+"""Stores the messages that jobs have emitted, in one transaction with the acks of those jobs."""
+from ...errors import QueenError, is_invalid
+from ..common.logs import worker_logger
+from .ack_requests import Ack, AckRequests
+from .outcome import RELEASED, failed, postponed
+
+log = worker_logger("acks")
+
+_REJECTION_DELAY = 5  # seconds for a job whose transaction fails while it has its lease; a guess
+_MAX_REJECTIONS = 2  # the first may be about one message, but these show that its lease has ended
+
+
+async def commit(requests: AckRequests, batch: list[Ack]) -> list[Ack]:
+    """Stores the emitted messages. Returns the acks that must still be sent."""
+    committed: list[Ack] = []
+    rest: list[Ack] = []
+    for job, outcome in batch:
+        is_ordered_completion = outcome["status"] == "completed" and job._settings.ordered
+        if job.partition_id in job.lease.stopped_partitions:
+            rest.append((job, RELEASED))
+        elif job.lease.rejections >= _MAX_REJECTIONS:
+            rest.append((job, RELEASED if "emits" in outcome else outcome))
+            if "emits" in outcome and job._settings.ordered:
+                job.lease.stopped_partitions.add(job.partition_id)
+        elif "emits" in outcome or is_ordered_completion:
+            committed.append((job, outcome))
+        else:
+            rest.append((job, outcome))
+    try:
+        if not committed or not (reason := await requests.transact(committed)):
+            return rest
+        is_invalid_message = False
+    except QueenError as error:
+        reason, is_invalid_message = str(error), is_invalid(error)
+    if half := len(committed) // 2:  # one job fails the whole transaction
+        return [ack for part in (committed[:half], committed[half:], rest)
+                for ack in await commit(requests, part)]
+    job = committed[0][0]
+    if is_invalid_message:
+        outcome = failed(job, f"an emitted message cannot be stored: {reason}", "InvalidEmit",
+                         permanent=True)
+    else:
+        log.warning("the ack of %s was rejected: %s", job, reason)
+        job.lease.rejections += reason.startswith("QTXN")
+        outcome = postponed(job, _REJECTION_DELAY)
+    if job._settings.ordered:
+        job.lease.stopped_partitions.add(job.partition_id)
+    return [(job, outcome), *await commit(requests, rest)]
