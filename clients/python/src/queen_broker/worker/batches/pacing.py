@@ -61,7 +61,8 @@ class Pacing:
     def note_end(self, job: Delivery, outcome: Outcome) -> None:
         partition, status = job.partition_id, outcome["status"]
         # A broker may deliver a repeated job without those behind it.
-        if status != "completed" or job.attempt > 1 or partition in self._backlogs:
+        may_have_more = status != "completed" or job.attempt > 1 or partition in self._backlogs
+        if may_have_more:
             self._backlogs.discard(partition)
             delay = outcome.get("delayMs", 1000 * _QUEUE_RETRY_DELAY * (status == "failed")) / 1000
             self.expect(partition, delay)

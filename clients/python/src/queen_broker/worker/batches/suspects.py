@@ -69,10 +69,11 @@ class Suspects:
         plan = Plan(handler, [], [], self._acks)
         plan.is_isolated = True
         has_crashed = (excess := self.excess_losses(first[-1])) >= CRASHED_ALONE
+        has_wrong_size = is_cut_short or has_crashed and len(first) > 1
+        may_pop_again = first[-1]._settings.cumulative and not self._has_popped_again
         if has_crashed and (delay := self._head_start_ends - monotonic()) > 0:
             self._acks.add(first.pop(), {"status": "postponed", "delayMs": math.ceil(delay * 1000)})
-        elif first[-1]._settings.cumulative and not self._has_popped_again and (
-                is_cut_short or has_crashed and len(first) > 1):
+        elif has_wrong_size and may_pop_again:
             # Such a lease cannot be released in part, and completing a short one resets the count.
             self._has_popped_again = True
             self.max_jobs = 1 if has_crashed else None

@@ -40,8 +40,8 @@ class Settings:
         """Creates the queue if it is missing, and updates `current`."""
         transport = self._transport
         settings = await load_settings(transport, self._declared)
-        is_due = monotonic() - self._subscribed_at > _SUBSCRIBE_INTERVAL
-        if self._has_hooks and (is_due or not settings.has_notices):
+        is_due = not settings.has_notices or monotonic() - self._subscribed_at > _SUBSCRIBE_INTERVAL
+        if self._has_hooks and is_due:
             if not await subscribe(transport, self._declared.queue):
                 raise QueenError(compat.too_old_for("failure hooks"))
             self._subscribed_at = monotonic()

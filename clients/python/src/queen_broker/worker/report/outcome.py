@@ -107,19 +107,19 @@ def with_retry_policy(outcome: Outcome, job: Job, handler: HandlerOptions) -> Ou
         outcome["retryLimit"] = handler.retries
     elif handler.retries is not None and job.last_attempt:
         outcome["status"] = "dlq"
-    elif handler.batch and not job.last_attempt and _is_short_of_deliveries(job):
+    elif handler.batch and _lacks_delivery_for_retry(job):
         outcome["retryLimit"] = job._settings.retry_limit  # this delivery then does not count
     return outcome
 
 
-def _is_short_of_deliveries(job: Job) -> bool:
+def _lacks_delivery_for_retry(job: Job) -> bool:
     """Where that adds no retry, one delivery is kept for a crash in the job's last batch.
 
     A cumulative queue keeps none, because the job's `attempt` would repeat.
     """
     settings = job._settings
     spare = settings.retry_limit < settings.max_deliveries and not settings.cumulative
-    return (0 < settings.max_deliveries <= job.attempt + spare
+    return (not job.last_attempt and 0 < settings.max_deliveries <= job.attempt + spare
             and takes_retry_limit(settings.is_current))
 
 

@@ -90,7 +90,8 @@ class StepRequests:
             # After the length of a lease, the job must run again anyway.
             deadline = monotonic() + job.lease.seconds
             result = await self._request(path, body, expect, deadline)
-            if kind == "read" and "status" not in result and monotonic() > job.lease.certain_until:
+            has_read = kind == "read" and "status" not in result
+            if has_read and monotonic() > job.lease.certain_until:
                 result = await self._confirm_read(job, result)
             response.set_result(result)
 

@@ -41,7 +41,8 @@ class Endings:
         """Takes the handler's own outcome, and returns the one that counts."""
         # A handler that completes late has still done its work. A call with a successor ended in
         # time, although the control loop had not yet learned that at the deadline.
-        if call.overdue and not call.successor and outcome["status"] != "completed":
+        is_own_outcome_valid = call.successor or outcome["status"] == "completed"
+        if call.overdue and not is_own_outcome_valid:
             outcome = call.overdue
         if call.grace:
             call.grace.cancel()

@@ -73,7 +73,8 @@ class LocalRunner:
         """Returns a successor of the same kind, plain or async, and starts any other itself."""
         ended.free_frames()
         job = ended.job
-        if job.interruption and outcome["status"] != "completed" and self._calls.running(job):
+        was_cut_off = job.interruption and outcome["status"] != "completed"
+        if was_cut_off and self._calls.running(job):
             # The ack would let a retry, a failure hook or the job's parent run beside the threads.
             self._to_control.post(owner.vacate, ended, self._is_followed(ended))
             self._calls.after(job, partial(self._to_control.post, owner.returned, ended, outcome))
