@@ -1,13 +1,13 @@
 // Collects the jobs of a pool's batch handlers, and decides when each batch is due.
 import { now } from '../../base/time.js';
-import type { BatchLimits, Handler } from '../../jobs/job.js';
+import type { Handler } from '../../jobs/job.js';
 import type { Outcome } from '../../jobs/outcome.js';
 import type { Envelope } from '../../jobs/task-queue.js';
 import type { Delivery, Sequence } from '../common/delivery.js';
-import { lifetimeMs } from '../common/expiry.js';
 import { MAX_POP, MAX_WAIT_MS } from '../common/limits.js';
 import type { Queue } from '../common/queue.js';
 import type { KeeperClient } from '../keeper/client.js';
+import { Collector, type Owner } from './collector.js';
 import { Gate } from './gate.js';
 import { Pacing } from './pacing.js';
 import { Plan } from './plan.js';
@@ -17,81 +17,8 @@ import { Suspects } from './suspects.js';
 const FIRST_POP = 32;
 /** How many are remembered. */
 const MAX_PARTITIONS = 10_000;
-/** Absorbs the rounding errors in a sum of fractions. */
-const EPSILON = 1e-6;
 
-/** The jobs of one handler that wait for their batch. */
-class Collector {
-  readonly limits: BatchLimits;
-  sequences: Sequence[] = [];
-  /** How many batches they make. */
-  fill = 0;
-  dueAt = Infinity;
-  /** Those of earlier batches, until they are more than a batch can hold. */
-  readonly knownPartitions = new Set<string>();
-
-  constructor(
-    readonly handler: Handler,
-    readonly queue: Queue,
-    readonly suspects: Suspects,
-  ) {
-    this.limits = handler.policy.batch!;
-  }
-
-  /** How many jobs like these fill a batch. */
-  sizeFor([first]: Sequence): number {
-    const byBytes = Math.max(Math.floor(this.limits.maxBytes / first!.arrival!.meanBytes), 1);
-    const size = Math.min(this.limits.size, byBytes, this.queue.settings.maxRunning || Infinity);
-    return this.suspects.shrink(size, first!);
-  }
-
-  /** From its entry into the queue until a job expires, or may be removed. */
-  lifetimeMs({ message }: Delivery): number {
-    const { subscription, settings } = this.queue;
-    const envelope = subscription.taskOf ? (message.data as Envelope) : {};
-    return Math.min(lifetimeMs(message, envelope, this.handler.policy.expiresMs), settings.maxAgeMs ?? Infinity);
-  }
-
-  /** Follows each change of the sequences. `added` are those that `dueAt` does not cover. */
-  update(added: readonly Sequence[], hasWaited: (delivery: Delivery) => boolean): void {
-    const { sequences, limits } = this;
-    const time = now();
-    this.fill = sequences.reduce((sum, each) => sum + each.length / this.sizeFor(each), 0);
-    if (sequences.length === 0) return void (this.dueAt = Infinity);
-    const blocked = this.fill + EPSILON < 1 && limits.waitMs > 0 && this.#blocked();
-    if (!blocked || this.#blocksAll(blocked)) return void (this.dueAt = Math.min(this.dueAt, time));
-    for (const sequence of added) {
-      const [first] = sequence;
-      const { partition, createdAt } = first!.message;
-      let since = hasWaited(first!) ? -Infinity : first!.arrival!.at;
-      // It may have waited behind the last batch.
-      if (blocked.has(partition)) since = Math.min(since, time - (Date.now() - Date.parse(createdAt)));
-      const halfLives = sequence.map((each) => Date.parse(each.message.createdAt) + this.lifetimeMs(each) / 2);
-      const spareMs = Math.min(...halfLives) - Date.now();
-      this.dueAt = Math.min(this.dueAt, Math.max(Math.min(since + limits.waitMs, time + spareMs), time));
-    }
-  }
-
-  /** A partition delivers no more while the worker holds all that it may. */
-  #blocked(): Set<string> {
-    const { ordering, maxInFlight } = this.queue.settings;
-    const most = ordering === 'none' ? maxInFlight : 1;
-    if (!most) return new Set();
-    const held = new Map<string, number>();
-    for (const [first] of this.sequences) {
-      const { partition } = first!.message;
-      held.set(partition, (held.get(partition) ?? 0) + 1);
-    }
-    return new Set([...held.keys()].filter((partition) => held.get(partition)! >= most));
-  }
-
-  #blocksAll(blocked: ReadonlySet<string>): boolean {
-    const known = this.knownPartitions.size > 0 ? this.knownPartitions : new Set(['Default']);
-    return blocked.size === known.size && this.sequences.every(([first]) => known.has(first!.message.partition));
-  }
-}
-
-export class Batches {
+export class Batches implements Owner {
   dueAt = Infinity;
   /** Whether the last pop was the first, and would otherwise have had more jobs. */
   isCutShort = false;
@@ -167,6 +94,14 @@ export class Batches {
     return handler?.policy.batch && !lastDelivery ? handler : undefined;
   }
 
+  /** A job waits for a batch only once, and a backlog does not wait behind the first pop. */
+  hasWaited({ message, arrival }: Delivery): boolean {
+    const isRedelivered = message.deliveryAttempt > 1 || !!message.failures;
+    if (isRedelivered || message.offset <= (this.#returned.get(message.partitionId) ?? -1)) return true;
+    const isOrderedBacklog = this.isCutShort && this.#queue.settings.ordering !== 'none';
+    return isOrderedBacklog || !!this.#pacing?.hasWaited(arrival!.at);
+  }
+
   /** Returns those whose next job does not belong in a batch. */
   add(sequences: readonly Sequence[]): Sequence[] {
     const others = [];
@@ -179,10 +114,7 @@ export class Batches {
       else if (added.has(collector)) added.get(collector)!.push(sequence);
       else added.set(collector, [sequence]);
     }
-    for (const [collector, own] of added) {
-      collector.sequences.push(...own);
-      collector.update(own, this.#hasWaited);
-    }
+    for (const [collector, own] of added) collector.add(own);
     this.#update();
     return others;
   }
@@ -217,7 +149,7 @@ export class Batches {
 
   /** Makes the collected jobs due. */
   flush(): void {
-    for (const each of this.#collectors.values()) if (each.fill > 0) each.dueAt = Math.min(each.dueAt, now());
+    for (const each of this.#collectors.values()) each.flush();
     this.#update();
     this.#onDue();
   }
@@ -240,7 +172,8 @@ export class Batches {
   /** Under a limit, a pop that is not full may still leave a backlog. */
   get #pacing(): Pacing | undefined {
     const { settings, limited, drains } = this.#queue;
-    return settings.ordering === 'none' || limited || drains ? undefined : this.#possiblePacing;
+    const mayPace = settings.ordering !== 'none' && !limited && !drains;
+    return mayPace ? this.#possiblePacing : undefined;
   }
 
   get #putsPopOff(): boolean {
@@ -248,57 +181,28 @@ export class Batches {
     return !!pacing && pacing.popsAt > now() && [...this.#collectors.values()].every(({ fill }) => fill === 0);
   }
 
-  /** A job waits for a batch only once, and a backlog does not wait behind the first pop. */
-  readonly #hasWaited = ({ message, arrival }: Delivery): boolean =>
-    message.deliveryAttempt > 1 ||
-    !!message.failures ||
-    message.offset <= (this.#returned.get(message.partitionId) ?? -1) ||
-    (this.isCutShort && this.#queue.settings.ordering !== 'none') ||
-    !!this.#pacing?.hasWaited(arrival!.at);
-
   #noteReturn({ message: { partitionId, offset } }: Delivery): void {
     if (this.#returned.size >= MAX_PARTITIONS) this.#returned.clear();
     this.#returned.set(partitionId, Math.max(this.#returned.get(partitionId) ?? 0, offset));
   }
 
   #collectorOf(handler: Handler): Collector {
-    if (!this.#collectors.has(handler))
-      this.#collectors.set(handler, new Collector(handler, this.#queue, this.suspects));
+    if (!this.#collectors.has(handler)) this.#collectors.set(handler, new Collector(handler, this.#queue, this));
     return this.#collectors.get(handler)!;
   }
 
   #cut(collector: Collector): Plan {
-    const { handler, sequences, knownPartitions, limits } = collector;
-    const deliveries: Delivery[] = [];
-    const tails: Sequence[] = [];
-    let room = 1 + EPSILON;
-    let taken = 0;
-    for (const sequence of sequences) {
-      const size = collector.sizeFor(sequence);
-      const most = Math.min(Math.floor(size * room), sequence.length);
-      if (most === 0) break;
-      if (knownPartitions.size <= limits.size) knownPartitions.add(sequence[0]!.message.partition);
-      let count = 0;
-      while (count < most && this.handlerOf(sequence[count]!) === handler) deliveries.push(sequence[count++]!);
-      if (count < sequence.length) tails.push(sequence.slice(count));
-      room -= count / size;
-      taken++;
-    }
-    sequences.splice(0, taken);
-    if (knownPartitions.size > limits.size) this.#possiblePacing = undefined; // one job of each fills a batch
-    this.#pacing?.noteBatch(deliveries, Math.min(collector.fill + EPSILON, 1), collector.lifetimeMs(deliveries[0]!));
-    collector.dueAt = Infinity;
-    collector.update(sequences, this.#hasWaited);
-    return new Plan(this.#keeper, handler, deliveries, tails);
+    const { deliveries, tails } = collector.cut((jobs, fill) => {
+      if (collector.hasManyPartitions) this.#possiblePacing = undefined;
+      this.#pacing?.noteBatch(jobs, fill, collector.lifetimeMs(jobs[0]!));
+    });
+    return new Plan(this.#keeper, collector.handler, deliveries, tails);
   }
 
   #releaseCollected(collector: Collector, partition?: string): void {
-    const isKept = ([first]: Sequence) => partition !== undefined && first!.message.partition !== partition;
-    const released = collector.sequences.filter((each) => !isKept(each));
+    const released = collector.remove(partition);
     for (const sequence of released) this.#noteReturn(sequence.at(-1)!);
     this.#keeper.release(released.flat());
-    collector.sequences = collector.sequences.filter(isKept);
-    collector.update([], this.#hasWaited);
   }
 
   #update(): void {

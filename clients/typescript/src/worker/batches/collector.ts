@@ -1,0 +1,132 @@
+import { now } from '../../base/time.js';
+import type { BatchLimits, Handler } from '../../jobs/job.js';
+import type { Envelope } from '../../jobs/task-queue.js';
+import type { Delivery, Sequence } from '../common/delivery.js';
+import { lifetimeMs } from '../common/expiry.js';
+import type { Queue } from '../common/queue.js';
+import type { Suspects } from './suspects.js';
+
+/** Absorbs the rounding errors in a sum of fractions. */
+const EPSILON = 1e-6;
+
+export interface Owner {
+  readonly suspects: Suspects;
+  handlerOf(delivery: Delivery): Handler | undefined;
+  hasWaited(delivery: Delivery): boolean;
+}
+
+/** The jobs of one handler that wait for their batch. */
+export class Collector {
+  readonly limits: BatchLimits;
+  /** How many batches they make. */
+  fill = 0;
+  dueAt = Infinity;
+  /** Those of earlier batches, until they are more than a batch can hold. */
+  readonly #knownPartitions = new Set<string>();
+  #sequences: Sequence[] = [];
+
+  constructor(
+    readonly handler: Handler,
+    readonly queue: Queue,
+    readonly owner: Owner,
+  ) {
+    this.limits = handler.policy.batch!;
+  }
+
+  get hasManyPartitions(): boolean {
+    return this.#knownPartitions.size > this.limits.size;
+  }
+
+  /** How many jobs like these fill a batch. */
+  sizeFor([first]: Sequence): number {
+    const byBytes = Math.max(Math.floor(this.limits.maxBytes / first!.arrival!.meanBytes), 1);
+    const size = Math.min(this.limits.size, byBytes, this.queue.settings.maxRunning || Infinity);
+    return this.owner.suspects.shrink(size, first!);
+  }
+
+  /** From its entry into the queue until a job expires, or may be removed. */
+  lifetimeMs({ message }: Delivery): number {
+    const { subscription, settings } = this.queue;
+    const envelope = subscription.taskOf ? (message.data as Envelope) : {};
+    return Math.min(lifetimeMs(message, envelope, this.handler.policy.expiresMs), settings.maxAgeMs ?? Infinity);
+  }
+
+  add(sequences: readonly Sequence[]): void {
+    this.#sequences.push(...sequences);
+    this.#update(sequences);
+  }
+
+  flush(): void {
+    if (this.fill > 0) this.dueAt = Math.min(this.dueAt, now());
+  }
+
+  remove(partition?: string): Sequence[] {
+    const isKept = ([first]: Sequence) => partition !== undefined && first!.message.partition !== partition;
+    const removed = this.#sequences.filter((each) => !isKept(each));
+    this.#sequences = this.#sequences.filter(isKept);
+    this.#update([]);
+    return removed;
+  }
+
+  cut(onCut: (deliveries: Delivery[], fill: number) => void): { deliveries: Delivery[]; tails: Sequence[] } {
+    const { handler, owner } = this;
+    const deliveries: Delivery[] = [];
+    const tails: Sequence[] = [];
+    let room = 1 + EPSILON;
+    let taken = 0;
+    for (const sequence of this.#sequences) {
+      const size = this.sizeFor(sequence);
+      const most = Math.min(Math.floor(size * room), sequence.length);
+      if (most === 0) break;
+      if (!this.hasManyPartitions) this.#knownPartitions.add(sequence[0]!.message.partition);
+      let count = 0;
+      while (count < most && owner.handlerOf(sequence[count]!) === handler) deliveries.push(sequence[count++]!);
+      if (count < sequence.length) tails.push(sequence.slice(count));
+      room -= count / size;
+      taken++;
+    }
+    this.#sequences.splice(0, taken);
+    onCut(deliveries, Math.min(this.fill + EPSILON, 1));
+    this.dueAt = Infinity;
+    this.#update(this.#sequences);
+    return { deliveries, tails };
+  }
+
+  /** Follows each change of the sequences. `added` are those that `dueAt` does not cover. */
+  #update(added: readonly Sequence[]): void {
+    const time = now();
+    this.fill = this.#sequences.reduce((sum, each) => sum + each.length / this.sizeFor(each), 0);
+    if (this.#sequences.length === 0) return void (this.dueAt = Infinity);
+    const mayWait = this.fill + EPSILON < 1 && this.limits.waitMs > 0;
+    const blocked = mayWait && this.#blocked();
+    if (!blocked || this.#blocksAll(blocked)) return void (this.dueAt = Math.min(this.dueAt, time));
+    for (const sequence of added) {
+      const [first] = sequence;
+      const { partition, createdAt } = first!.message;
+      let since = this.owner.hasWaited(first!) ? -Infinity : first!.arrival!.at;
+      // It may have waited behind the last batch.
+      if (blocked.has(partition)) since = Math.min(since, time - (Date.now() - Date.parse(createdAt)));
+      const halfLives = sequence.map((each) => Date.parse(each.message.createdAt) + this.lifetimeMs(each) / 2);
+      const spareMs = Math.min(...halfLives) - Date.now();
+      this.dueAt = Math.min(this.dueAt, Math.max(Math.min(since + this.limits.waitMs, time + spareMs), time));
+    }
+  }
+
+  /** A partition delivers no more while the worker holds all that it may. */
+  #blocked(): Set<string> {
+    const { ordering, maxInFlight } = this.queue.settings;
+    const most = ordering === 'none' ? maxInFlight : 1;
+    if (!most) return new Set();
+    const held = new Map<string, number>();
+    for (const [first] of this.#sequences) {
+      const { partition } = first!.message;
+      held.set(partition, (held.get(partition) ?? 0) + 1);
+    }
+    return new Set([...held.keys()].filter((partition) => held.get(partition)! >= most));
+  }
+
+  #blocksAll(blocked: ReadonlySet<string>): boolean {
+    const known = this.#knownPartitions.size > 0 ? this.#knownPartitions : new Set(['Default']);
+    return blocked.size === known.size && this.#sequences.every(([first]) => known.has(first!.message.partition));
+  }
+}
