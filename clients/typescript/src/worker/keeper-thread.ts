@@ -1,13 +1,12 @@
 // The program of the keeper's thread. It runs no code of the application. An uncaught error here fails the worker.
 import { writeSync } from 'node:fs';
 import { parentPort, workerData } from 'node:worker_threads';
-import { describe } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { now, within } from '../base/time.js';
 import { INTERRUPT_MS } from '../jobs/attempt.js';
 import type { Policy } from '../jobs/job.js';
 import { RELEASED, type Outcome } from '../jobs/outcome.js';
-import { isUnknownRoute, type Description } from '../protocol/compat.js';
+import type { Description } from '../protocol/compat.js';
 import { objectWith } from '../protocol/http/shapes.js';
 import { Tokens } from '../protocol/http/tokens.js';
 import { Transport } from '../protocol/http/transport.js';
@@ -15,8 +14,9 @@ import type { StepRequest, StepResponse } from '../protocol/steps.js';
 import { Channel } from './common/channel.js';
 import { MAX_PREFETCH } from './common/limits.js';
 import { WorkerState } from './common/state.js';
+import { Cancellations } from './fetch/cancellations.js';
 import { reportHealth } from './health.js';
-import { Lease, type Context, type Pop, type Position } from './keeper/lease.js';
+import { Lease, type Context, type Pop } from './keeper/lease.js';
 import type {
   ClientApi,
   Health,
@@ -34,9 +34,6 @@ import { OutputWriter } from './report/output.js';
 import { isProgress, Progress } from './report/progress.js';
 import { StepRequests } from './report/steps.js';
 
-const MAX_CHECKED_LEASES = 1000; // the broker's limit
-/** With this interval, a worker learns of a cancellation within a second. */
-const CHECK_MS = 400;
 /** How long a stopping worker tries to send its last acks. With the default grace period, this stays within 30 s. */
 const FLUSH_MS = 5000;
 // These are guesses.
@@ -60,6 +57,9 @@ function keyOf({ queue, group }: Pick<PopRequest, 'queue' | 'group'>): string {
   return JSON.stringify([queue, group]);
 }
 
+const isLongPop = (text: string) =>
+  text.length > LONG_POP && text.startsWith('{"success":true,"queue":') && text.endsWith('}');
+
 class Keeper implements KeeperApi, Context, Writers {
   readonly host = new Channel<ClientApi>(post, this);
   readonly state: WorkerState;
@@ -77,6 +77,7 @@ class Keeper implements KeeperApi, Context, Writers {
   readonly #leftBehind = new Map<string, Lease>();
   readonly #leases = new Map<string, Lease>();
   readonly #heartbeat: Heartbeat = new Heartbeat(this, this.#leases);
+  readonly #cancellations = new Cancellations();
   readonly #acks = new Map<string, Acks>();
   /** The open pop of each subscription. */
   readonly #pops = new Map<string, { open: AbortController; waits: boolean }>();
@@ -84,7 +85,6 @@ class Keeper implements KeeperApi, Context, Writers {
   readonly #unparsed = new Map<number, Pop>();
   #nextTicket = 0;
   #ticker?: NodeJS.Timeout;
-  #checkAt = 0;
   /** When the host got the ping that it has not responded to, or last had a reason not to respond. */
   #pingedAt?: number;
   /** When the keeper abandoned a job, if the host has not responded since. */
@@ -149,7 +149,7 @@ class Keeper implements KeeperApi, Context, Writers {
     const path = `pop/queue/${encodeURIComponent(queue)}?${query.toString()}`;
     const { body, text } = await this.transport.exchange<PopBody | undefined>(path, {
       expect: (body) => body === undefined || hasMessages(body),
-      unparsed: (text) => text.length > LONG_POP && text.startsWith('{"success":true,"queue":') && text.endsWith('}'),
+      unparsed: isLongPop,
       waitMs,
       signal,
       onHeaders: () => (grantedAt = now()),
@@ -289,7 +289,7 @@ class Keeper implements KeeperApi, Context, Writers {
 
   #acksOf({ queue, group }: Pick<PopRequest, 'queue' | 'group'>): Acks {
     const key = keyOf({ queue, group });
-    if (!this.#acks.has(key)) this.#acks.set(key, new Acks(this, this, queue, group));
+    if (!this.#acks.has(key)) this.#acks.set(key, new Acks(this, this));
     return this.#acks.get(key)!;
   }
 
@@ -307,7 +307,7 @@ class Keeper implements KeeperApi, Context, Writers {
       if (lease.unacknowledged === 0) this.#leases.delete(lease.id);
       else lease.tick(time);
     }
-    if (time >= this.#checkAt) void this.#checkCancellations(time);
+    void this.#cancellations.check(this, this.#leases, time);
     if (this.#abandonedAt === undefined) {
       if (this.#leases.size + this.#unparsed.size > 0) return;
       clearInterval(this.#ticker);
@@ -315,31 +315,6 @@ class Keeper implements KeeperApi, Context, Writers {
     } else if (time > this.#abandonedAt + INTERRUPT_MS && !this.#working) {
       clearInterval(this.#ticker);
       void this.#killProcess();
-    }
-  }
-
-  async #checkCancellations(time: number): Promise<void> {
-    const leases = [...this.#leases.values()].filter((each) => time >= each.receivedAt + CHECK_MS && each.cancellable);
-    if (leases.length === 0) return;
-    this.#checkAt = Infinity;
-    try {
-      while (leases.length > 0) {
-        const leaseIds = leases.splice(0, MAX_CHECKED_LEASES).map((lease) => lease.id);
-        type Response = { cancelled: (Position & { leaseId: string })[] };
-        const { cancelled } = await this.transport.request<Response>('lease/check', {
-          body: JSON.stringify({ leaseIds }),
-          expect: objectWith('cancelled'),
-          urgent: true,
-          signal: this.state.closed.signal,
-        });
-        for (const job of cancelled) this.#leases.get(job.leaseId)?.cancel(job);
-      }
-      this.#checkAt = time + CHECK_MS;
-    } catch (error) {
-      if (this.state.closed.signal.aborted) return;
-      // An older broker reports cancellations only when a lease is renewed.
-      if (!isUnknownRoute(error)) this.state.log.warn(`cannot check for cancelled jobs: ${describe(error)}`);
-      this.#checkAt = now() + 100 * CHECK_MS;
     }
   }
 

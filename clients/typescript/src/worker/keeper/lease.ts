@@ -94,6 +94,7 @@ interface Run {
 export class Lease {
   readonly id: string;
   readonly queue: string;
+  readonly group?: string;
   readonly lengthMs: number;
   readonly cells: Int32Array;
   readonly times: Float64Array;
@@ -131,6 +132,7 @@ export class Lease {
     const { request, text, cells, times, sentAt, grantedAt } = pop;
     this.id = summary.leaseId;
     this.queue = request.queue;
+    this.group = request.group;
     this.lengthMs = request.leaseSeconds * 1000;
     this.certainUntil = sentAt + this.lengthMs;
     this.cells = cells;

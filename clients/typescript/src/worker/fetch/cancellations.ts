@@ -1,0 +1,39 @@
+import { describe } from '../../base/errors.js';
+import { now } from '../../base/time.js';
+import { isUnknownRoute } from '../../protocol/compat.js';
+import { objectWith } from '../../protocol/http/shapes.js';
+import type { Context, Lease, Position } from '../keeper/lease.js';
+
+const MAX_CHECKED_LEASES = 1000; // the broker's limit
+/** With this interval, a worker learns of a cancellation within a second. */
+const CHECK_MS = 400;
+
+export class Cancellations {
+  #checkAt = 0;
+
+  async check({ transport, state }: Context, held: ReadonlyMap<string, Lease>, time: number): Promise<void> {
+    if (time < this.#checkAt) return;
+    const leases = [...held.values()].filter((each) => time >= each.receivedAt + CHECK_MS && each.cancellable);
+    if (leases.length === 0) return;
+    this.#checkAt = Infinity;
+    try {
+      while (leases.length > 0) {
+        const leaseIds = leases.splice(0, MAX_CHECKED_LEASES).map((lease) => lease.id);
+        type Response = { cancelled: (Position & { leaseId: string })[] };
+        const { cancelled } = await transport.request<Response>('lease/check', {
+          body: JSON.stringify({ leaseIds }),
+          expect: objectWith('cancelled'),
+          urgent: true,
+          signal: state.closed.signal,
+        });
+        for (const job of cancelled) held.get(job.leaseId)?.cancel(job);
+      }
+      this.#checkAt = time + CHECK_MS;
+    } catch (error) {
+      if (state.closed.signal.aborted) return;
+      // An older broker reports cancellations only when a lease is renewed.
+      if (!isUnknownRoute(error)) state.log.warn(`cannot check for cancelled jobs: ${describe(error)}`);
+      this.#checkAt = now() + 100 * CHECK_MS;
+    }
+  }
+}

@@ -1,0 +1,86 @@
+import { describe, hasStatus } from '../../base/errors.js';
+import { now, pause } from '../../base/time.js';
+import { withoutResult, type Outcome } from '../../jobs/outcome.js';
+import { listOf, objectWith } from '../../protocol/http/shapes.js';
+import { sendHalves } from '../../protocol/request-size.js';
+import { members } from '../../protocol/steps.js';
+import type { Ack, Context } from '../keeper/lease.js';
+import type { PopBody, PopRequest } from '../keeper/protocol.js';
+
+const RETRY_MS = 1000; // a guess
+
+/** The transport repeats a request through an outage. A rejected one is repeated for the length of a lease. */
+export async function sendAcks(context: Context, batch: Ack[], retryUntil?: number): Promise<void> {
+  const first = batch[0]!;
+  retryUntil ??= now() + first.lease.lengthMs;
+  const { transport, state } = context;
+  const { signal } = state.closed;
+  try {
+    type Result = { success: boolean; error: string | null };
+    type Response = Result[] | { results: Result[]; next: PopBody | null } | undefined;
+    const askers = state.stopped ? [] : batch.filter(({ next, lease }) => next && !context.hasStepsToSave(lease.queue));
+    const next = askers.at(-1)?.next;
+    const head = members({
+      consumerGroup: first.lease.group ?? null,
+      next: next && popOf(context, next.request, askers.length),
+    });
+    const isList = listOf(batch.length, 'success');
+    const response = await transport.request<Response>('ack/batch', {
+      body: `{${head},"acknowledgments":[{${batch.map(encodeAck).join('},{')}}]}`,
+      expect: (body) => isList(body) || (next !== undefined && objectWith('results')(body)),
+      unparsed: allSucceeded,
+      urgent: true,
+      mustWait: next && (() => context.hasStepsToSave(next.request.queue)),
+      signal,
+    });
+    const { results, next: popped } = response && 'results' in response ? response : { results: response };
+    // The other slots must be free when the jobs arrive.
+    for (const ack of askers) ack.next!.resolve(ack.next === next ? (popped ?? undefined) : undefined);
+    results?.forEach(({ success, error }, index) => {
+      const ack = batch[index]!;
+      // A job whose lease has ended is released already.
+      if (!success && !isRelease(ack.outcome)) state.log.warn(`the ack of ${describeJob(ack)} was rejected: ${error}`);
+    });
+  } catch (error) {
+    if (hasStatus(error, 400, 413)) {
+      if (batch.length > 1) return sendHalves(batch, (half) => sendAcks(context, half));
+      if (first.outcome.result) {
+        state.log.error(`the result of ${describeJob(first)} was rejected: ${describe(error)}`);
+        return sendAcks(context, [{ ...first, outcome: withoutResult(first.outcome, error) }]);
+      }
+    } else if (!signal.aborted && now() < retryUntil) {
+      state.log.warn(`the acks of queue ${first.lease.queue} failed and will be repeated: ${describe(error)}`);
+      await pause(RETRY_MS, signal);
+      return sendAcks(context, batch, retryUntil);
+    }
+    const jobs = `${batch.length} jobs of queue ${first.lease.queue}`;
+    state.log.error(`${jobs} were not acknowledged and will return: ${describe(error)}`);
+  }
+}
+
+/** This pop does not wait, because later acks would wait with it. */
+function popOf({ consumerId, consumerLabels }: Context, { queue, leaseSeconds }: PopRequest, batch: number): object {
+  return { queue, batch, partitions: batch, leaseSeconds, consumerId, consumerLabels };
+}
+
+function isRelease({ status, delayMs }: Outcome): boolean {
+  return status === 'postponed' && delayMs === undefined;
+}
+
+/** Parsing the results would take a tenth of an empty job's time. A response in any other form is parsed. */
+function allSucceeded(text: string): boolean {
+  return text.startsWith('[{"index":0,"') && text.endsWith('}]') && !text.includes('"success":false');
+}
+
+/** Returns the members of an ack's object. The default status is `completed`. */
+export function encodeAck({ lease, index, outcome }: Ack): string {
+  const job = lease.ackMembers(index);
+  const release = isRelease(outcome) ? lease.releaseOf(index) : undefined;
+  const ack = outcome.status === 'completed' ? job : `${job},${members({ ...outcome, ...release, result: undefined })}`;
+  return outcome.result ? `${ack},"result":${outcome.result}` : ack;
+}
+
+export function describeJob({ lease, index }: Ack): string {
+  const { jobId, transactionId } = lease.messages[index]!;
+  return `job ${jobId ?? transactionId} of queue ${lease.queue}`;
+}
