@@ -62,8 +62,7 @@ export class Pacing {
 
   noteEnd({ message: { partitionId, deliveryAttempt } }: Delivery, { status, delayMs }: Outcome): void {
     // A broker may deliver a repeated job without those behind it.
-    if (this.#backlogs.delete(partitionId) || status !== 'completed' || deliveryAttempt > 1) {
-      this.expect(partitionId, delayMs ?? (status === 'failed' ? QUEUE_RETRY_DELAY_MS : 0));
-    }
+    const mayHaveMore = this.#backlogs.delete(partitionId) || status !== 'completed' || deliveryAttempt > 1;
+    if (mayHaveMore) this.expect(partitionId, delayMs ?? (status === 'failed' ? QUEUE_RETRY_DELAY_MS : 0));
   }
 }

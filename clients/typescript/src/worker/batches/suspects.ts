@@ -80,9 +80,11 @@ export class Suspects {
     const excess = this.excessLosses(first[0]!);
     const hasCrashed = excess >= CRASHED_ALONE;
     const delayMs = Math.ceil(this.#headStartEnds - now());
+    const hasWrongLength = isCutShort || (hasCrashed && first.length > 1);
+    const mustPopAgain = isCumulative(settings) && !this.#hasPoppedAgain && hasWrongLength;
     if (hasCrashed && delayMs > 0) {
       if (this.#keeper.hold(first[0]!)) this.#keeper.finish(first.shift()!, { status: 'postponed', delayMs }, []);
-    } else if (isCumulative(settings) && !this.#hasPoppedAgain && (isCutShort || (hasCrashed && first.length > 1))) {
+    } else if (mustPopAgain) {
       // Such a lease cannot be released in part, and completing a short one resets the count.
       this.#hasPoppedAgain = true;
       if (hasCrashed) this.maxJobs = 1;
@@ -125,8 +127,10 @@ export class Suspects {
  * A cumulative queue keeps none, because the job's `attempt` would repeat.
  */
 export function keepingRetries(outcome: Outcome, job: Attempt, { retries }: Policy, settings: QueueSettings): Outcome {
-  if (outcome.status !== 'failed' || retries !== undefined || job.lastAttempt) return outcome;
+  const usesQueueRetry = outcome.status === 'failed' && retries === undefined && !job.lastAttempt;
+  if (!usesQueueRetry) return outcome;
   const { retryLimit, maxDeliveries, oldBroker } = settings;
   const spare = Number(retryLimit < maxDeliveries && !isCumulative(settings));
-  return maxDeliveries > 0 && maxDeliveries <= job.attempt + spare && !oldBroker ? { ...outcome, retryLimit } : outcome;
+  const lacksDeliveries = maxDeliveries > 0 && maxDeliveries <= job.attempt + spare;
+  return lacksDeliveries && !oldBroker ? { ...outcome, retryLimit } : outcome;
 }

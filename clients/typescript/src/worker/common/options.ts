@@ -76,8 +76,8 @@ export function checkOptions(options: Checked<WorkOptions>): Record<'concurrency
   checkRange('graceMs', graceMs, 0, MAX_TIMER_MS);
   checkRange('gatherMs', gatherMs, 0, MAX_GATHER_MS);
   if (healthPort !== undefined) checkInteger('healthPort', healthPort, 1, 65_535);
-  if (readyPath !== undefined && !(readyPath.startsWith('/') && healthPort))
-    throw new TypeError('readyPath must begin with a slash, and needs healthPort');
+  const isBadPath = readyPath !== undefined && !(readyPath.startsWith('/') && healthPort);
+  if (isBadPath) throw new TypeError('readyPath must begin with a slash, and needs healthPort');
   if (maxMemoryMb !== undefined) checkInteger('maxMemoryMb', maxMemoryMb, 1);
   if (maxMemoryMb !== undefined && !processes) throw new TypeError('maxMemoryMb needs processes');
   return { concurrency, graceMs, gatherMs };

@@ -38,7 +38,8 @@ function listener(name: NodeJS.Signals): void {
     received: new Set(),
     unwatch: onRaise((own, isForGroup) => {
       // While a worker runs, a signal to the whole group only passes the request on to the program's children.
-      if (stops.size === 0 || (current.isHandled && !isForGroup)) current.raised ??= own;
+      const meansToExit = stops.size === 0 || (current.isHandled && !isForGroup);
+      if (meansToExit) current.raised ??= own;
     }),
   });
   current.received.add(name);

@@ -100,7 +100,8 @@ export class Declarations {
     const fields = { queue, ...this.#declarer, defaults, options };
     const request = { signal: this.#signal, deadline: isFirst ? undefined : now() };
     const response = await declareVersion(producer.transport, this.#features(), fields, request);
-    if (!response || (isFirst && response.status === 'forbidden')) return false;
+    const isForbiddenAtStart = isFirst && response?.status === 'forbidden';
+    if (!response || isForbiddenAtStart) return false;
     if (response.applied.length > 0) log.info(`applied the options ${response.applied.join(', ')} to queue ${queue}`);
     const logged = this.#warnings.get(queue) ?? [];
     this.#warnings.set(queue, response.warnings);

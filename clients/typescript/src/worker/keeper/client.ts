@@ -142,16 +142,14 @@ export class KeeperClient {
   ): boolean {
     times[2 * index + 1] = durationMs;
     const cell = cells[index]!;
-    const plain =
-      cell !== ENDED &&
-      outcome.status === 'completed' &&
-      !(outcome.result ?? outcome.emits ?? outcome.hasMail ?? refill ?? hasOutput);
-    if (cell === HELD || cell === REVOKED) {
-      Atomics.store(cells, index, plain ? DONE : ENDED); // the keeper does not end the job of a batch
-    } else if (
-      cell !== ENDED &&
-      (cell < 0 || Atomics.compareExchange(cells, index, cell, plain ? DONE : ENDED) !== cell)
-    ) {
+    const needsMessage = outcome.result ?? outcome.emits ?? outcome.hasMail ?? refill ?? hasOutput;
+    const plain = cell !== ENDED && outcome.status === 'completed' && !needsMessage;
+    const ended = plain ? DONE : ENDED;
+    const isInBatch = cell === HELD || cell === REVOKED;
+    if (isInBatch) Atomics.store(cells, index, ended); // the keeper does not end the job of a batch
+    const isWithdrawn =
+      !isInBatch && cell !== ENDED && (cell < 0 || Atomics.compareExchange(cells, index, cell, ended) !== cell);
+    if (isWithdrawn) {
       this.channel.notify('returnedLate', leaseId, index);
       return false;
     }

@@ -1,5 +1,5 @@
 // Parsing a pop is the largest cost of a short job. The host must do it, so it sends the keeper a summary.
-import { isFirstStart } from '../../jobs/attempt.js';
+import { isFirstStart, type PoppedMessage } from '../../jobs/attempt.js';
 import type { PopBody, PopRequest, Summary } from './protocol.js';
 
 /** Any producer can write a payload, and its task must not make the broker reject a batch of acks. */
@@ -37,8 +37,8 @@ export function summarize(body: PopBody, request: PopRequest): Summary {
 
 /** A caller may await a tracked job, and a job that has been delivered before may be suspected of a crash. */
 function gathersOf({ gather, limited, messages }: PopBody, request: PopRequest): Uint8Array | undefined {
-  if (!gather || limited || request.ordered || request.needsPromptAcks) return undefined;
-  return Uint8Array.from(messages, ({ jobId, deliveryAttempt, lastDelivery }) =>
-    Number(jobId === undefined && deliveryAttempt === 1 && !lastDelivery),
-  );
+  const holdsUpJobs = limited || request.ordered || request.needsPromptAcks;
+  if (!gather || holdsUpJobs) return undefined;
+  const mayWait = (job: PoppedMessage) => job.jobId === undefined && job.deliveryAttempt === 1 && !job.lastDelivery;
+  return Uint8Array.from(messages, (message) => Number(mayWait(message)));
 }

@@ -122,7 +122,8 @@ export class OutputWriter {
         const request = { ...options, body, expect: objectWith('unstored'), deadline: now() + tries * TRY_MS };
         return (await transport.request<{ unstored: Unstored[] }>('output', request)).unstored;
       } catch (error) {
-        if (hasStatus(error, 400, 413) || tries === maxTries || signal.aborted) throw error;
+        const isFinal = hasStatus(error, 400, 413) || tries === maxTries || signal.aborted;
+        if (isFinal) throw error;
       }
       await pause((tries - 1) * BACKOFF_MS, signal);
       // This returns once the broker takes writes.

@@ -51,7 +51,8 @@ export class Progress {
       const response = await this.#steps.send(lease, index, 'write', next.write);
       for (const resolve of next.waiters) resolve(response);
       const { error } = response;
-      if (next.waiters.length > 0 || !error || error === this.#lastError) continue;
+      const isUnreported = error && next.waiters.length === 0 && error !== this.#lastError;
+      if (!isUnreported) continue;
       this.#lastError = error;
       state.log.warn(
         `cannot write the progress of job ${lease.messages[index]!.jobId} of queue ${lease.queue}: ${error}`,

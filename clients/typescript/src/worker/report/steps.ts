@@ -122,8 +122,8 @@ export class StepRequests {
     const body = `{"items":[${batch.map(({ item }) => item).join()}]}`;
     const response = await this.#request(Infinity, 'steps', 'results', body);
     // One item can fail a request.
-    if ((response.error !== undefined || lacksKey(response)) && batch.length > 1)
-      return sendHalves(batch, (half) => this.#write(half));
+    const hasFailed = response.error !== undefined || lacksKey(response);
+    if (hasFailed && batch.length > 1) return sendHalves(batch, (half) => this.#write(half));
     batch.forEach((write, index) => write.resolve(response.results?.[index] ?? response));
   }
 

@@ -17,7 +17,8 @@ interface Status {
 export async function warnOfUnread({ transport, state }: Context, queue: string, jobId: string): Promise<void> {
   const request = { expect: objectWith('state'), deadline: now() + TIMEOUT_MS, signal: state.closed.signal };
   const status = await transport.request<Status>(jobPath(queue, jobId), request).catch(() => undefined);
-  if (status?.state !== 'completed' || !status.unreadMessages || status.entity) return;
+  const losesMessages = status?.state === 'completed' && status.unreadMessages && !status.entity;
+  if (!losesMessages) return;
   state.log.warn(
     `job ${jobId} of queue ${queue} has completed with ${status.unreadMessages} unread messages, which expire with ` +
       'it; send them with `start`, so that another job receives them',

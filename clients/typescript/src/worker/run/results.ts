@@ -24,7 +24,8 @@ export async function encodeEmitted(producer: Producer, call: Attempt): Promise<
 
 /** Must follow `encodeEmitted`. */
 export function completion(job: Attempt, { storesResult }: Handler, result: unknown): Outcome {
-  const outcome = (storesResult && job.jobId !== undefined) || job.isInvoked ? completedWith(result) : COMPLETED;
+  const keepsResult = (storesResult && job.jobId !== undefined) || job.isInvoked;
+  const outcome = keepsResult ? completedWith(result) : COMPLETED;
   if (!job.emitted?.length || outcome.status !== 'completed') return outcome;
   return { ...outcome, emits: job.emitted.map(({ item }) => item).join(',') };
 }
@@ -37,9 +38,8 @@ export function failureOf(job: Attempt, handler: Handler, error: unknown): Outco
 /** Throws unless a tracked task has returned nothing, or a result for each job. */
 export function outcomesOf(jobs: readonly Attempt[], handler: Handler, returned: unknown): Outcome[] {
   const isList = Array.isArray(returned) && returned.length === jobs.filter((job) => !job.isLeftOut).length;
-  if (!isList && returned != null && handler.storesResult) {
-    throw new TypeError('a tracked batch must return nothing, or a result for each job');
-  }
+  const isInvalid = !isList && returned != null && handler.storesResult;
+  if (isInvalid) throw new TypeError('a tracked batch must return nothing, or a result for each job');
   const stoppedPartitions = new Set<string>();
   let position = 0;
   return jobs.map((job) => {

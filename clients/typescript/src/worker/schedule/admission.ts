@@ -1,6 +1,6 @@
 // Finds the handler of a job, or the outcome that the job gets without running.
 import { describe } from '../../base/errors.js';
-import { Attempt, type PoppedMessage } from '../../jobs/attempt.js';
+import { Attempt, type JobData, type PoppedMessage } from '../../jobs/attempt.js';
 import type { Subscription } from '../../jobs/job.js';
 import { failedTaskOf, type Notice } from '../../jobs/notices.js';
 import { COMPLETED, UNDECRYPTABLE, type Outcome } from '../../jobs/outcome.js';
@@ -18,13 +18,15 @@ const UNKNOWN_NOTICE_MS = 24 * 3600 * 1000;
 
 const NO_HEADERS = Object.freeze({});
 
+type Tasks = ReadonlySet<string | undefined>;
+
 /** What a worker knows beyond the message. */
 interface Circumstances {
   readonly features?: Features;
   /** Whether the job has run in this delivery, in a batch that has failed. */
   readonly hasStarted?: boolean;
   /** The unknown tasks whose notices need not wait for another worker. */
-  readonly hookless?: ReadonlySet<string | undefined>;
+  readonly hookless?: Tasks;
 }
 
 export function admit(
@@ -34,28 +36,42 @@ export function admit(
   link: StepLink,
   { features = ALL_FEATURES, hasStarted, hookless }: Circumstances = {},
 ): Admission {
-  let task: string | undefined;
-  let outcome: Outcome | undefined;
-  try {
-    task = subscription.taskOf?.(message.data);
-  } catch (error) {
-    outcome = { status: 'dlq', error: describe(error), errorType: 'InvalidPayload' };
-  }
+  const match = findHandler(subscription, message, settings, hookless);
+  const { handler, envelope, refusal } = match;
+  const job = new Attempt(toJobData(match, settings, features), link);
+  if (message.undecryptable) return { job, outcome: UNDECRYPTABLE };
+  if (!handler) return { job, outcome: refusal ?? unknownTask(subscription, message) };
+  const mayExpire = job.failures === 0 && !message.hasSteps && !message.interrupted && !hasStarted;
+  const expiry = mayExpire ? expiryOf(message, envelope, handler.policy.expiresMs) : undefined;
+  return expiry ? { job, outcome: expiry } : { job, handler };
+}
+
+function findHandler(subscription: Subscription, message: PoppedMessage, settings: QueueSettings, hookless?: Tasks) {
+  const { data } = message;
   const { hasRetryDelay = false } = settings;
+  let task: string | undefined;
+  let refusal: Outcome | undefined;
+  try {
+    task = subscription.taskOf?.(data);
+  } catch (error) {
+    refusal = { status: 'dlq', error: describe(error), errorType: 'InvalidPayload' };
+  }
   const waitsForTask =
-    subscription.lacksTaskOf?.(message.data) &&
-    ageOf(message) <= UNKNOWN_NOTICE_MS &&
-    !hookless?.has(failedTaskOf(message.data));
-  const handler = waitsForTask ? undefined : subscription.handlerOf(task, message.data, hasRetryDelay);
-  const { retries, expiresMs } = handler?.policy ?? {};
-  const envelope = (handler && task !== undefined ? message.data : {}) as Partial<Envelope>;
-  const { enqueuedAt } = envelope;
+    subscription.lacksTaskOf?.(data) && ageOf(message) <= UNKNOWN_NOTICE_MS && !hookless?.has(failedTaskOf(data));
+  const handler = waitsForTask ? undefined : subscription.handlerOf(task, data, hasRetryDelay);
+  const envelope = (handler && task !== undefined ? data : {}) as Partial<Envelope>;
+  return { subscription, message, task, handler, envelope, hasRetryDelay, refusal };
+}
+
+function toJobData(match: ReturnType<typeof findHandler>, settings: QueueSettings, features: Features): JobData {
+  const { subscription, message, task, handler, envelope, hasRetryDelay } = match;
+  const retries = handler?.policy.retries;
   const attempt = message.deliveryAttempt;
   const failures = message.failures ?? (countsFailures(features, settings) ? 0 : attempt - 1);
   // A lease that a batch has lost does not count against the retries of its jobs.
   const used = handler?.policy.batch ? failures + 1 : attempt;
   const outOfDeliveries = retries === undefined && settings.maxDeliveries > 0 && used >= settings.maxDeliveries;
-  const data = {
+  return {
     id: message.originalTransactionId ?? message.transactionId,
     origin: originOf(message),
     jobId: message.jobId,
@@ -66,7 +82,7 @@ export function admit(
     offset: message.offset,
     payload: message.data,
     headers: (subscription.noticesOf ? (message.data as Notice | null)?.headers : message.headers) ?? NO_HEADERS,
-    enqueued: typeof enqueuedAt === 'number' ? enqueuedAt : message.createdAt,
+    enqueued: typeof envelope.enqueuedAt === 'number' ? envelope.enqueuedAt : message.createdAt,
     attempt,
     failures,
     lastAttempt: failures >= (retries ?? settings.retryLimit) || outOfDeliveries,
@@ -79,12 +95,6 @@ export function admit(
     isWorkflow: handler?.workflow !== undefined,
     finishesSteps: handler?.workflow !== undefined && !handler.policy.interruptible,
   };
-  const job = new Attempt(data, link);
-  if (message.undecryptable) return { job, outcome: UNDECRYPTABLE };
-  if (!handler) return { job, outcome: outcome ?? unknownTask(subscription, message) };
-  const mayExpire = failures === 0 && !message.hasSteps && !message.interrupted && !hasStarted;
-  const expiry = mayExpire ? expiryOf(message, envelope, expiresMs) : undefined;
-  return expiry ? { job, outcome: expiry } : { job, handler };
 }
 
 function ageOf({ createdAt }: PoppedMessage): number {

@@ -45,7 +45,8 @@ export class HooklessTasks {
   async updateFor(sequences: readonly Sequence[]): Promise<void> {
     const subscription = this.#subscription;
     const { queue, noticesOf, hasAppHooks } = subscription;
-    if (noticesOf === undefined || !hasAppHooks || now() < this.#readAt + MAX_AGE_MS) return;
+    const runsAppHooks = noticesOf !== undefined && hasAppHooks;
+    if (!runsAppHooks || now() < this.#readAt + MAX_AGE_MS) return;
     if (!sequences.flat().some(({ message }) => subscription.lacksTaskOf?.(message.data))) return;
     this.#names = new Set();
     try {
