@@ -107,6 +107,7 @@ TEST_F(ManualExamples, YamlExamplesPassConfigCheckAndKeepTheTimerDriver) {
     // The files that the examples refer to. Checking a configuration opens no connection.
     write("database-url", "host=localhost dbname=queen\n");
     write("payload.key", std::string(64, 'a') + "\n");
+    write("token.secret", std::string(64, 'd') + "\n");
     write("other.keys", std::string(64, 'b') + "\n" + std::string(64, 'c') + "\n");
     ASSERT_TRUE(shell("openssl req -x509 -newkey ed25519 -noenc -subj /CN=queen -keyout server.key "
                       "-out server.crt && cp server.crt clients.crt")
