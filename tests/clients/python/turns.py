@@ -8,7 +8,7 @@ from queen_broker.worker.schedule.turns import Turns
 
 class Yielding(unittest.TestCase):
     def must_yield_at_start(self, others_want, **options):
-        turns = Turns(SimpleNamespace(free=1), WorkerOptions(slots=1, **options), pools=2)
+        turns = Turns(SimpleNamespace(free=1), WorkerOptions(slots=1, **options), members=2)
         pool, _ = turns.line = [
             SimpleNamespace(subscription=SimpleNamespace(queue=queue, source=None),
                             slots=SimpleNamespace(running=[]), wanted=wanted, must_yield=False)
