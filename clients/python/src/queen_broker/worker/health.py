@@ -1,4 +1,11 @@
-"""The liveness and readiness probes. They run in the control loop, from before the start hooks."""
+"""Reports a worker's health to its supervisor, such as Kubernetes, over HTTP or through a file.
+
+A worker is *alive* unless it has failed, or the event loop of its async handlers stays blocked. It
+is *ready* while it takes the jobs of all its queues. The ready path of the health port reports
+readiness. Every other path, and the modification time of the health file, report liveness.
+
+`Worker` opens the probes before the start hooks, so that a slow hook does not look like a failure.
+"""
 import asyncio
 from contextlib import AsyncExitStack, suppress
 from pathlib import Path
@@ -8,13 +15,17 @@ from ..errors import QueenError
 from .common.options import WorkerOptions
 from .control import Control
 
-# A worker is unhealthy if its handlers' event loop is blocked for this many seconds, unless a job
-# is running within its timeout. As in the TypeScript library.
+# The seconds for which the handlers' event loop may be blocked before the worker counts as not
+# alive. Time in which a job runs within its timeout does not count. TypeScript has the same value.
 _UNRESPONSIVE = 30
 
 
 class Probes:
-    """Create it in the application's event loop."""
+    """The health file and the health port of one worker.
+
+    Create it in the application's event loop, which it watches. Call `open`, `follow` and `close`
+    in the control loop.
+    """
 
     def __init__(self, options: WorkerOptions) -> None:
         self._options = options
@@ -23,7 +34,7 @@ class Probes:
         self._control: Control | None = None
         self._cleanup = AsyncExitStack()
         self._has_ping = False
-        """Whether the handlers' loop has yet to respond to one."""
+        """Whether a callback has been sent to the handlers' loop, and has not run yet."""
         self._blocked_since = 0.0
 
     @property
@@ -38,7 +49,7 @@ class Probes:
             await self._listen()
 
     def follow(self, control: Control) -> None:
-        """Until this call, the worker is starting: it is alive, and not ready."""
+        """Begins to report the state of `control`. Until then, the worker is alive, not ready."""
         self._control = control
         self._touch()
 
@@ -46,6 +57,7 @@ class Probes:
         await self._cleanup.aclose()
 
     def _is_alive(self) -> bool:
+        """Returns the liveness, and sends the handlers' loop a new ping if it has run the last."""
         if not (control := self._control):
             return True
         if not self._has_ping or control.is_working:
@@ -56,15 +68,21 @@ class Probes:
         return not control.state.failure and monotonic() < self._blocked_since + _UNRESPONSIVE
 
     def _touch(self) -> None:
+        """Checks the liveness, and updates the health file if the worker is alive."""
         try:
             if self._is_alive() and self._file:
                 self._file.touch()
         except OSError as error:
-            if self._control:  # a start hook may create its folder
+            # Before that, the error is ignored, because a start hook may yet create the folder.
+            if self._control:
                 self._control.state.fail(QueenError(f"cannot write the health file: {error}"))
 
     async def _keep_checking(self) -> None:
-        """A blocked loop counts from the first check, however rare the probes are."""
+        """Checks every second, and removes the health file once the worker has failed.
+
+        This also runs without a file, so that a blocked loop is timed however rare the requests
+        are.
+        """
         while not (self._control and self._control.state.failure):
             self._touch()
             await asyncio.sleep(1)
@@ -72,7 +90,8 @@ class Probes:
             _remove(self._file)
 
     async def _listen(self) -> None:
-        from aiohttp import web  # few workers need it, and it slows the start of every producer
+        # The import is here because few workers need it, and it would slow every producer's start.
+        from aiohttp import web
 
         async def respond(request: web.BaseRequest) -> web.Response:
             if not self._is_alive():

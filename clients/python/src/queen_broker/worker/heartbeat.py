@@ -1,4 +1,9 @@
-"""Reports the worker and its longest-running jobs to the broker, for operators."""
+"""Regularly tells the broker that this worker is alive, and what it is doing.
+
+A heartbeat has the worker's queues, tasks and slots, and its longest-running jobs. Operators see it
+in the list of workers, and other workers read the tasks from there (see `hookless_tasks`).
+`Control` starts and stops it.
+"""
 import asyncio
 import os
 import socket
@@ -20,15 +25,16 @@ from .schedule.pool import Pool
 log = worker_logger("reports")
 
 _INTERVAL = 8  # seconds, unless the broker names another
-# The broker's limits are 100 queues, 10 jobs and 64 KiB.
+# The broker accepts 100 queues, 10 jobs and 64 KiB in a heartbeat. Task names get a part of that.
 _MAX_QUEUES = 100
 _MAX_JOBS = 10
 _MAX_TASK_BYTES = 20_000
-_MAX_TIMEOUT = 10**9  # seconds; JSON has no infinity
+# The seconds that are reported for a job without a timeout, because JSON has no infinity.
+_MAX_TIMEOUT = 10**9
 
 
 class Heartbeat:
-    """A report that fails does not affect the work."""
+    """Sends the heartbeats of one worker. One that fails does not affect the jobs."""
 
     def __init__(self, state: WorkerState, app: str | None, pools: list[Pool]) -> None:
         self._state = state
@@ -39,6 +45,7 @@ class Heartbeat:
             "library": f"python/{__version__}", "startedAt": _to_text(time())}
 
     async def keep(self) -> None:
+        """Sends heartbeats until it is cancelled, or one is rejected as invalid or forbidden."""
         while True:
             interval = _INTERVAL
             try:
@@ -52,6 +59,7 @@ class Heartbeat:
             await asyncio.sleep(interval)
 
     async def stop(self) -> None:
+        """Sends the last heartbeat, which says that the worker has stopped."""
         try:
             await self._send(True)
         except QueenError as error:
@@ -64,6 +72,7 @@ class Heartbeat:
         by_queue = [[call for call in running if call.job.queue == queue]
                     for queue in dict.fromkeys(call.job.queue for call in running)]
         longest = [call for turn in zip_longest(*by_queue) for call in turn if call]
+        # The worker's total of slots leaves out the pools that run failure hooks.
         of_jobs = [pool for pool in self._pools if not pool.subscription.source]
         report = {
             **self._fields, "stopped": stopped, "running": len(running), "queues": self._queues(),
@@ -79,15 +88,18 @@ class Heartbeat:
         return await report_worker(self._state.transport, self._features, report, monotonic())
 
     def _slots(self, pools: list[Pool]) -> int:
+        """Returns how many calls these pools can run at once, given the slots that they share."""
         slots = sum(pool.slots.concurrency for pool in pools)
         slots = min(slots, self._state.options.slots or slots)
         processes = self._state.options.processes
         return min(slots, processes.count) if processes else slots
 
     def _queues(self) -> list[object]:
+        """Describes each queue, with as many names of its tasks as fit in the heartbeat."""
         names: dict[str, list[str]] = {}
         for each in (pool.subscription for pool in self._pools[:_MAX_QUEUES]):
-            # A notice queue lists the tasks for which this worker has only hooks.
+            # A queue of failure notices lists only the tasks for which this worker has hooks, but
+            # which it does not run.
             run = set(names.get(each.source, ())) if each.source else ()
             names.setdefault(each.queue, []).extend(
                 name for name in each.handlers if name not in run)
@@ -102,6 +114,7 @@ class Heartbeat:
         return queues
 
     def _load(self, queue: str) -> dict[str, object]:
+        """Returns the statistics of a queue, over all consumer groups that this worker serves."""
         pools = [pool for pool in self._pools if pool.subscription.queue == queue]
         return {"slots": self._slots(pools),
                 "running": sum(len(pool.slots.running) for pool in pools),
@@ -110,6 +123,7 @@ class Heartbeat:
 
 
 def _group(pool: Pool) -> dict[str, object]:
+    """Describes a pool's consumer group, and whether it waits for shared slots or for a batch."""
     name = pool.subscription.group or None
     if pool.scheduler.turns.keeps_waiting(pool.scheduler):
         return {"name": name, "waitsFor": "slots"}

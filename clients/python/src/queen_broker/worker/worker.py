@@ -1,4 +1,9 @@
-"""The part of a worker that lives in the application's thread and event loop."""
+"""Defines `Worker`, the part of a worker that lives in the application's thread and event loop.
+
+`App` and the command line create it. It runs the start and stop hooks, handles signals, and starts
+the *control loop*: an event loop in a thread of its own, in which `Control` pops, schedules and
+acknowledges the jobs. Async handlers stay in the application's loop.
+"""
 import asyncio
 import os
 import sys
@@ -134,6 +139,7 @@ class Worker:
     async def _join(self) -> None:
         """A cancellation ends this wait, but not the control loop."""
         ended = asyncio.wrap_future(self._ended)
+        # Retrieve the error, or asyncio would log it as unnoticed. `__aexit__` raises it.
         ended.add_done_callback(lambda _: ended.cancelled() or ended.exception())
         await asyncio.wait([ended])
 
@@ -149,7 +155,8 @@ class Worker:
             stack.push_async_callback(state.close)
             stack.callback(steps.close)
             stack.push_async_callback(probes.close)
-            if in_test_mode:  # the test of a web server also starts its embedded worker
+            # The test of a web server also starts its embedded worker.
+            if in_test_mode:
                 log.warning("the worker takes no jobs, because it has started in the test mode")
                 return await state.until(lambda: state.stopped or state.options.drain)
             runner = runner or await stack.enter_async_context(
@@ -161,6 +168,8 @@ class Worker:
             raise state.failure
 
     def _exit_unless(self, resumed: threading.Event) -> None:
+        # This runs in a thread of its own, and waits for the control loop to end. If the
+        # application's loop does not resume after that, only an exit can end the process.
         failure = self._ended.exception()
         if not resumed.wait(CLEANUP_TIME):
             log.error("exiting at once, because a handler blocks the event loop")
@@ -168,13 +177,19 @@ class Worker:
 
 
 def run_as_main(coroutine: Coroutine[Any, Any, None]) -> None:
-    """Unlike `asyncio.run`, this does not wait for what the handlers have left behind."""
+    """Runs a coroutine in a new event loop, as the main activity of a process.
+
+    Unlike `asyncio.run`, this does not wait for the tasks and threads that handlers have left
+    behind.
+    """
     loop = new_loop()
     asyncio.set_event_loop(loop)
     main = loop.create_task(coroutine)
     try:
         while not main.done():
-            with suppress(SystemExit):  # from a task of a handler; whoever awaits it gets the error
+            # A SystemExit in a handler's task escapes from the loop. The loop is resumed, so that
+            # the code that awaits the task gets the error.
+            with suppress(SystemExit):
                 loop.run_until_complete(main)
         main.result()
     finally:
@@ -183,6 +198,7 @@ def run_as_main(coroutine: Coroutine[Any, Any, None]) -> None:
 
 
 def exit_now(status: int) -> None:
+    """Ends the process without waiting for threads or running exit handlers."""
     for stream in (sys.stdout, sys.stderr):
         with suppress(Exception):
             stream.flush()
@@ -192,10 +208,12 @@ def exit_now(status: int) -> None:
 async def _call_in(
     loop: asyncio.AbstractEventLoop, function: Callable[[], Coroutine[Any, Any, None]]
 ) -> None:
+    """Runs a coroutine function in another thread's event loop, and waits for it."""
     await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(function(), loop))
 
 
 def _check_gevent(options: WorkerOptions) -> None:
+    """Warns if gevent has patched threading. With child processes, that is a ValueError."""
     if greenlets.is_patched():
         if options.processes:
             raise ValueError("--processes does not work after gevent has patched threading; "
@@ -205,6 +223,11 @@ def _check_gevent(options: WorkerOptions) -> None:
 
 
 def _select(subscriptions: list[Subscription], options: WorkerOptions) -> list[Subscription]:
+    """Returns the subscriptions of the queues in the option `queues`, with their failure hooks.
+
+    Raises ValueError if a queue or the whole worker would have no handler, or if two consumers of a
+    queue have the same group.
+    """
     queues = options.queues
     for queue in queues or ():
         if all((each.source or each.queue) != queue for each in subscriptions):

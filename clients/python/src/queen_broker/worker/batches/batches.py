@@ -1,4 +1,15 @@
-"""Collects the jobs of a pool's batch handlers, and decides when each batch is due."""
+"""Holds the jobs of one subscription's batch handlers until their batch is due.
+
+A *batch handler* takes many jobs in one call. The scheduler passes each pop to `add`, and calls
+`take` when it has a free slot. `demand` tells the fetcher how many jobs to pop. This file connects
+the other parts of the folder:
+
+- A `Collector` for each handler gathers its jobs, and says when they are due.
+- A `Plan` has the calls of one batch: one at first, and more if that fails.
+- The `Gate` holds calls back while they keep failing.
+- `Suspects` finds the job of a batch that crashes its worker.
+- `Pacing` delays the pops of an ordered queue, so that a batch can fill in the broker.
+"""
 import asyncio
 import math
 from collections import deque
@@ -19,51 +30,68 @@ from .pacing import Pacing
 from .plan import Plan
 from .suspects import Suspects
 
-_FIRST_POP = 32  # jobs, whose size is not known yet; a guess
-_MAX_PARTITIONS = 10_000  # that are remembered
+# The most jobs in the first pop, when the size of their messages is not known yet. A guess.
+_FIRST_POP = 32
+# The most partitions that `_returned` remembers.
+_MAX_PARTITIONS = 10_000
 
 
 class Batches:
-    """Only the control loop may use it, apart from `due_at` and `handler_of`."""
+    """The waiting batches of one subscription.
+
+    Only the control loop may use it, apart from `due_at` and `handler_of`.
+    """
 
     def __init__(
         self, subscription: Subscription, acks: Acks, slots: Callable[[], int],
         on_due: Callable[[], None], drains: bool,
     ) -> None:
-        """`on_due` is called when a batch or a pop can start, and while a batch finds no slot."""
+        """`slots` returns the concurrency, and `drains` is the worker's option `drain`.
+
+        `on_due` is called when a batch becomes due or a delayed pop may start. It is called again
+        regularly while a due batch finds no slot.
+        """
         self.due_at = math.inf
+        """The monotonic time from which `take` returns a batch. Without jobs, it is infinite."""
         self.plans: deque[Plan] = deque()
-        """The batches that are between two calls."""
+        """The batches that have begun, and wait for a slot for their next call."""
         self.gate = Gate(acks, slots, drains, self.note_end)
         self.suspects = Suspects(acks, self.handler_of, drains)
         self.is_cut_short = False
-        """Whether the last pop was the first, and would otherwise have had more jobs."""
+        """Whether the last pop was the first and reached `_FIRST_POP`, so more jobs may wait."""
         self._subscription = subscription
         self._acks = acks
         self._on_due = on_due
         self._collectors: dict[Handler, Collector] = {}
         self._timer: asyncio.TimerHandle | None = None
-        self._returned: dict[str, int] = {}  # the last offset of each partition that went back
+        self._returned: dict[str, int] = {}
+        """For each partition id, the highest offset of a job that has gone back to the broker."""
         handlers = ({subscription.consumer} if subscription.consumer
                     else set(subscription.handlers.values()))
         self._jobs_per_slot = min(
             (each.batch.size if each.batch else 1 for each in handlers), default=1)
+        """An estimate, from the last pop, of how many jobs one call takes."""
         self._max_pop: int | None = None
-        # A task's pop is never put off, because a job that is not here yet may expire at any time.
+        """The most jobs for a pop. It is None until a pop has shown the size of the messages."""
+        # Only a consumer has pacing. A task's pop is never delayed, because a job that is still in
+        # the broker may have an expiry of its own.
         batch = subscription.consumer.batch if subscription.consumer and not drains else None
         wait = seconds("wait", batch.wait) if batch else 0
         self._pacing = Pacing(wait) if wait else None
 
     @property
     def filling_wait(self) -> float:
-        """The `wait` of the batch that is filling, here or in the broker, or else 0."""
+        """The option `wait` of a batch that is filling, here or in the broker, or else 0."""
         if self._pacing and self._pops_at > monotonic():
             return self._pacing.wait
         return max((each.wait for each in self._collectors.values()
                     if monotonic() < each.due_at < math.inf), default=0)
 
     def demand(self, free_slots: int) -> int:
-        """How many jobs would fill the slots, if they are like those of the last pop."""
+        """Returns how many jobs to pop for these slots, if they are like those of the last pop.
+
+        That is 0 while a batch is due already, and while the pacing delays the pop.
+        """
         if not self._pops_at <= monotonic() < self.due_at:
             return 0
         wanted = min(free_slots * self._jobs_per_slot, self._max_pop or _FIRST_POP)
@@ -71,7 +99,11 @@ class Batches:
         return max(min(wanted - held, self.suspects.max_jobs or wanted), 1)
 
     def note_pop(self, sequences: list[Sequence], requested: int) -> None:
-        """A pop has at most the bytes of one batch, which bounds those that each slot holds."""
+        """Learns from a pop how many jobs fill a slot, and how large the next pop may be.
+
+        A pop is limited to about the `max_bytes` of one batch, which bounds the memory that each
+        slot holds. `requested` is the number of jobs that this pop asked for.
+        """
         slots, most, jobs = 0.0, math.inf, sum(map(len, sequences))
         for sequence in sequences:
             if handler := self.handler_of(job := sequence[-1]):
@@ -88,13 +120,13 @@ class Batches:
             pacing.note_pop([each[-1] for each in sequences], is_full)
 
     def handler_of(self, job: Delivery) -> Handler | None:
-        """Returns None unless the job can share a call with others."""
+        """Returns the job's batch handler, or None if it has none or is on its last delivery."""
         handler = self._subscription.consumer or self._subscription.handlers.get(
             task_name(job.payload) or "")
         return handler if handler and handler.batch and not job.last_delivery else None
 
     def add(self, sequences: list[Sequence]) -> list[Sequence]:
-        """Returns those whose next job does not belong in a batch."""
+        """Collects the sequences whose next job belongs in a batch, and returns the others."""
         others = []
         added: dict[Handler, list[Sequence]] = {}
         for sequence in sequences:
@@ -108,7 +140,7 @@ class Batches:
         return others
 
     def take(self) -> Plan | None:
-        """Returns a batch that is due. Those that have begun come first."""
+        """Removes and returns a batch that is due, if any. Those that have begun come first."""
         if self.due_at > monotonic():
             return None
         if self.plans:
@@ -119,23 +151,28 @@ class Batches:
         return plan
 
     def resume(self, plan: Plan) -> None:
-        """Takes a batch that needs further calls."""
+        """Queues a batch that needs a further call. It is due at once."""
         self.plans.append(plan)
         self._update()
 
     def note_progress(self, plan: Plan) -> None:
-        """A job that has not completed, for whatever reason, may leave a backlog behind it."""
+        """Keeps the pacing from delaying pops while any job of this batch has not completed.
+
+        Whatever the reason, such a job may leave a backlog behind it in its partition.
+        """
         if plan.completed < len(plan.jobs) and (pacing := self._pacing_of(plan.jobs[0])):
             for partition in {job.partition_id for job in plan.jobs}:
                 pacing.expect(partition)
 
     def note_completed(self, plan: Plan, jobs: list[Delivery]) -> None:
+        """Like `note_end`, for a call whose jobs have all completed."""
         plan.completed += len(jobs)
         if pacing := self._pacing_of(jobs[0]):
             for job in jobs:
                 pacing.note_end(job, COMPLETED)
 
     def note_end(self, plan: Plan, job: Delivery, outcome: Outcome) -> None:
+        """Records the outcome with which a job of a batch is acknowledged."""
         if pacing := self._pacing_of(job):
             pacing.note_end(job, outcome)
         if outcome["status"] == "completed":
@@ -146,12 +183,13 @@ class Batches:
             self.suspects.note_failure(job)
 
     def flush(self) -> None:
-        """Makes the collected jobs due."""
+        """Makes all collected jobs due now, although their batches are not full."""
         for collector in self._collectors.values():
             collector.flush()
         self._update()
 
     def release(self, partition_id: str | None = None) -> None:
+        """Gives the jobs that are not running back to the broker, or those of one partition."""
         for plan in self.plans:
             plan.release({partition_id} if partition_id else None)
         self.plans = deque(each for each in self.plans if each.parts or each.tails)
@@ -160,7 +198,10 @@ class Batches:
         self._update()
 
     def release_stale(self) -> bool:
-        """Leaves the jobs that find no slot to other workers. Returns whether there were any."""
+        """Releases the collected jobs that have been due for `MAX_WAIT` without finding a slot.
+
+        Other workers can then take them. Returns whether there were any.
+        """
         stale = [each for each in self._collectors.values()
                  if each.due_at + MAX_WAIT <= monotonic()]
         for collector in stale:
@@ -170,21 +211,32 @@ class Batches:
 
     @property
     def _pops_at(self) -> float:
+        """The earliest time for the next pop. No pop is delayed while jobs are being collected."""
         if not self._pacing or any(each.sequences for each in self._collectors.values()):
             return -math.inf
         return self._pacing.pops_at
 
     def _pacing_of(self, job: Delivery) -> Pacing | None:
-        """Under a limit, a pop that is not full may still leave a backlog."""
+        """Returns the pacing if it applies to this job's queue, which must be ordered.
+
+        A queue with a limit has none, because there a pop that is not full may still leave a
+        backlog.
+        """
         return self._pacing if job._settings.ordered and not job.lease.is_limited else None
 
     def _has_waited(self, job: Delivery) -> bool:
-        """A job waits for a batch only once, and a backlog does not wait behind the first pop."""
+        """Whether a job must not wait for its batch to fill, because it has waited already.
+
+        That holds for a job that has been delivered before, and for those of a pop that the pacing
+        has delayed. It also holds for the small first pop of an ordered queue, whose lease would
+        keep a backlog waiting.
+        """
         return (job.attempt > 1 or job.offset <= self._returned.get(job.partition_id, -1)
                 or job.failures > 0 or self.is_cut_short and job._settings.ordered
                 or bool(self._pacing and self._pacing.has_waited(job.lease.granted_at)))
 
     def _note_return(self, job: Delivery) -> None:
+        """Remembers that a job goes back to the broker, so that it will not wait a second time."""
         if len(self._returned) >= _MAX_PARTITIONS:
             self._returned.clear()
         self._returned[job.partition_id] = max(self._returned.get(job.partition_id, 0), job.offset)
@@ -210,6 +262,7 @@ class Batches:
             self._acks.release(reversed(sequence))
 
     def _update(self) -> None:
+        """Updates `due_at`, and sets the timer for the next call of `on_due`."""
         collected = min((each.due_at for each in self._collectors.values()), default=math.inf)
         self.due_at = 0 if self.plans else collected
         if self._timer:

@@ -1,9 +1,13 @@
-"""The rule for the failing calls of a batch handler. The TypeScript library has the same one.
+"""Limits the harm when the calls of a batch handler keep failing. `Gate` applies the decisions.
 
-A worker cannot tell an outage of the handler's sink from a run of bad jobs. It therefore halves and
-retries as always, which finds the good jobs, and holds back only two things. While calls keep
-failing, the handler gets at most half of the slots. While many jobs are failing, a failed last
-retry only postpones its job, which is then called *spared*.
+A handler's *sink* is whatever it writes to, such as a database. A worker cannot tell an outage of
+the sink from a run of bad jobs. It therefore halves and retries as always, which finds the good
+jobs, and adds only two rules. The TypeScript library has the same ones.
+
+- While calls keep failing, the handler gets at most half of the slots, so that other handlers can
+  go on.
+- While many jobs are failing, a job whose last retry fails is postponed, and does not become a dead
+  letter. Such a job, and its call, are *spared*.
 """
 import math
 from collections.abc import Callable
@@ -23,7 +27,7 @@ Clock = Callable[[], float]
 
 
 class _FailingJobs:
-    """Counts the jobs that have failed alone. Time and successes lower the count."""
+    """Counts the jobs that have failed alone in a call. Time and successes lower the count."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -35,7 +39,7 @@ class _FailingJobs:
         return max(self._zero_at - self._clock(), 0) / _MEMORY
 
     def add(self, job: Delivery) -> None:
-        """A job counts once, however often it fails."""
+        """Counts a job, unless it has been counted before."""
         if (key := (job.partition_id, job.offset)) not in self._seen:
             if len(self._seen) >= _MAX_SEEN:
                 self._seen.clear()
@@ -47,10 +51,13 @@ class _FailingJobs:
 
 
 class Breaker:
-    """Follows the calls of one handler. Each `start_call` needs an `end_call`."""
+    """Follows the calls of one handler, and decides which must wait and which are spared.
+
+    Each `start_call` needs an `end_call`.
+    """
 
     def __init__(self, drains: bool, clock: Clock, random: Callable[[], float]) -> None:
-        """`random` returns a number from 0 to 1."""
+        """`drains` is the worker's option `drain`. `random` returns a number from 0 to 1."""
         self._drains = drains
         self._clock = clock
         self._random = random
@@ -59,11 +66,16 @@ class Breaker:
         self._failing_since = 0.0
         self._failing = _FailingJobs(clock)
         self._paused_until = 0.0
+        """The time before which no further spared call starts, because one has just failed."""
         self._tested_partition: str | None = None
-        """In an ordered queue, the one partition whose first job was not spared. Only the job
-        behind that one can show that the sink works, and that the failing jobs are bad."""
+        """In an ordered queue, the id of the one partition whose first job was not spared, as a
+        test. A failing job blocks its partition, so only its death lets another job run. If that
+        one completes, the sink works, and the failing jobs are bad.
+        """
         self._is_test_void = False
-        """Whether a retry has completed since. The failures then came from an outage."""
+        """Whether a retry has completed since the test began. The failures then came from an
+        outage, so a success in the tested partition does not show that the other jobs are bad.
+        """
 
     def must_wait(self, jobs: list[Delivery], slots: int) -> bool:
         """Whether these jobs must be postponed without a call."""
@@ -73,15 +85,16 @@ class Breaker:
     def delay(self) -> float:
         """Returns the seconds for which to postpone a job. They grow while calls keep failing.
 
-        The delay is random, so that the same bad job does not always return first. A drain ends
-        only after a second without jobs, so its jobs return together.
+        The delay is random, so that the same bad job does not always return first. In a drain, all
+        delays end at the same moments instead, because a drain ends only after a second without
+        jobs.
         """
         now = self._clock()
         longest = min(max(now - self._failing_since, _PAUSE), _LONGEST_DELAY)
         return longest - now % longest if self._drains else longest * (1 + self._random()) / 2
 
     def start_call(self, jobs: list[Delivery]) -> bool:
-        """Returns whether the call is spared."""
+        """Counts a call as running, and returns whether it is spared. Only a single job can be."""
         self._running += 1
         if len(jobs) > 1 or not self._may_spare(jobs[0]):
             return False
@@ -91,7 +104,11 @@ class Breaker:
         return True
 
     def end_call(self, jobs: list[Delivery], outcome: Outcome, is_spared: bool) -> None:
-        """Neither a permanent error nor a postponement shows whether the sink works."""
+        """Records the outcome of a call.
+
+        A permanent error and a postponement are ignored, because neither shows whether the sink
+        works.
+        """
         self._running -= 1
         if outcome["status"] == "completed":
             self._note_success(heads(jobs))
@@ -105,11 +122,18 @@ class Breaker:
         return keeps_failing and self._running >= max(slots // 2, 1)
 
     def _may_spare(self, job: Delivery) -> bool:
-        """A job without retries is never spared."""
+        """Whether the job is on its last retry while many jobs are failing.
+
+        A job without retries is never spared.
+        """
         return job.last_attempt and job.failures > 0 and self._failing.count > _FEW
 
     def _note_success(self, firsts: list[Delivery]) -> None:
-        """Only first attempts lower the count, because retries also complete in a flapping sink."""
+        """Lowers the count of failing jobs after a call has completed. `firsts` are its `heads`.
+
+        Only first attempts lower it, because retries also complete in a sink that is down part of
+        the time. A passed test in an ordered queue resets it.
+        """
         self._failed_in_a_row = 0
         self._paused_until = 0
         self._failing.subtract(sum(not job.failures for job in firsts))
@@ -126,7 +150,9 @@ class Breaker:
         if self._failed_in_a_row == 0:
             self._failing_since = now
         self._failed_in_a_row += 1
-        if is_spared:  # a drain leaves such jobs in the queue, like others in their back-off
+        # In a drain, the pause lasts until a call completes. The drain thus leaves spared jobs in
+        # the queue, like other jobs that wait for a retry.
+        if is_spared:
             self._paused_until = math.inf if self._drains else now + _PAUSE
         if len(jobs) == 1:
             self._failing.add(jobs[0])

@@ -1,4 +1,9 @@
-"""Applies the breaker of each batch handler to its calls, and postpones the jobs that must wait."""
+"""Applies the `Breaker` of each batch handler to that handler's calls.
+
+The pool calls `enter` before each call of a batch, and `Endings` calls `leave` after it. The
+breaker only decides. The gate postpones the jobs that must wait, and those that are *spared*: their
+last retry has failed, but the cause may be an outage.
+"""
 import random
 from collections import defaultdict
 from collections.abc import Callable
@@ -13,28 +18,34 @@ from .plan import Plan
 
 
 class Gate:
+    """Has the breakers of one subscription."""
+
     def __init__(
         self, acks: Acks, slots: Callable[[], int], drains: bool,
         on_postponed: Callable[[Plan, Delivery, Outcome], None],
     ) -> None:
+        """`slots` returns the concurrency. `on_postponed` receives each job that `enter` delays."""
         self._acks = acks
         self._slots = slots
         self._on_postponed = on_postponed
         self._breakers: defaultdict[Handler, Breaker] = defaultdict(
             lambda: Breaker(drains, monotonic, random.random))
-        self._longest_delay = 0.0  # since the last call of `expects_jobs`
+        self._longest_delay = 0.0
+        """The longest delay, since the last call of `expects_jobs`, of jobs that a drain awaits."""
         self._expected_until = 0.0
+        """The monotonic time by which the postponed jobs that a drain awaits are due again."""
 
     def enter(self, plan: Plan, jobs: list[Delivery]) -> bool:
-        """Returns whether the call may start, and otherwise postpones its jobs.
+        """Returns whether a call may start, and otherwise postpones its jobs.
 
-        The search for a job that crashes its worker never waits.
+        The calls that search for a job that crashes its worker (see `suspects`) always start.
         """
         breaker = self._breakers[plan.handler]
         if not plan.is_isolated and breaker.must_wait(jobs, self._slots()):
             self._postpone(plan, jobs, breaker.delay())
             return False
         plan.is_spared = breaker.start_call(jobs)
+        # A spared job will run again, so its handler must not take this for the last attempt.
         jobs[0].last_attempt &= not plan.is_spared
         return True
 
@@ -60,7 +71,11 @@ class Gate:
         return now < self._expected_until
 
     def _postpone(self, plan: Plan, jobs: list[Delivery], delay: float) -> None:
-        """In an ordered partition, the first job gets the delay, and the others wait behind it."""
+        """Gives the jobs of a call back to the broker, with a delay in seconds.
+
+        In an ordered partition, only the first job gets the delay. The others are released, and
+        wait behind it.
+        """
         firsts = set(heads(jobs))
         if not all(job.failures for job in firsts):
             self._longest_delay = max(self._longest_delay, delay)

@@ -1,7 +1,11 @@
-"""Lets a batch fill in the broker, because a leased ordered partition delivers no more.
+"""Delays the pops of a batch consumer on an ordered queue, so that its batches fill in the broker.
 
-After a batch that was not full, the next pop waits, provided that all its jobs complete. It does
-not while jobs are expected that have waited already: the rest of a backlog, or a retry.
+A leased ordered partition delivers no more jobs, so waiting in the worker would not fill a batch.
+After a batch that was not full, the next pop therefore waits for up to the option `wait`.
+
+No pop is delayed while a partition is *expected*: it is about to deliver jobs that have waited
+already, such as a retry or the rest of a backlog. `Batches` reports each pop, batch and outcome
+here. Times are monotonic, and partitions are named by their ids.
 """
 import math
 from time import monotonic
@@ -9,31 +13,43 @@ from time import monotonic
 from ..common.delivery import Delivery
 from ..report.outcome import Outcome
 
-# Seconds; both are guesses.
-_SLACK = 1  # for a pop to bring the jobs that are there
-_QUEUE_RETRY_DELAY = 60  # stands for the queue's own, which an ack does not show
+# The seconds that a pop may take to bring the jobs that are ready. A guess.
+_SLACK = 1
+# The seconds that are assumed for the queue's own retry delay, which no ack shows. A guess.
+_QUEUE_RETRY_DELAY = 60
 
 
 class Pacing:
+    """Sets the time of one subscription's next pop. `wait` is the batch's option, in seconds."""
+
     def __init__(self, wait: float) -> None:
         self.wait = wait
         self.next_pop = -math.inf
+        """The time until which the next pop is delayed, unless a partition is expected."""
         self._emptied_at = -math.inf
-        self._batches = 0.0  # how many have filled since then
-        self._backlogs: set[str] = set()  # the leased partitions that may have older jobs
-        self._expected: dict[str, float] = {}  # until when each partition is expected
+        """The arrival of the last batch that left no jobs in the broker."""
+        self._batches = 0.0
+        """How many batches' worth of jobs have arrived since `_emptied_at`."""
+        self._backlogs: set[str] = set()
+        """The leased partitions that may have more jobs waiting in the broker."""
+        self._expected: dict[str, float] = {}
+        """The expected partitions, each with the time until which it is expected."""
 
     @property
     def pops_at(self) -> float:
+        """The earliest time for the next pop."""
         now = monotonic()
         return -math.inf if any(now < each for each in self._expected.values()) else self.next_pop
 
     def has_waited(self, arrived_at: float) -> bool:
-        """Whether a pop is the one that was put off."""
+        """Whether jobs that arrived at this time came with the delayed pop, and so have waited."""
         return 0 <= arrived_at - self.next_pop <= _SLACK
 
     def note_pop(self, firsts: list[Delivery], is_full: bool) -> None:
-        """Takes the first job of each partition."""
+        """Records a pop. `firsts` has the first job of each of its partitions.
+
+        A full pop may have cut its last partition short, so that one may have a backlog.
+        """
         arrived, now = {job.partition_id for job in firsts}, monotonic()
         self._expected = {partition: until for partition, until in self._expected.items()
                           if until > now and partition not in arrived}
@@ -41,9 +57,14 @@ class Pacing:
             self._backlogs.add(firsts[-1].partition_id)
 
     def note_batch(self, jobs: list[Delivery], fill: float, lifetime: float) -> None:
-        """The wait is shorter if the next batch will be full sooner, at the recent rate."""
+        """Sets `next_pop` when a batch is cut. `fill` is 1 for a full batch, and less otherwise.
+
+        A full batch or a backlog causes no delay. Otherwise the delay is at most `wait`, half of a
+        job's `lifetime`, and the time that a batch takes to fill at the recent rate.
+        """
         arrived_at = min(job.lease.granted_at for job in jobs)
         self._batches += fill
+        # Partitions that have been leased for long may have gathered more jobs meanwhile.
         if monotonic() - arrived_at > _SLACK:
             self._backlogs.update(job.partition_id for job in jobs)
         if fill >= 1 or any(job.partition_id in self._backlogs for job in jobs):
@@ -54,13 +75,14 @@ class Pacing:
         self._emptied_at, self._batches = arrived_at, 0
 
     def expect(self, partition: str, delay: float = 0) -> None:
-        """Puts off no pop until the partition has delivered, or should have."""
+        """Delays no pop until this partition has delivered. It should after `delay` seconds."""
         self._expected[partition] = max(
             self._expected.get(partition, 0), monotonic() + delay + _SLACK)
 
     def note_end(self, job: Delivery, outcome: Outcome) -> None:
+        """Records a job's outcome, and expects its partition if that may have more jobs."""
         partition, status = job.partition_id, outcome["status"]
-        # A broker may deliver a repeated job without those behind it.
+        # A redelivered job counts too, because a broker may deliver it without those behind it.
         may_have_more = status != "completed" or job.attempt > 1 or partition in self._backlogs
         if may_have_more:
             self._backlogs.discard(partition)

@@ -1,4 +1,9 @@
-"""The calls in which the jobs of one batch run: one if it succeeds, and otherwise its halves."""
+"""Keeps track of the calls that one batch still needs.
+
+A batch begins as one call with all its jobs. If that fails, `Endings` splits it into halves, and so
+on until the bad job is alone. The calls of a batch run one at a time. `Batches` and `Suspects`
+create plans, and the pool starts their calls.
+"""
 from collections.abc import Callable
 
 from ...jobs.job import Handler
@@ -8,27 +13,37 @@ from ..report.outcome import Outcome
 
 
 class Plan:
-    """The jobs of an ordered partition are adjacent, and are acknowledged in their order."""
+    """One batch, from its first call to its last.
+
+    The jobs of an ordered partition are adjacent in it, and are acknowledged in their order.
+    """
 
     def __init__(
         self, handler: Handler, jobs: list[Delivery], tails: list[Sequence], acks: Acks
     ) -> None:
         self.handler = handler
         self.jobs = jobs
+        """The jobs that the batch was collected with. A plan for suspects has only `parts`."""
         self.completed = 0
-        """How many of them have completed."""
+        """How many jobs of the batch have completed."""
         self.parts = [jobs] if jobs else []
-        """Each is one call. The next is the last."""
+        """The jobs of each call that has yet to start. The next call is at the end of the list."""
         self.tails = tails
-        """The further jobs of the batch's ordered partitions, which run after it."""
+        """The later jobs of the batch's ordered partitions, which run after the batch."""
         self.is_isolated = False
-        """Whether its jobs are suspected of a crash, so that the pool runs nothing else."""
+        """Whether the jobs are suspected of a crash, so that the pool runs nothing else."""
         self.is_spared: bool | None = None
-        """Whether a failure of its running call only postpones the job. The gate sets it."""
+        """Whether a failure of the running call only postpones its job. `Gate` sets this, so it is
+        None for a call that has not passed the gate.
+        """
         self._acks = acks
 
     def next_call(self, admit: Callable[[Delivery], Handler | Outcome]) -> list[Delivery]:
-        """Acknowledges the jobs of the next part that must not run, and returns the others."""
+        """Removes the next part, and returns those of its jobs that may run.
+
+        `admit` returns a job's handler, or an outcome if the job must not run. Such a job is
+        acknowledged here, and the later jobs of its ordered partition are released.
+        """
         jobs: list[Delivery] = []
         stopped: set[str] = set()
         for index, job in enumerate(part := self.parts.pop() if self.parts else []):
@@ -37,7 +52,9 @@ class Plan:
             elif isinstance(outcome := admit(job), Handler):
                 jobs.append(job)
             elif job._settings.ordered and jobs and jobs[-1].partition_id == job.partition_id:
-                self.parts.append(part[index:])  # its nack must follow the acks before it
+                # This job's ack must follow those of the earlier jobs of its partition, so it and
+                # the rest wait for the next call.
+                self.parts.append(part[index:])
                 break
             else:
                 self._acks.add(job, outcome)
@@ -46,12 +63,12 @@ class Plan:
         return jobs
 
     def split(self, jobs: list[Delivery], size: int) -> None:
-        """Schedules the jobs of a failed call again, in calls of `size`."""
+        """Schedules the jobs of a failed call again, with fresh payloads, in calls of `size`."""
         jobs = [job.renewed() for job in jobs]
         self.parts += reversed([jobs[start:start + size] for start in range(0, len(jobs), size)])
 
     def release(self, partition_ids: set[str] | None = None) -> None:
-        """Gives up the jobs that are not running, or those of some partitions."""
+        """Gives the jobs that are not running back to the broker, or those of some partitions."""
         def is_released(job: Delivery) -> bool:
             return partition_ids is None or job.partition_id in partition_ids
 

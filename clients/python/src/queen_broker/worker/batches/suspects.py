@@ -1,8 +1,11 @@
 """Finds the job that crashes its worker, among the jobs of a batch whose lease was lost.
 
-A lost lease usually means a kill or an outage, so the first two only halve the batches. After that,
-the jobs are suspects. They run in small calls, and then one by one. The worker holds no other job
-meanwhile, so a further crash counts only against those of the call.
+A *loss* is a delivery that ended without an ack. It usually means a kill or an outage, so a job's
+first two losses are tolerated, and only halve its batches. Further losses are *excess*, and make
+the job a *suspect*. After one excess loss, suspects run in small calls, and after two, one by one.
+
+`Isolation` has each pop screened here, and runs the suspects with no other job of their queue. A
+further crash thus counts only against the jobs of that call.
 """
 import math
 from collections.abc import Callable
@@ -14,49 +17,71 @@ from ..common.delivery import Delivery, Sequence
 from ..report.acks import Acks
 from .plan import Plan
 
-_TOLERATED = 2  # lost leases; a guess
+# How many losses do not make a job a suspect. A guess.
+_TOLERATED = 2
 CRASHED_ALONE = 3
-"""A job with this many excess losses has lost one in a call of its own."""
-_HEAD_START = 2  # seconds in which a new worker runs other jobs before such a one; a guess
-_MAX_PARTITIONS = 10_000  # that are remembered
+"""A job with this many excess losses has lost a lease in a call of its own."""
+# The seconds in which a new worker runs other jobs before one that has crashed alone. A guess.
+_HEAD_START = 2
+# The most partitions that `_failed_attempts` remembers.
+_MAX_PARTITIONS = 10_000
 
 
 class Suspects:
+    """Counts the losses of one subscription's jobs, and plans the calls of its suspects."""
+
     def __init__(
         self, acks: Acks, handler_of: Callable[[Delivery], Handler | None], drains: bool
     ) -> None:
         self.max_jobs: int | None = None
+        """A limit on the jobs of the next pop, because a search would release most of them."""
         self.max_partitions: int | None = None
-        """Both limit the next pop, most of which would be released again."""
+        """A limit on the partitions of the next pop, which a cumulative queue uses instead."""
         self._acks = acks
         self._handler_of = handler_of
         self._head_start_ends = -math.inf if drains else math.inf
+        """The monotonic end of the head start, which the first pop sets. A drain has none."""
         self._has_popped_again = False
+        """Whether the suspects have just been released, to get them in a lease of another size."""
         self._failed_attempts: dict[str, int] = {}
+        """For each cumulative partition, the `attempt` of its last job that has failed here."""
 
     def note_failure(self, job: Delivery) -> None:
-        """A cumulative partition passes its count of deliveries on, which looks like a loss."""
+        """Records a job's failure, so that its deliveries are not mistaken for losses.
+
+        A cumulative partition passes its count of deliveries on to the jobs behind the failed one.
+        """
         if job._settings.cumulative:
             if len(self._failed_attempts) >= _MAX_PARTITIONS:
                 self._failed_attempts.clear()
             self._failed_attempts[job.partition_id] = job.attempt
 
     def losses(self, job: Delivery) -> int:
+        """Returns how many leases a job has lost, or 0 if it does not belong in a batch."""
         failures = max(job.failures, self._failed_attempts.get(job.partition_id, 0))
         return max(job.attempt - 1 - failures, 0) if self._handler_of(job) else 0
 
     def excess_losses(self, job: Delivery) -> int:
-        """A low limit tolerates fewer, because the search must begin before the last delivery."""
+        """Returns how many of a job's losses are not tolerated.
+
+        A low `maxDeliveries` tolerates fewer, because the search must begin before the job's last
+        delivery.
+        """
         limit = job._settings.max_deliveries
         tolerated = min(max(limit - CRASHED_ALONE, 0), _TOLERATED) if limit else _TOLERATED
         return max(self.losses(job) - tolerated, 0)
 
     def shrink(self, size: int, job: Delivery) -> int:
-        """The size of a batch of jobs like this one."""
+        """Returns the batch size for jobs like this one: `size`, halved for up to two losses."""
         return size if job.attempt == 1 else max(size >> min(self.losses(job), _TOLERATED), 1)
 
     def screen(self, sequences: list[Sequence], is_cut_short: bool) -> Plan | None:
-        """If a pop has suspects, returns those to run now, if any, and releases its other jobs."""
+        """Returns None if a pop has no suspects. Otherwise returns a plan, and releases the rest.
+
+        The plan has the suspects with the fewest losses. It is empty if they must first be
+        postponed or popped again. `is_cut_short` says that this is the small first pop, and that it
+        was full.
+        """
         self.max_jobs = self.max_partitions = None
         self._head_start_ends = min(self._head_start_ends, monotonic() + _HEAD_START)
         suspects = [each for each in sequences
@@ -74,13 +99,15 @@ class Suspects:
         if has_crashed and (delay := self._head_start_ends - monotonic()) > 0:
             self._acks.add(first.pop(), {"status": "postponed", "delayMs": math.ceil(delay * 1000)})
         elif has_wrong_size and may_pop_again:
-            # Such a lease cannot be released in part, and completing a short one resets the count.
+            # A cumulative lease cannot be released in part, and completing one that is too short
+            # resets the partition's count of deliveries. So release all, and pop the right size.
             self._has_popped_again = True
             self.max_jobs = 1 if has_crashed else None
         else:
             self._has_popped_again = False
             alike = [each for each in suspects
                      if self.losses(each[-1]) == losses and self._handler_of(each[-1]) is handler]
+            # A small call has the square root of the size of a full batch.
             full = min(handler.batch.size, handler.batch.max_bytes / first[-1].lease.mean_bytes)
             size = min(int(math.sqrt(full)), self.shrink(int(full), first[-1]))
             self._take(plan, alike, max(size, 1) if excess == 1 else 1)
@@ -89,12 +116,17 @@ class Suspects:
         return plan
 
     def _take(self, plan: Plan, sequences: list[Sequence], size: int) -> None:
-        """Moves jobs to the plan, for calls of `size`."""
+        """Moves suspects from their sequences to the plan, in calls of `size`, and limits the pop.
+
+        The plan normally gets one call. A cumulative partition stays with it as a whole, because a
+        release of some jobs would end the lease of all.
+        """
         jobs: list[Delivery] = []
         is_cumulative = sequences[0][-1]._settings.cumulative
         for count, sequence in enumerate(takewhile(lambda _: len(jobs) < size, sequences), 1):
             most = size - len(jobs)
-            if is_cumulative:  # after a failure, the count says nothing about the later jobs
+            # After a failure, a cumulative partition's count says nothing about its later jobs.
+            if is_cumulative:
                 most = 1 if sequence[-1].failures else len(sequence)
                 self.max_partitions = 2 * count
             while most and sequence and self._handler_of(sequence[-1]) is plan.handler:

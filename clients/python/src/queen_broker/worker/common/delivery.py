@@ -1,4 +1,8 @@
-"""A leased message."""
+"""Defines the worker's record of a job: a message that a pop has leased to this worker.
+
+The fetcher creates a `Delivery` for each popped message. The same object then goes through every
+part of the worker, and is also the `Job` that the handler receives.
+"""
 from functools import lru_cache
 from time import monotonic, time
 from typing import Any
@@ -12,10 +16,12 @@ from .lease import Lease
 
 
 class Delivery(Job):
-    """Adds what the worker needs to what handlers see."""
+    """A `Job` with its lease, its place in the queue, and what its ack will report."""
 
     output_error: str | None = None
-    """Why some of its values are lost. It then must neither save a step nor complete."""
+    """The error, if values of the job's output could not be stored. The job must then neither save
+    a step nor complete, because nothing would write those values again.
+    """
 
     def __init__(
         self, queue: str, message: dict[str, Any], lease: Lease, settings: QueueSettings
@@ -32,17 +38,25 @@ class Delivery(Job):
         self.partition_id: str = message["partitionId"]
         self.offset: int = message["offset"]
         self.last_delivery: bool = message.get("lastDelivery", False)
+        """Whether the job is suspected of a crash, and dies if its lease is lost once more."""
         self.undecryptable: bool = message.get("undecryptable", False)
+        """Whether the broker lacks the key for the message's payload."""
         self.first_delivered_at: str | None = message.get("firstDeliveredAt")
         self.lease = lease
         self.run_fields = unstarted_fields(settings.features)
-        """The fields of the ack that say whether and how long the job ran, each after a comma."""
+        """The ack's JSON fields that say whether and how long the job ran, each after a comma."""
         self.has_started: bool = message.get("interrupted", False)
-        """Whether its handler has run or was due to, here or until a worker gave the job up."""
+        """Whether the job counts as started, so that it cannot expire. Its handler has run, here or
+        in a worker that gave the job up, or the job was due and `Gate` has postponed it.
+        """
 
     @property
     def fence(self) -> str:
-        """The JSON fields that name the message and its lease. UUIDs need no escaping."""
+        """The JSON fields that name the message and its lease, for an ack or another write.
+
+        The broker uses them to reject the writes of a worker that has lost the job. The ids are
+        UUIDs, so they need no escaping.
+        """
         return (f'"partitionId":"{self.partition_id}","offset":{self.offset},'
                 f'"leaseId":"{self.lease.id}"')
 
@@ -52,17 +66,22 @@ class Delivery(Job):
 
     @property
     def may_start(self) -> bool:
+        """Whether the job's lease is live, and the job has not been cancelled."""
         return self.lease.live and not (self.job_id and self.cancelled)
 
     @property
     def needs_prompt_ack(self) -> bool:
-        """Whether a caller or another job may wait for it, or it may be suspected of a crash."""
+        """Whether the job's ack must not be delayed for the option `gather`.
+
+        A caller may await a tracked job. With ordering, keys or limits, another job may wait for
+        the ack. A redelivered job would lose yet another lease if a crash lost its ack.
+        """
         settings = self._settings
         return bool(self.job_id or self.attempt > 1 or self.last_delivery or self.lease.is_limited
                     or settings.ordered or settings.keyed or settings.max_in_flight)
 
     def renewed(self) -> "Delivery":
-        """Returns the same delivery for another call of its handler."""
+        """Returns a copy for another call of a batch handler, with the payload as it arrived."""
         message = self.lease.original(self.partition_id, self.offset)
         job = Delivery(self.queue, message, self.lease, self._settings)
         job.failures, job.run_fields = self.failures, self.run_fields
@@ -70,8 +89,9 @@ class Delivery(Job):
         return job
 
     def assign(self, handler: Handler) -> None:
-        """Fills in the fields that depend on the task."""
+        """Sets the fields that depend on the job's handler, such as `task` and `last_attempt`."""
         self.task = handler.task
+        # A failure hook sees the headers of the failed job, which are in the notice's payload.
         if handler.is_hook and isinstance(headers := self.payload.get("headers"), dict):
             self.headers = headers
         # A lease that a batch has lost does not count against the retries of its jobs.
@@ -79,9 +99,14 @@ class Delivery(Job):
 
     @property
     def time_in_queue(self) -> float:
+        """The seconds since the broker stored the message, by this machine's clock."""
         return max(time() - timestamp(self._created_at), 0)
 
     def measure(self, started_at: float, duration_ms: int) -> None:
+        """Records for the ack how long the job ran and, at its first start, how long it waited.
+
+        `started_at` is a monotonic time.
+        """
         self.has_started = True
         self.run_fields = f',"durationMs":{duration_ms}'
         is_first_start = self.attempt == 1 and not self.has_steps
@@ -91,9 +116,12 @@ class Delivery(Job):
 
 
 Sequence = list[Delivery]
-"""The jobs that a pop took from an ordered partition, or a single job. The next is the last."""
+"""Jobs that must run one after the other: those that a pop took from one ordered partition or,
+without ordering, a single job. The list is reversed, so `pop()` returns the next job.
+"""
 
 
 @lru_cache(maxsize=64)  # the messages of one push have the same time
 def timestamp(text: str) -> float:
+    """Converts a time from the broker to seconds since the epoch."""
     return parse_time(text).timestamp()

@@ -1,4 +1,9 @@
-"""The lease of one pop."""
+"""Keeps the lease of one pop alive, and records what the worker learns about its jobs.
+
+A *lease* reserves the messages of a pop for this worker. If it expires, the broker delivers them
+again. The fetcher creates a `Lease` for each pop that returns jobs, and each of those jobs refers
+to it. All times here are monotonic.
+"""
 import asyncio
 import math
 from collections.abc import Callable
@@ -16,40 +21,54 @@ log = worker_logger("lease")
 
 
 class Lease:
-    """Is renewed after each third of its length until all its messages are acknowledged."""
+    """A lease that renews itself after each third of its length, until all its jobs have ended."""
 
     def __init__(
         self, state: WorkerState, response: dict[str, Any], seconds: int, pop_sent_at: float,
         granted_at: float, on_change: Callable[["Lease"], None], tracked: set["Lease"],
     ) -> None:
-        """`on_change` is called when the lease is lost, and when it has cancelled jobs.
+        """Takes the response to a pop, which began to arrive at `granted_at`.
 
-        While the lease has tracked jobs it is in `tracked`, which is checked for cancellations.
+        `on_change` is called when the lease is lost, and when one of its jobs is cancelled. A lease
+        with tracked jobs stays in `tracked` until all its jobs have ended, so that the worker
+        checks it for cancellations.
         """
         self.id: str = response["leaseId"]
         self.seconds = seconds
         self.granted_at = granted_at
         self.certain_until = pop_sent_at + seconds
-        """The earliest time at which the lease can expire. `live` counts from the pop's response,
-        so it is wrong if that response has waited for a paused worker."""
+        """The earliest time at which the lease can expire, counted from when the pop was sent.
+        `live` counts from the response, so it is too optimistic if the process was paused before it
+        read that.
+        """
         self.stale_at = monotonic() + MAX_WAIT
-        """After this, a job that has waited for the one before it is released and popped again."""
+        """The time after which a job that has waited behind another of its partition is released
+        and popped again, because a seek may have made it obsolete.
+        """
         self.cancelled: set[tuple[str, int]] = set()
-        """The partition ids and offsets that the broker has reported."""
+        """The partition id and offset of each job that the broker has reported as cancelled."""
         self.superseded: set[str] = set()
-        """The ordered partitions that a later pop has delivered. Their jobs must not start."""
+        """The ids of the ordered partitions that a later pop has delivered again, after a seek.
+        This lease's jobs in them must not start.
+        """
         self.stopped_partitions: set[str] = set()
-        """The ordered partitions in which a job's emitted messages may not have been stored."""
+        """The ids of the ordered partitions in which a job's emitted messages may not have been
+        stored. The later jobs there are released, so that none completes before that job.
+        """
         self.rejections = 0
-        """How many of its jobs the broker has rejected as no longer held, in transactions."""
+        """How many of this lease's acks the broker has rejected in transactions; see `emits`."""
         self.is_limited: bool = response.get("limited", False)
-        """Whether the queue has a limit."""
+        """Whether the queue has a limit on its running jobs or its rate."""
         self.is_busy: bool = response.get("gather", False)
-        """Whether the group is busy and has caught up, so that acks may wait for `gather`."""
+        """Whether the broker lets acks wait for the option `gather`. It does while jobs arrive
+        often, and the consumer group has no backlog.
+        """
         self._text: str = response.get("text", "")
         self._originals: dict[tuple[str, int], str] = {}
         self.mean_bytes = len(self._text) / len(response["messages"])
-        """Of a message. Only a subscription with batches has this and `original`."""
+        """The mean length of a message as JSON. It is 0 unless the subscription has batches,
+        because only then does the fetcher keep the text of the response.
+        """
         self._state = state
         self._on_change = on_change
         self._tracked = tracked
@@ -62,19 +81,24 @@ class Lease:
 
     @property
     def live(self) -> bool:
+        """Whether the worker still holds the lease, as far as it knows."""
         return monotonic() < self._expires_at
 
     @property
     def has_jobs(self) -> bool:
+        """Whether any job of the lease has yet to be acknowledged."""
         return self._messages > 0
 
     @property
     def at_risk(self) -> bool:
-        """Whether a renewal is overdue, or has failed."""
+        """Whether less than half of the lease is left, because a renewal is late or has failed."""
         return monotonic() > self._expires_at - self.seconds / 2
 
     def original(self, partition_id: str, offset: int) -> Any:
-        """Returns a message as it has arrived. A handler may have changed its payload since."""
+        """Returns a new copy of a message as it arrived, since a handler may change its payload.
+
+        This works only for a subscription with batches.
+        """
         if self._text:
             for each in parse(self._text)["messages"]:
                 self._originals[each["partitionId"], each["offset"]] = to_json(each)
@@ -82,19 +106,22 @@ class Lease:
         return parse(self._originals[partition_id, offset])
 
     def finish_one(self) -> None:
-        """Records that one of the messages has been acknowledged."""
+        """Records that one job has been acknowledged. After the last, the renewals end."""
         self._messages -= 1
         if self._messages == 0:
             self._renewal.cancel()
             self._tracked.discard(self)
 
     def add_cancelled(self, job: dict[str, Any]) -> None:
+        """Records a cancellation that the broker has reported, and calls `on_change` soon."""
         if (position := (job["partitionId"], job["offset"])) not in self.cancelled:
             self.cancelled.add(position)
-            # An interrupted handler's thread takes the next job, which the same response may name.
+            # The call waits until all cancellations of this response are recorded. Otherwise the
+            # thread of an interrupted handler could start a next job that is cancelled too.
             self._state.loop.call_soon(self._on_change, self)
 
     async def _keep(self) -> None:
+        """Renews the lease until it is lost, and then calls `on_change`."""
         while self.live:
             await asyncio.sleep(self._expires_at - self.seconds * 2 / 3 - monotonic())
             sent_at = monotonic()

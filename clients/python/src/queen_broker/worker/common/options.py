@@ -1,4 +1,8 @@
-"""The options of a worker."""
+"""Holds and validates the options of a worker.
+
+`App` and the command line create them, and all parts of the worker read them from `WorkerState`.
+`App.work` describes each option for users.
+"""
 import os
 import re
 import sys
@@ -11,25 +15,37 @@ DEFAULT_CONCURRENCY = 10
 DEFAULT_GRACE = 20
 DEFAULT_GATHER = 0.025
 
-_MAX_GATHER = 1  # the broker's limit
+# In seconds; the broker's limit.
+_MAX_GATHER = 1
 _LABEL_PART = re.compile(r"[^=,\x00-\x1f\x7f]+")
+"""Matches the name or the value of a label. `=` and `,` are the separators of `label_text`."""
 
 
 def concurrency_of(given: int | None, *shared: int | None) -> int:
-    """The default lets one queue use all slots or processes."""
+    """Returns the concurrency of a queue that declares none of its own.
+
+    `shared` has the options `slots` and `processes`. Unless a concurrency is `given`, the first of
+    those that is set applies, so that one queue can use all slots or processes.
+    """
     return next(each for each in (given, *shared, DEFAULT_CONCURRENCY) if each is not None)
 
 
 @dataclass(frozen=True)
 class Processes:
+    """The options of a worker that runs its handlers in child processes."""
+
     count: int
     app: str
-    """MODULE:NAME, from which each child loads the App."""
+    """The App as MODULE:NAME, from which each child loads it."""
     log_level: str
     max_memory_mb: int | None
+    """A child that uses more memory is killed at once, which fails its job."""
     recycle_memory_mb: int | None
+    """A child that uses more memory after a job is replaced."""
     max_jobs: int | None
+    """A child is replaced after this many jobs."""
     kill_after: float
+    """The seconds from the interruption of a job until its child is killed."""
 
     def __post_init__(self) -> None:
         if self.count < 1:
@@ -46,7 +62,7 @@ class Processes:
 
 @dataclass(frozen=True)
 class WorkerOptions:
-    """See `App.work`."""
+    """The options of `App.work`, which describes them. An invalid one raises ValueError."""
 
     concurrency: int = DEFAULT_CONCURRENCY
     queues: Collection[str] | None = None
@@ -83,6 +99,7 @@ class WorkerOptions:
 
     @property
     def label_text(self) -> str:
+        """The labels in the broker's format, such as `region=eu,gpu=yes`."""
         return ",".join(f"{name}={value}" for name, value in (self.labels or {}).items())
 
     @property

@@ -1,7 +1,11 @@
-"""Receives SIGTERM and SIGINT, and keeps their handling out of the processes that tasks fork.
+"""Stops a worker on SIGTERM or SIGINT, and keeps that handling out of forked processes.
 
-A service manager or a terminal signals every process, and a launcher such as uv or tini forwards
-its own copy, so one request to stop often arrives twice.
+One request to stop often arrives twice: a service manager or a terminal signals every process, and
+a launcher such as uv or tini forwards the signal too. Such a *copy* must not end the process, so a
+signal is ignored for a second after its first arrival.
+
+A *host* is a program with its own SIGTERM handler that embeds a worker, such as a web server.
+`Worker`, the command line and the child processes use this file.
 """
 import _thread
 import atexit
@@ -20,20 +24,27 @@ from typing import Any
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT)
 _COPY_TIME = 1  # seconds by which a forwarded copy may follow the original; a guess
 _workers: list[None] = []
+"""Has one entry for each active `default_signals_in_forks`."""
 _forking = threading.local()
+"""Holds the signal mask that a thread had before its fork, or None if no worker runs."""
 
 
 class _Listener:
     """The signal handler of one worker.
 
-    An idle worker can end before a copy arrives, and its program still has to clean up. The handler
-    of a signal that was received therefore stays, and removes itself at a later signal. A signal
-    that the program raises in order to end itself is not a copy, and is only delayed.
+    An idle worker can end before a copy arrives, and the copy must not kill its program during the
+    clean-up. The handler of a signal that was received therefore stays installed after the worker
+    has ended, and restores the previous handler at a later signal.
+
+    A program may also raise the signal in order to end itself. That is not a copy, so it is delayed
+    instead of dropped.
     """
 
     def __init__(self, stop: Callable[[], None], share: bool) -> None:
         self.ended = False
+        """Whether the worker has ended."""
         self.ignores_until: dict[int, float] = {}
+        """For each signal that has arrived, the monotonic time until which a repeat is a copy."""
         self._stop = stop
         self._share = share
         self._pid = os.getpid()
@@ -45,25 +56,34 @@ class _Listener:
             if not self.ignores(number) and self._handles(number):
                 signal.signal(number, self.previous(number))
                 signal.raise_signal(number)
-            elif frame and "raise_signal" in frame.f_code.co_names:  # that has no audit event
+            # `signal.raise_signal` has no audit event, so it is recognized by the calling code.
+            elif frame and "raise_signal" in frame.f_code.co_names:
                 self.raise_later(number)
             return
         self._stop()
         self.ignores_until.setdefault(number, monotonic() + _COPY_TIME)
         if self._share and self._has_host and callable(handler := self.previous(number)):
             handler(number, frame)
+        # A second Ctrl-C ends the process at once.
         elif number == signal.SIGINT and not self.ignores(number):
             signal.signal(number, signal.SIG_DFL)
             signal.raise_signal(number)
-            os._exit(128 + number)  # the first process of a container survives that
+            # Process 1 of a container survives a signal that has no handler.
+            os._exit(128 + number)
 
     def previous(self, number: int) -> Any:
+        """Returns the handler that this one has replaced, skipping those of ended workers."""
         return _current(self._previous[number], number)
 
     def ignores(self, number: int) -> bool:
+        """Whether this signal would now count as a copy. In a forked process, none does."""
         return self._pid == os.getpid() and monotonic() < self.ignores_until.get(number, -math.inf)
 
     def end(self) -> None:
+        """Restores the previous handlers when the worker ends, except where a copy may still come.
+
+        A host always gets its handlers back. After a SIGTERM, the time for copies begins again.
+        """
         if signal.SIGTERM in self.ignores_until:
             self.ignores_until[signal.SIGTERM] = monotonic() + _COPY_TIME
         self.ended = True
@@ -74,16 +94,19 @@ class _Listener:
                 _watch_own_signals()
 
     def raise_later(self, number: int) -> None:
-        """Sends a signal again once it is no longer ignored."""
+        """If the worker has ended and a signal is being ignored, sends it again after that time."""
         def send() -> None:
             while self.ignores(number):
                 sleep(_COPY_TIME / 10)
             os.kill(self._pid, number)
 
         if self.ended and self.ignores(number):
-            _thread.start_new_thread(send, ())  # interrupted code may hold the locks of `threading`
+            # This may run in a signal handler, and the interrupted code may hold the locks of
+            # `threading`. The low-level module needs none of them.
+            _thread.start_new_thread(send, ())
 
     def _handles(self, number: int) -> bool:
+        """Whether this listener is the signal's installed handler."""
         handler: object = signal.getsignal(number)
         return handler is self
 
@@ -94,7 +117,11 @@ class _Listener:
 
 @cache
 def _watch_own_signals() -> None:
-    """Python does not name a signal's sender, but reports each signal that this process sends."""
+    """Installs an audit hook that delays the stop signals which this process sends to itself.
+
+    Python does not tell a handler who sent a signal, so such a signal would be dropped as a copy.
+    An audit hook cannot be removed, so it is installed only once.
+    """
     def audit(event: str, arguments: tuple[Any, ...]) -> None:
         if event not in ("os.kill", "os.killpg", "signal.pthread_kill"):
             return
@@ -109,7 +136,7 @@ def _watch_own_signals() -> None:
 
 
 def _current(handler: Any, number: int) -> Any:
-    """Skips the handlers of workers that have ended."""
+    """Returns a handler or, if it belongs to a worker that has ended, the one that it replaced."""
     if isinstance(handler, _Listener) and handler.ended:
         return handler.previous(number)
     return handler or signal.SIG_DFL
@@ -117,9 +144,10 @@ def _current(handler: Any, number: int) -> Any:
 
 @contextmanager
 def stop_on_signal(stop: Callable[[], None], *, share: bool) -> Iterator[None]:
-    """A SIGINT a second or more after the first ends the process. Needs the main thread.
+    """Calls `stop` on SIGTERM or SIGINT during the block. Outside the main thread it does nothing.
 
-    With `share`, a host that handles SIGTERM, such as a web server, still receives both signals.
+    A SIGINT that comes a second or more after the first ends the process. With `share`, a host
+    instead still receives both signals, and decides that itself.
     """
     if threading.current_thread() is not threading.main_thread():
         yield
@@ -134,14 +162,17 @@ def stop_on_signal(stop: Callable[[], None], *, share: bool) -> Iterator[None]:
 
 
 def ignore_repeats_until_exit() -> None:
-    """For a program that ends with its worker, if SIGTERM has stopped that."""
+    """Ignores every further SIGTERM, if that signal has stopped the worker.
+
+    This is for a program that exits after its worker anyway, such as the command line.
+    """
     if isinstance(listener := signal.getsignal(signal.SIGTERM), _Listener):
         listener.ignores_until[signal.SIGTERM] = math.inf
 
 
 @atexit.register
 def _ignore_copies() -> None:
-    """Python removes its handlers well before the process ends."""
+    """Has the system ignore copies at the exit, because Python removes its own handlers early."""
     for number in STOP_SIGNALS:
         if isinstance(listener := signal.getsignal(number), _Listener) and listener.ignores(number):
             signal.signal(number, signal.SIG_IGN)
@@ -149,7 +180,11 @@ def _ignore_copies() -> None:
 
 @contextmanager
 def default_signals_in_forks() -> Iterator[None]:
-    """Otherwise, terminating a child would stop the worker or its host, and not the child."""
+    """Gives the default signal handlers to each process that is forked during the block.
+
+    A child would otherwise inherit the handlers and the wake-up descriptor. A signal for the child
+    would then stop the worker or its host, and not the child.
+    """
     _workers.append(None)
     try:
         yield
@@ -158,7 +193,7 @@ def default_signals_in_forks() -> Iterator[None]:
 
 
 def _before_fork() -> None:
-    # A signal must wait until the child has dropped the handlers that it inherits.
+    # Block the signals until the child has replaced the handlers that it inherits.
     _forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS) if _workers else None
 
 

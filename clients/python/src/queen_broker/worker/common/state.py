@@ -1,4 +1,9 @@
-"""What the parts of the control loop share, and a way to wait for a change in any of them."""
+"""Holds what all parts of the control loop share, and lets them wait for each other.
+
+A part waits for a condition with `until`, and a part that changes something calls `notify`. The
+parts therefore need not know who waits for them. Background tasks start with `spawn`, so that an
+error in any of them stops the worker.
+"""
 import asyncio
 import itertools
 import os
@@ -14,23 +19,30 @@ from .options import WorkerOptions
 log = worker_logger("state")
 
 LEASE_PAUSE = 1
-"""The longest Retry-After that acks and renewals obey, and their pause after a rejection."""
+"""The longest pause, in seconds, before a request that depends on a lease is repeated. It also caps
+a response's Retry-After, because the lease could expire during a longer pause.
+"""
 
 _numbers = itertools.count(1)
 
 
 class WorkerState:
+    """The state of one running worker. Create it in the control loop."""
+
     def __init__(self, transport: Transport, options: WorkerOptions, started_at: float) -> None:
         suffix = f":{number}" if (number := next(_numbers)) > 1 else ""
         self.id = f"{socket.gethostname()}:{os.getpid()}{suffix}"
+        """The worker's name in pops and heartbeats. Further workers of a process add a number."""
         self.transport = transport
         self.options = options
         self.started_at = started_at
-        """Before the start hooks, as a reading of `time.monotonic`."""
+        """The monotonic time at which the worker began to start, before its start hooks."""
         self.loop = asyncio.get_running_loop()
         self.loop.set_exception_handler(self._on_loop_error)
         self.stopped = False
+        """Whether the shutdown has begun. Jobs may still be running."""
         self.failure: BaseException | None = None
+        """The first error that has stopped the worker, if any."""
         self._waiters: dict[asyncio.Future[None], Callable[[], object]] = {}
         self._notifying = False
         self._tasks: set[asyncio.Task[None]] = set()
@@ -58,7 +70,7 @@ class WorkerState:
                 del self._waiters[waiter]
 
     def notify(self) -> None:
-        """The calls in one iteration of the event loop share one check of the conditions."""
+        """Schedules a check of the conditions of `until`. Calls before that check share it."""
         if not self._notifying:
             self._notifying = True
             self.loop.call_soon(self._check)
@@ -71,6 +83,7 @@ class WorkerState:
         return task
 
     async def close(self) -> None:
+        """Cancels the spawned tasks, waits for them, and closes the connections to the broker."""
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
@@ -88,6 +101,7 @@ class WorkerState:
             self.fail(error)
 
     def _on_loop_error(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        """Stops the worker after an error in a callback, which asyncio would only log."""
         if "handle" in context and "exception" in context:  # a callback has raised
             self.fail(context["exception"])
         else:

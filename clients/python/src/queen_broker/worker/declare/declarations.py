@@ -1,6 +1,12 @@
 """Declares the App's queue options and schedules, at the start and for as long as the worker runs.
 
-The broker decides which version counts while workers with different code are running.
+A *declaration* tells the broker what this worker's code says about a queue. Its content is a
+*version*. During a deploy, workers declare different versions, and the broker applies the newest
+one among the live workers. A worker counts as live for the *retention period* after each
+declaration, so it repeats them.
+
+`Control` uses this file, and `timers` does the same for schedules. docs/reference/declarations.md
+has the rules.
 """
 import asyncio
 import math
@@ -25,10 +31,16 @@ _STOP_TIMEOUT = 3  # seconds; a guess
 
 
 class Declarations:
+    """The declarations of one worker. Call `start_queues`, `start_schedules`, `keep` and `stop`."""
+
     def __init__(
         self, transport: Transport, registry: Registry, consumed: set[str], is_restricted: bool
     ) -> None:
-        """Unless it `is_restricted` to the queues that it consumes, a worker declares all."""
+        """`consumed` has the names of the queues that the worker pops from.
+
+        The worker also declares the App's other queues that have options, unless it `is_restricted`
+        by the option `queues`.
+        """
         self._transport = transport
         self._registry = registry
         self._retention = float(os.environ.get("QUEEN_SCHEDULE_RETENTION") or 300)
@@ -37,28 +49,38 @@ class Declarations:
         self._retention_ms = math.ceil(self._retention * 1000)
         self._queues = [each for name, each in registry.queues.items() if not each.is_empty and (
             name in consumed or each.options is not None and not is_restricted)]
-        self._worker = str(uuid4())  # containers may share a host name and a process id
+        self._worker = str(uuid4())
+        """The worker's id in declarations. It is random, because containers may share a host name
+        and a process id.
+        """
         self._timers = Timers(transport, registry, consumed, self._retention_ms, self._worker)
         self._features: compat.Features = frozenset()
-        self._problems: dict[str, str | None] = {}  # the last one of each queue
-        self._warnings: dict[str, list[str]] = {}  # of each queue's last response
+        self._problems: dict[str, str | None] = {}
+        """The last problem with each queue's declaration, so that it is logged only once."""
+        self._warnings: dict[str, list[str]] = {}
+        """The warnings in the last response for each queue, so that they are logged only once."""
 
     async def start_queues(self) -> None:
+        """Declares each queue for the first time, and waits for a broker if need be."""
         self._features = await compat.features(self._transport)
         for declared in self._queues:
             if not await self._declare(declared, is_first=True):
-                # This also decides whether the worker may run with the options as they are.
+                # The broker has recorded no version, so configure the queue directly. This raises
+                # if the worker must not run with the options as they are.
                 await load_settings(self._transport, declared, declare=True, apply=True)
 
     async def start_schedules(self) -> None:
         await self._timers.start(self._features)
 
     async def keep(self) -> None:
-        """Removes what has left the code only after a whole retention period without a gap.
+        """Repeats the declarations until it is cancelled, and removes what the code no longer has.
 
-        After an outage, the workers of another version thus have time to declare theirs again.
+        It removes schedules and queue options only after it has declared for a whole retention
+        period without a gap. After an outage, the workers of another version thus have time to
+        declare theirs again.
         """
         interval = self._retention / _DECLARATIONS_PER_RETENTION
+        # The first and the last declaration of the current run without a gap.
         since = latest = monotonic()
         while True:
             await asyncio.sleep(interval)
@@ -76,7 +98,10 @@ class Declarations:
                 log.warning("cannot declare the schedules, so old ones stay: %s", error)
 
     async def stop(self) -> None:
-        """Lets an older version apply at once. Otherwise that waits for the retention period."""
+        """Ends this worker's declarations, so that an older version can apply at once.
+
+        If that fails, they end after the retention period.
+        """
         if not compat.knows_live_workers(self._features):
             return
         bodies = [to_json(dict(self._identity(each.queue), stopped=True)) for each in self._queues]
@@ -100,7 +125,11 @@ class Declarations:
             self._report(declared.queue, str(error))
 
     async def _declare(self, declared: Declaration, is_first: bool) -> bool:
-        """Returns False if the broker has no versions, or if the worker's role is too low."""
+        """Declares one queue, and logs the changes and problems that the broker reports.
+
+        Returns False if the broker has no versions, or if the worker's role is too low for its
+        first declaration.
+        """
         queue, keyed = declared.queue, {"keyed": True} if declared.keyed else {}
         fields = {
             **self._identity(queue), "retentionMs": self._retention_ms,
@@ -118,8 +147,10 @@ class Declarations:
         return True
 
     async def _withdraw(self, queue: str) -> None:
+        """Removes the App's declaration of a queue that none of its workers declares any more."""
         declared = self._registry.queues.get(queue)
-        if declared and declared.options is not None:  # only the queue's workers are down
+        # If the code still has the options, the queue's workers are only down, so they stay.
+        if declared and declared.options is not None:
             return
         path = f"declarations/{quote(queue, safe='')}/{quote(self._registry.name or '', safe='')}"
         try:
@@ -130,6 +161,7 @@ class Declarations:
             self._report(queue, str(error))
 
     def _report(self, queue: str, problem: str | None) -> None:
+        """Logs a problem with a queue's declaration, unless it is the same as the last time."""
         if problem and problem != self._problems.get(queue):
             log.warning("cannot apply the declaration of queue %s: %s", queue, problem)
         self._problems[queue] = problem

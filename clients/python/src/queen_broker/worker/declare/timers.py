@@ -1,4 +1,10 @@
-"""Keeps the broker's recurring timers in step with the App's schedules."""
+"""Keeps the broker's recurring timers in step with the App's schedules.
+
+Each schedule is stored as a timer with the key `schedule:NAME`, whose *owner* is the App's name.
+The worker first *declares* a hash of each timer, which is its version, and the broker responds with
+the timers that are missing or differ. The worker *sets* those, and declares again to confirm them.
+`Declarations` calls this at the start, regularly, and at the end.
+"""
 import hashlib
 import math
 from collections.abc import Iterable, Mapping
@@ -20,13 +26,16 @@ _Key = tuple[str, str]  # a queue and a timer's key
 
 
 class Timers:
-    """Every worker keeps all schedules of its App, so none depends on the workers of one queue."""
+    """The timers of one App.
+
+    Every worker keeps all schedules of its App, so none depends on the workers of one queue.
+    """
 
     def __init__(
         self, transport: Transport, registry: Registry, queues: set[str], retention_ms: int,
         worker: str,
     ) -> None:
-        """`queues` are those that the worker consumes."""
+        """`queues` are those that the worker consumes, and `worker` is its id in declarations."""
         self._transport = transport
         self._registry = registry
         self._queues = queues
@@ -35,11 +44,16 @@ class Timers:
         self._schedules = {(queue, KEY_PREFIX + name): schedule
                            for (queue, name), schedule in registry.schedules.items()}
         self._features: compat.Features = frozenset()
-        self._waiting: set[_Key] = set()  # a newer version of these counts
+        self._waiting: set[_Key] = set()
+        """The timers that this worker must not set, because a live worker has a newer version."""
         self._can_declare = True
+        """Whether the broker has the route for declarations. Without it, timers are only set."""
 
     async def start(self, features: compat.Features) -> None:
-        """Also sets the unchanged timers, which thus take the queue's current encryption."""
+        """Declares and sets the timers, and warns of likely mistakes.
+
+        It also sets the unchanged timers, so that they take the queue's current encryption.
+        """
         self._features = features
         for key, schedule in list(self._schedules.items()):
             if schedule.cron and not schedule.timezone and (zone := self._registry.local_zone):
@@ -61,12 +75,16 @@ class Timers:
         await self._set_all(key for key in self._schedules if key not in self._waiting)
 
     async def repeat(self, features: compat.Features, removes: bool) -> list[str]:
-        """With `removes`, it returns the queues whose options no worker of the App declares."""
+        """Declares the timers again, and sets those that are missing.
+
+        With `removes`, the broker cancels the App's timers that no worker declares any more. This
+        then returns the queues whose options no worker of the App declares.
+        """
         self._features, owner = features, self._registry.name
         if not self._repeats():
             return []
         fields = {"removeAfterMs": self._retention_ms} if removes and owner else {}
-        # There is no second attempt, because one after an outage must not remove anything.
+        # The request is not repeated, because a repeat after an outage must not remove anything.
         response = await self._declare(monotonic(), {}, **fields)
         for queue, name in map(_key, response.get("removed", ())):
             log.info("removed %s of queue %s, which no worker declares", name, queue)
@@ -74,14 +92,17 @@ class Timers:
         return list(response.get("staleQueues", ()))
 
     async def stop(self) -> None:
+        """Ends this worker's declaration, so that older versions can apply at once."""
         if self._repeats() and compat.knows_live_workers(self._features):
             await self._declare(monotonic(), {}, stopped=True)
 
     def _repeats(self) -> bool:
+        """Whether the broker has a use for further declarations of this App's timers."""
         return self._can_declare and compat.repeats_timers(self._features, self._registry.name,
                                                            bool(self._schedules))
 
     async def _is_allowed(self, schedule: Schedule) -> bool:
+        """Whether the worker's token may use the schedule's queue. Warns if it may not."""
         try:
             if schedule.queue not in self._queues:
                 await load_settings(self._transport, self._registry.queue(schedule.queue))
@@ -95,6 +116,10 @@ class Timers:
     async def _declare(
         self, deadline: float, message_ids: Mapping[_Key, str], **fields: object
     ) -> Any:
+        """Sends the versions of all timers, updates `_waiting`, and returns the response.
+
+        `message_ids` confirms the timers that have just been set.
+        """
         timers = [{"queue": key[0], "timerKey": key[1], "version": _version(schedule),
                    "messageId": message_ids.get(key)} for key, schedule in self._schedules.items()]
         body = compat.timer_declaration(self._features, self._registry.name, timers,
@@ -110,6 +135,7 @@ class Timers:
         return response
 
     async def _set_all(self, keys: Iterable[_Key]) -> None:
+        """Sets these timers, and then confirms them in a declaration."""
         message_ids = {key: await self._set(self._schedules[key]) for key in keys}
         try:
             if message_ids and self._can_declare:
@@ -118,8 +144,8 @@ class Timers:
             log.info("cannot confirm the schedules, so they will be set again: %s", error)
 
     async def _set(self, schedule: Schedule) -> str:
-        """Returns the timer's message id. An unchanged timer keeps its next occurrence."""
-        # A timer would create an ordered queue.
+        """Sets a timer, and returns its message id. If unchanged, it keeps its next occurrence."""
+        # Create a missing queue as it is declared, because the timer would create an ordered one.
         settings = await load_settings(self._transport, self._registry.queue(schedule.queue))
         timer = compat.supported_timer(self._features, settings.is_current, _to_timer(schedule))
         try:

@@ -19,6 +19,8 @@ log = worker_logger("drain")
 
 
 class Drain:
+    """Follows the pops of all pools of a worker, until all of them are empty."""
+
     def __init__(self, pools: list[Pool]) -> None:
         self._pools = pools
         self._deliveries = 0

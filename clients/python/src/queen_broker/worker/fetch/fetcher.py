@@ -41,6 +41,8 @@ _MAX_RESERVATION = 5  # for which shared slots are kept for a request that does 
 
 
 class Fetcher:
+    """Makes the pops of one subscription."""
+
     def __init__(
         self, shared: Shared, pool: Pool, registry: Registry, isolation: Isolation | None,
         drain: Drain | None,

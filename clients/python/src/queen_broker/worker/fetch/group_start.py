@@ -1,4 +1,9 @@
-"""Says where a group of only new messages begins if its worker has been slow to start."""
+"""Chooses where a new consumer group begins, if its consumer wants only new messages.
+
+The broker creates a group at its first pop. A worker may take long to get there, for example in its
+start hooks, and must not skip the messages that arrive meanwhile. The fetcher therefore asks for
+the group to begin at the time of the worker's start.
+"""
 from collections.abc import Mapping
 from datetime import datetime, timezone
 from email.utils import parsedate_to_datetime
@@ -8,16 +13,20 @@ from ...errors import BrokerError
 from ...protocol.transport import Transport
 
 ONLY_NEW: Mapping[str, str] = {"subscriptionMode": "new"}
+"""The parameters of a pop with which a new group begins at that pop."""
 
-_RESOLUTION = 1  # seconds, of the header Date
+# The resolution of the HTTP header Date, in seconds.
+_RESOLUTION = 1
 
 
 async def first_start(transport: Transport, started_at: float) -> Mapping[str, str]:
     """Returns the parameters of the pop that creates the group. `started_at` is monotonic.
 
-    The local clock counts only as far as the broker's agrees. If it were ahead, the group would
-    skip messages that are yet to come.
+    The time of the start comes from the local clock, but is kept within the range that the broker's
+    Date header allows. If the local clock were ahead, the group would otherwise skip messages that
+    are yet to come.
     """
+    # When the broker reads its clock, the worker is between `least` and `most` seconds old.
     if (least := monotonic() - started_at) < _RESOLUTION:
         return ONLY_NEW
     headers: list[Mapping[str, str]] = []

@@ -24,6 +24,8 @@ _SUBSCRIBE_INTERVAL = 3600
 
 
 class Settings:
+    """Keeps the latest settings of one subscription's queue in `current`."""
+
     def __init__(
         self, transport: Transport, registry: Registry, subscription: Subscription
     ) -> None:

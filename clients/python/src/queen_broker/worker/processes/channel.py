@@ -1,4 +1,8 @@
-"""Messages between the supervisor and one of its children."""
+"""Carries messages between the supervisor and one of its child processes, over a socket pair.
+
+A message is any Python object. It is sent as a pickle, after its length in four bytes. `supervisor`
+describes the messages.
+"""
 import asyncio
 import pickle
 import socket
@@ -7,6 +11,8 @@ from typing import Any
 
 
 class Channel:
+    """One end of the connection. Use it only in the event loop that has opened it."""
+
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader = reader
         self._writer = writer
@@ -16,6 +22,7 @@ class Channel:
         return cls(*await asyncio.open_connection(sock=connection))
 
     def send(self, message: object) -> None:
+        """Buffers a message, and returns at once."""
         data = pickle.dumps(message)
         self._writer.write(len(data).to_bytes(4, "big") + data)
 
@@ -25,7 +32,7 @@ class Channel:
             await self._writer.drain()
 
     async def receive(self) -> Any:
-        """Returns None when the channel is closed."""
+        """Returns the next message, or None when the channel is closed."""
         try:
             size = int.from_bytes(await self._reader.readexactly(4), "big")
             return pickle.loads(await self._reader.readexactly(size))

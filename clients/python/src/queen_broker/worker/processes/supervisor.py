@@ -1,4 +1,17 @@
-"""Runs handlers in child processes, one job at a time in each."""
+"""Runs handlers in child processes, one call at a time in each, for the option `processes`.
+
+Unlike a thread, a child can be killed, and its crash fails only its own call. The worker's process
+keeps the leases, and makes the requests for the jobs' steps and acks. The child's program is
+`command/child.py`. The two exchange these messages over a `Channel`:
+
+- The child sends "ready" once it has loaded the App and run the start hooks.
+- The supervisor sends "run" with the jobs of a call. The child confirms with "received", and sends
+  the outcome at the end.
+- Meanwhile, the child sends each call of its `Link` as a tuple of a number, a kind and a text. The
+  supervisor returns a "response" with that number, unless it is None.
+- The supervisor sends "stop" and "interrupt" for those methods of `Runner`. If the handler goes on,
+  it sends "raise", which raises an exception in a plain handler, and at last kills the child.
+"""
 import asyncio
 import dataclasses
 import os
@@ -31,31 +44,41 @@ _LIBRARY = __package__.rsplit(".", 2)[0]
 _MEMORY_INTERVAL = 0.1  # seconds; a guess
 _MAX_COURTESY = 1  # seconds for a handler to stop by itself, before it gets an exception; a guess
 _JOB_FIELDS = [each.name for each in dataclasses.fields(Job) if each.init]
+"""The arguments from which a child constructs its copy of a job."""
 
 
 class _Child:
+    """The supervisor's handle on one child process."""
+
     def __init__(
         self, process: asyncio.subprocess.Process, channel: Channel, lifeline: int,
         options: Processes,
     ) -> None:
         self.channel = channel
         self.retirement: str | None = None
-        """Why the process takes no further job."""
+        """The reason, for the log, if the process must take no further job."""
         self._process = process
         self._lifeline = lifeline
+        """This end of the pipe at the child's standard input; see `start`."""
         self._options = options
         self._max_memory_mb = options.max_memory_mb
         self._jobs = 0
         self._excess: str | None = None
+        """The text for the error, once the process has exceeded its memory limit."""
         self._exit = asyncio.create_task(process.wait())
         self._exit.add_done_callback(lambda _: self.kill())
         self._killed = False
 
     @classmethod
     async def start(cls, options: Processes, modules: list[str]) -> "_Child":
-        """The child has its own process group, which ends with the pipe at its standard input."""
+        """Starts a child in a process group of its own.
+
+        The child's standard input is a pipe, and the group ends when that closes. It therefore does
+        not outlive a supervisor that is killed.
+        """
         ours, theirs = socket.socketpair()
-        stdin, lifeline = os.pipe()  # with a pipe of its own, asyncio would wait for all readers
+        # If asyncio created the pipe, it would wait for every process that has inherited it.
+        stdin, lifeline = os.pipe()
         with theirs, open(stdin):
             process = await asyncio.create_subprocess_exec(
                 sys.executable, "-c",
@@ -67,10 +90,15 @@ class _Child:
 
     @property
     def usable(self) -> bool:
+        """Whether the process may take another job."""
         return not self._killed and not self.retirement and not self.exceeds_memory()
 
     async def becomes_ready(self) -> bool:
-        """False if a signal for the whole service has come before the child could ignore it."""
+        """Waits until the child can take jobs. Raises QueenError if it fails to start.
+
+        Returns False if SIGTERM or SIGINT has ended it. A signal for the whole service can arrive
+        before the child has begun to ignore those.
+        """
         if await self.channel.receive() is not None and not self.exceeds_memory():
             return True
         self.kill()
@@ -80,6 +108,11 @@ class _Child:
         raise QueenError(f"a process could not start: it {fate}")
 
     async def run(self, execution: Execution, link: Link) -> Outcome:
+        """Has the child run one call, serves its requests, and returns the outcome.
+
+        If the process dies, the call fails. It is released instead if it had been interrupted, or
+        cannot have caused the death.
+        """
         job = execution.job
         execution.started_at = monotonic()
         fields = [[getattr(each, name) for name in _JOB_FIELDS] for each in job.batch or [job]]
@@ -89,7 +122,8 @@ class _Child:
             return failed(job, "the payload is nested too deeply for a child process",
                           "InvalidPayload", permanent=True)
         watcher = asyncio.create_task(self._watch_memory()) if self._max_memory_mb else None
-        # A new process has no earlier job that could have ended it.
+        # A process that dies before it confirms this job may have been ended by an earlier one. A
+        # new process has had no earlier job, so there this job always counts as the cause.
         is_cause = await self.channel.receive() == "received" or not self._jobs
         while isinstance(message := await self.channel.receive(), tuple):  # a request of a step
             response = link(job, *message[1:])
@@ -111,8 +145,10 @@ class _Child:
         return failed(job, f"the job's process {fate}", "Crash")
 
     def _respond(self, execution: Execution, number: int, response: Future[Any]) -> None:
+        """Passes the broker's response to a request on to the child."""
         if execution.handler.is_workflow and response.result().get("seq"):
-            execution.job._count(execution.handler, 0, 1)  # the save has renewed its retries
+            # A workflow's save renews its retries, and this process has its own copy of the job.
+            execution.job._count(execution.handler, 0, 1)
         if not self._killed:
             self.channel.send(("response", number, response.result()))
 
@@ -122,12 +158,13 @@ class _Child:
         return self._excess is not None
 
     def _memory(self) -> int:
+        """Returns the resident memory of the process in MB, or 0 if that is unknown."""
         with suppress(OSError), open(f"/proc/{self._process.pid}/statm") as statm:
             return int(statm.read().split()[1]) * os.sysconf("SC_PAGE_SIZE") >> 20
         return 0
 
     def kill(self) -> None:
-        """Also ends the processes that its jobs have started."""
+        """Kills the child's process group, and thus the processes that its jobs have started."""
         if not self._killed:
             self._killed = True
             with suppress(ProcessLookupError, PermissionError):
@@ -136,7 +173,7 @@ class _Child:
             self.channel.close()
 
     async def stop(self) -> str:
-        """Gives the stop hooks some time, and returns how the process ended."""
+        """Ends the child, after some time for its stop hooks. Returns how it ended, as text."""
         self.channel.close()
         await asyncio.wait([self._exit], timeout=CLEANUP_TIME)
         self.kill()
@@ -152,7 +189,11 @@ class _Child:
 
 
 class Supervisor:
-    """Its children run during an `async with`. One that ends is replaced."""
+    """The `Runner` with child processes.
+
+    The children run during an `async with`, which begins when they are ready. A child that ends is
+    replaced.
+    """
 
     def __init__(self, state: WorkerState, registry: Registry, link: Link) -> None:
         assert state.options.processes
@@ -199,6 +240,7 @@ class Supervisor:
             call_later(kill_after, self._kill, execution)
 
     def _raise_in(self, execution: Execution) -> None:
+        """Has the child raise `Interrupted` in a handler that has not stopped by itself."""
         if child := self._running.get(execution):
             child.retirement = "was interrupted"  # the exception can leave any state behind
             child.channel.send("raise")
@@ -209,6 +251,7 @@ class Supervisor:
             child.kill()
 
     async def _supervise(self, number: int) -> None:
+        """Keeps one child running, gives it the queued executions, and replaces it when it ends."""
         while True:
             child = self._children[number] = await _Child.start(self._options, self._modules)
             if not await child.becomes_ready():

@@ -1,8 +1,14 @@
-"""Sends the acks of one subscription.
+"""Queues the acks of one subscription, and sends them in their order.
 
-A lone ack goes out at once, and those of jobs that end close together share a request. Only one
-request is in flight: in a cumulative queue, a nack that overtook the acks before it would redeliver
-their jobs. The acks of jobs that have emitted messages go in a transaction with those.
+An *ack* tells the broker a job's outcome. Every popped job gets one, also a job that is only
+*released*: given back, so that any worker can take it at once. The parts of the pool add acks, and
+the fetcher can add a pop to their request.
+
+A lone ack goes out at once, and those of jobs that end close together share a request (see
+`gathering`). Only one request is in flight. In a cumulative queue, where an ack applies to a
+position in the partition, a nack that overtook earlier acks would have their jobs delivered again.
+
+`emits` handles the jobs that have emitted messages, and `ack_requests` makes the requests.
 """
 import asyncio
 from collections import deque
@@ -26,24 +32,32 @@ from .unread import warn_of_unread
 
 log = worker_logger("acks")
 
-_MAX_CHARACTERS = 2**19  # a guess, far below the broker's limit
-_WARNING_INTERVAL = 60  # seconds; a guess
+# The most characters of results, errors and emitted messages in one request. A guess, far below the
+# broker's limit.
+_MAX_CHARACTERS = 2**19
+# The seconds between two warnings of undecryptable jobs. A guess.
+_WARNING_INTERVAL = 60
 
 Send = Callable[[str], Awaitable[Any]]
-"""Takes further members of the request, each after a comma. Returns None if the request fails."""
+"""A function that sends some acks. Its argument has further JSON fields for the request, each after
+a comma. It returns the response, or None if the request has failed.
+"""
 
 
 class Acks:
+    """The acks of one subscription that are on their way. Only the control loop may use it."""
+
     def __init__(self, state: WorkerState, steps: StepRequests, group: str | None) -> None:
         self.pending = 0
-        """The acks that the broker has not confirmed."""
+        """How many acks have been added, and are neither confirmed by the broker nor given up."""
         self.sending = False
+        """Whether the loop that sends the acks is running. It may be waiting for more of them."""
         self.queue_holds = 0
-        """How many of the pending acks hold the whole queue."""
+        """How many pending acks throttle the whole queue. The pool accepts no jobs meanwhile."""
         self.with_pop: Callable[[Send], Awaitable[object]] = lambda send: send("")
-        """The fetcher replaces this, so that a pop can share the request."""
+        """Calls a `Send`. The fetcher replaces this, so that it can add a pop to the request."""
         self.may_gather: Callable[[], bool] = lambda: False
-        """Whether acks may wait for the worker's `gather` now. The fetcher replaces this."""
+        """Says whether acks may now wait for the option `gather`. The fetcher replaces this."""
         self.requests = AckRequests(state.transport, group)
         self._state = state
         self._steps = steps
@@ -53,10 +67,11 @@ class Acks:
         self._next_warning = monotonic()
 
     def expect(self, jobs: int) -> None:
-        """Announces the jobs of a pop. Each of them must be added or released once."""
+        """Announces how many jobs a pop has returned. Each must later get exactly one ack."""
         self._gathering.received(jobs)
 
     def add(self, job: Delivery, outcome: Outcome) -> None:
+        """Queues the ack of a job. It is sent in the background."""
         self._gathering.ended(outcome["status"] != "completed", 1, self._long_wait(job, outcome))
         self._submit(job, outcome)
 
@@ -69,20 +84,23 @@ class Acks:
         self._start_sending()
 
     def release(self, jobs: Iterable[Delivery]) -> None:
+        """Gives jobs back to the broker, without using a retry."""
         for job in jobs:
             self.add(job, RELEASED)
 
     def flush(self) -> None:
-        """Sends the acks so far without waiting for others."""
+        """Sends the queued acks without waiting for other jobs to end."""
         self._gathering.flush()
 
     def _long_wait(self, job: Delivery, outcome: Outcome) -> float:
+        """Returns the option `gather` in seconds if this ack may wait that long, or else 0."""
         if outcome["status"] != "completed":
             return 0
         is_prompt = not job.lease.is_busy or "emits" in outcome or job.needs_prompt_ack
         return 0 if is_prompt or not self.may_gather() else self._gather_seconds
 
     def _submit(self, job: Delivery, outcome: Outcome) -> None:
+        """Queues an ack that `Gathering` has counted already, or begins to suspend its job."""
         self.pending += 1
         if "wait" in outcome:
             self._state.spawn(self._suspend(job, *outcome["wait"]))
@@ -101,16 +119,21 @@ class Acks:
             self._state.spawn(self._run())
 
     async def _run(self) -> None:
+        """Sends requests, one at a time, until no ack is left.
+
+        A job's progress and output go first, because they need the lease that its ack ends.
+        """
         while self._unsent:
             await self._gathering.wait()
             batch = take(self._unsent, _size, _MAX_CHARACTERS)
-            has_rest = bool(self._unsent)  # it has waited already
+            # The acks that do not fit in this request have had their wait, so they follow at once.
+            has_rest = bool(self._unsent)
             await self._steps.progress.flush(job for job, _ in batch)
             await self._steps.output.flush(job for job, _ in batch)
             rest = batch = [_without_values(*ack) if ack[0].output_error else ack for ack in batch]
             if any("emits" in outcome or job.lease.stopped_partitions for job, outcome in batch):
                 rest = await commit(self.requests, batch)
-            # A pop would take the released jobs again.
+            # A request of only releases carries no pop, which would take the same jobs again.
             if not all(outcome == RELEASED for _, outcome in rest):
                 await self.with_pop(partial(self.requests.send, rest))
             elif rest:
@@ -128,13 +151,20 @@ class Acks:
         self.sending = False
 
     async def _check_mail(self, job: Delivery) -> None:
-        """It counts as pending, so that a worker that stops waits for the warning."""
+        """Warns if a completed job has unread messages.
+
+        The check counts as a pending ack, so that a stopping worker waits for the warning.
+        """
         await warn_of_unread(self._state.transport, job)
         self.pending -= 1
         self._state.notify()
 
     async def _suspend(self, job: Delivery, name: str, write: dict[str, Any]) -> None:
-        """A wait is the job's ack, unless it has finished meanwhile or is rejected."""
+        """Suspends a job that waits for `name`, with a write to its steps in place of an ack.
+
+        If the wait has finished meanwhile, the job is released, so that it runs again. If the
+        broker rejects the write, the job fails.
+        """
         await self._steps.progress.flush([job])
         response = await asyncio.wrap_future(self._steps.link(job, "write", to_json(write)))
         if lacks_key(response):
@@ -152,6 +182,7 @@ class Acks:
 
 
 def _without_values(job: Delivery, outcome: Outcome) -> Ack:
+    """Turns a completion into a failure, for a job whose output has lost values."""
     if outcome["status"] != "completed" or not (job.output_error and job._attempt):
         return job, outcome
     failure = failed(job, job.output_error, "StepError")
@@ -159,6 +190,7 @@ def _without_values(job: Delivery, outcome: Outcome) -> Ack:
 
 
 def _size(ack: Ack) -> int:
+    """Returns the characters of an ack's result or error, and of its emitted messages."""
     if ack[1] is COMPLETED:
         return 0
     return len(ack[1].get("result") or ack[1].get("error", "")) + len(ack[1].get("emits", ""))

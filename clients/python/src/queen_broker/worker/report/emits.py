@@ -1,4 +1,12 @@
-"""Stores the messages that jobs have emitted, in one transaction with the acks of those jobs."""
+"""Stores the messages that jobs have emitted, in one transaction with the acks of those jobs.
+
+A handler *emits* a message that must be stored if and only if its job completes. `Acks` passes its
+next acks through `commit` when any of them has such messages.
+
+One bad job fails a whole transaction, so a failed one is halved until that job is alone. The job is
+then postponed, or becomes a dead letter if its message is invalid. In an ordered queue, its
+partition is *stopped*: the later jobs are released, so that none completes before it.
+"""
 from ...errors import QueenError, is_invalid
 from ..common.logs import worker_logger
 from .ack_requests import Ack, AckRequests
@@ -6,12 +14,19 @@ from .outcome import RELEASED, failed, postponed
 
 log = worker_logger("acks")
 
-_REJECTION_DELAY = 5  # seconds for a job whose transaction fails while it has its lease; a guess
-_MAX_REJECTIONS = 2  # the first may be about one message, but these show that its lease has ended
+# The seconds for which a job is postponed after its transaction has failed. A guess.
+_REJECTION_DELAY = 5
+# After this many rejected acks, a lease counts as ended, and its other jobs that emit are released
+# without a transaction. A single rejection may concern only one message.
+_MAX_REJECTIONS = 2
 
 
 async def commit(requests: AckRequests, batch: list[Ack]) -> list[Ack]:
-    """Stores the emitted messages. Returns the acks that must still be sent."""
+    """Commits the acks that need a transaction. Returns the acks that must still be sent.
+
+    The completions of an ordered queue join the transaction even without emitted messages, so that
+    they stay in order with the others.
+    """
     committed: list[Ack] = []
     rest: list[Ack] = []
     for job, outcome in batch:
@@ -41,6 +56,7 @@ async def commit(requests: AckRequests, batch: list[Ack]) -> list[Ack]:
                          permanent=True)
     else:
         log.warning("the ack of %s was rejected: %s", job, reason)
+        # The broker's reason begins with QTXN if it has rejected an ack.
         job.lease.rejections += reason.startswith("QTXN")
         outcome = postponed(job, _REJECTION_DELAY)
     if job._settings.ordered:

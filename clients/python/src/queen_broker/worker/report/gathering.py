@@ -1,25 +1,41 @@
-"""Decides how long acks wait for the other jobs of their subscription, to share a request."""
+"""Decides how long acks wait for the other jobs of their subscription, to share a request.
+
+`Acks` reports each job's arrival and end, and calls `wait` before each request. An ack has one of
+three waits, and the request is sent when the first of them ends:
+
+- An *urgent* ack, which is any but a completion, does not wait.
+- A *short* wait lasts a few milliseconds. It begins after the previous request, so that the jobs
+  which that request has popped can join it.
+- A *long* wait lasts for the option `gather`, from the end of its job. It is for acks on which
+  nothing depends.
+"""
 import asyncio
 import math
 
-# Seconds; about the duration of a request. A longer wait would leave more of a limit unused.
-_MAX_WAIT = 0.003  # of a short wait
+# The seconds of a short wait: about the duration of a request. A job counts against its queue's
+# limit until its ack, so a longer wait would leave more of the limit unused.
+_MAX_WAIT = 0.003
 _NO_WAIT = -math.inf
-_ENOUGH = 100  # acks, with which the fixed cost of a request no longer matters; a guess
+# With this many acks, the fixed cost of a request no longer matters. A guess.
+_ENOUGH = 100
 
 
 class Gathering:
-    """A lone job does not wait, and long jobs cause a short wait only once.
+    """Counts the open jobs and the unsent acks of one subscription.
 
-    The request is sent when the first wait ends. A long wait begins when its job ends. A short one
-    begins after the previous request, so that the jobs which that request has popped can join it.
+    A wait ends early when no other job is open, so a lone job does not wait. A job that has
+    outlasted a short wait counts as *slow*, and later short waits do not wait for it.
     """
 
     def __init__(self) -> None:
-        self._open = 0  # the jobs that have no outcome yet
-        self._slow = 0  # how many of them have outlasted a short wait in which no job ended
+        self._open = 0
+        """How many popped jobs have no outcome yet."""
+        self._slow = 0
+        """How many of the open jobs have outlasted a short wait in which no job ended."""
         self._gathered = 0
-        self._wait = math.inf  # the shortest wait of the gathered acks
+        """How many acks have been added since `wait` last returned."""
+        self._wait = math.inf
+        """The shortest wait, in seconds, among the gathered acks."""
         self._timers: list[asyncio.TimerHandle] = []
         self._changed = asyncio.Event()
 
@@ -27,7 +43,7 @@ class Gathering:
         self._open += jobs
 
     def ended(self, urgent: bool, jobs: int = 1, long_wait: float = 0) -> None:
-        """`long_wait` is the worker's `gather`, if nothing depends on these acks."""
+        """Counts jobs that have ended. `long_wait` is in seconds, or 0 for a short wait."""
         wait = _NO_WAIT if urgent else max(long_wait, _MAX_WAIT)
         self._open -= jobs
         if self._slow > self._open:
@@ -42,7 +58,7 @@ class Gathering:
             self._changed.set()
 
     def flush(self) -> None:
-        """Ends the wait of the acks so far."""
+        """Ends the wait of the acks that have been gathered so far."""
         if self._gathered:
             self._wait = _NO_WAIT
             self._changed.set()
@@ -66,5 +82,6 @@ class Gathering:
 
     @property
     def _is_complete(self) -> bool:
+        """Whether an ack is urgent, no job is left to wait for, or there are enough acks."""
         awaited = self._open if self._wait > _MAX_WAIT else self._open - self._slow
         return self._wait == _NO_WAIT or awaited == 0 or self._gathered >= _ENOUGH

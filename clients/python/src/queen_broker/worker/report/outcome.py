@@ -1,4 +1,8 @@
-"""The fields of an ack that say what happened to the job."""
+"""Defines the *outcome* of a job, which is what its ack tells the broker, and builds outcomes.
+
+Every part that ends a job uses this file, and so does the test mode. The constant outcomes are
+shared, so copy an outcome before you change it.
+"""
 import logging
 import re
 import traceback
@@ -18,33 +22,42 @@ log = worker_logger("outcome")
 
 _MAX_ERROR_LENGTH = 2000  # the broker keeps 4,096 characters
 _LIBRARY_FILE = re.compile(r"[/\\](site-packages|dist-packages|queen_broker)[/\\]|/lib/python3|^<")
+"""Matches the path of a file that is not the application's own code."""
 
 
 class Outcome(TypedDict, total=False):
+    """How a job has ended. The fields up to `result` go into the ack under the same names."""
+
     status: Literal["completed", "failed", "dlq", "postponed", "suspended"]
+    """`failed` uses a retry, and `dlq` makes the job a dead letter at once. `postponed` returns the
+    job without using a retry. A `suspended` job waits in the broker, for example for a signal.
+    """
     error: str
     errorType: str
     delayMs: int
     hold: Literal["partition", "queue"]
+    """What a throttled job pauses for the time of its delay."""
     interrupted: bool
+    """Whether a postponed job had started, so that it must not expire."""
     retryLimit: int
+    """The retry limit that replaces the queue's for this failure."""
     result: str
-    """JSON. An invoked child that fails has its error here."""
+    """The job's result as JSON. A failed job that a parent has invoked has its error here."""
     wait: tuple[str, dict[str, Any]]
-    """The name for which a suspended job waits, and the write that is its ack."""
+    """For a suspended job: the name of its wait, and the write that replaces its ack."""
     has_mail: bool
-    """A completed job may have left messages unread."""
+    """Whether a completed job may have left messages unread; see `unread`."""
     emits: str
-    """The items of a push, which commits with this ack."""
+    """The job's emitted messages, as JSON objects with commas between them; see `emits`."""
     each: list["Outcome"]
-    """Of a batch whose handler has returned: the outcomes of its jobs."""
+    """For a call of a batch handler that has returned: the outcome of each of its jobs."""
 
 
 COMPLETED: Outcome = {"status": "completed"}
 RELEASED: Outcome = {"status": "postponed"}
-"""The worker gives the job up, and another can take it at once."""
+"""The worker gives the job back, and any worker can take it at once."""
 UNDECRYPTABLE: Outcome = {"status": "postponed", "delayMs": 30_000, "errorType": "Undecryptable"}
-"""The job waits until the broker has its key. The delay is a guess."""
+"""The job is postponed, because the broker lacks the key for its data. The delay is a guess."""
 
 
 def is_failure(outcome: Outcome) -> bool:
@@ -52,21 +65,28 @@ def is_failure(outcome: Outcome) -> bool:
 
 
 def given_up(job: Delivery) -> Outcome:
-    """The worker itself gives the job up. If that has started, it must not expire afterwards."""
+    """Returns a release as it is sent to the broker.
+
+    For a job that has started, it says so, because that job must not expire afterwards.
+    """
     if job.has_started and keeps_interruptions(job._settings.features):
         return {"status": "postponed", "interrupted": True}
     return {"status": "postponed"}
 
 
 def postponed(job: Delivery, seconds: float) -> Outcome:
-    """A release with a delay."""
+    """Returns the outcome with which the worker gives a job back for some seconds."""
     outcome = given_up(job)
     outcome["delayMs"] = round(seconds * 1000)
     return outcome
 
 
 def without_result(job: Job, outcome: Outcome, error: Exception) -> Outcome:
-    """For a result that cannot be stored. A completed job must not run again by itself."""
+    """Returns the outcome to use if a job's result cannot be stored.
+
+    A failure only loses its result. A completed job becomes a dead letter, because it has done its
+    work, and a retry would repeat that.
+    """
     if outcome["status"] != "completed":
         outcome = outcome.copy()
         del outcome["result"]
@@ -76,7 +96,10 @@ def without_result(job: Job, outcome: Outcome, error: Exception) -> Outcome:
 
 
 def failed(job: Job, cause: BaseException | str, kind: str, *, permanent: bool = False) -> Outcome:
-    """Also logs the failure. Only the last is an ERROR, which error trackers report."""
+    """Logs the failure of a job or a batch, and returns its outcome. `kind` is the error's type.
+
+    Only a job's last failure is logged as an ERROR, because error trackers report that level.
+    """
     is_split = len(job.batch) > 1
     is_last = (permanent or job.last_attempt) and not is_split
     fate = " and is split" if is_split else " and becomes a dead letter" if is_last else ""
@@ -91,13 +114,17 @@ def failed(job: Job, cause: BaseException | str, kind: str, *, permanent: bool =
 
 
 def still_running(job: Job, overrun: str) -> Outcome:
-    """For a job whose step outlasts both its timeout and the grace period."""
+    """Fails a job for good, because a step has outlasted both its timeout and the grace period."""
     return failed(job, f"{overrun}; a retry would run beside it, and only --processes can end it",
                   "Timeout", permanent=True)
 
 
 def with_retry_policy(outcome: Outcome, job: Job, handler: HandlerOptions) -> Outcome:
-    """Completes a `failed` outcome."""
+    """Returns a `failed` outcome with the handler's back-off and retry limit applied.
+
+    A consumer without a back-off gets that of tasks, unless its queue has a retry delay. An older
+    broker accepts no retry limit in an ack, so the worker then ends the retries itself.
+    """
     outcome = outcome.copy()
     is_consumer = not (handler.task or handler.is_hook)
     default = TASK_BACKOFF if is_consumer and not job._settings.has_retry_delay else None
@@ -108,14 +135,17 @@ def with_retry_policy(outcome: Outcome, job: Job, handler: HandlerOptions) -> Ou
     elif handler.retries is not None and job.last_attempt:
         outcome["status"] = "dlq"
     elif handler.batch and _lacks_delivery_for_retry(job):
-        outcome["retryLimit"] = job._settings.retry_limit  # this delivery then does not count
+        # A failure within an ack's own retry limit does not count towards `maxDeliveries`.
+        outcome["retryLimit"] = job._settings.retry_limit
     return outcome
 
 
 def _lacks_delivery_for_retry(job: Job) -> bool:
-    """Where that adds no retry, one delivery is kept for a crash in the job's last batch.
+    """Whether a job of a batch has a retry left, which the queue's `maxDeliveries` would cut off.
 
-    A cumulative queue keeps none, because the job's `attempt` would repeat.
+    Such a job may have lost deliveries to the crashes of other jobs. One spare delivery is kept for
+    a crash in its last batch, if that adds no retry. A cumulative queue keeps none, because the
+    job's `attempt` would repeat.
     """
     settings = job._settings
     spare = settings.retry_limit < settings.max_deliveries and not settings.cumulative
@@ -124,7 +154,10 @@ def _lacks_delivery_for_retry(job: Job) -> bool:
 
 
 def _format(error: BaseException) -> str:
-    """Shortens a long traceback to its innermost frames and the start of its message."""
+    """Returns an error's traceback as text.
+
+    A long one is cut to its innermost frames or, if its message is long, to the start of that.
+    """
     text = "".join(traceback.format_exception(error)).strip()
     if len(text) <= _MAX_ERROR_LENGTH:
         return text
@@ -137,7 +170,10 @@ def _format(error: BaseException) -> str:
 
 
 def _innermost_own_frame(error: BaseException) -> str:
-    """The broker groups failures by this frame, however many frames of libraries follow it."""
+    """Returns the traceback line of the innermost frame in the application's own code.
+
+    The broker groups failures by that frame, so a shortened traceback must keep it.
+    """
     frames = traceback.extract_tb(error.__traceback__)
     own = [frame for frame in frames if not _LIBRARY_FILE.search(frame.filename)] or frames
     return "".join(f'  File "{frame.filename}", line {frame.lineno}, in {frame.name}\n'

@@ -1,7 +1,11 @@
-"""Sends the lines and values of all jobs in the background, with one request in flight.
+"""Sends the output of all jobs to the broker, in the background and one request at a time.
 
-Saves and acks call `flush` first. Lines that the broker does not take are dropped, but values
-fail their attempt.
+A job's output has *lines*, which are its stored log, and *values*, which its handler writes for
+readers. `StepRequests` passes both here. The writes of steps and the acks call `flush` first, so
+that the output is stored before them.
+
+Lines that the broker does not accept are dropped. Values must not be lost, so then the job's
+attempt fails instead (see `Delivery.output_error`).
 """
 import asyncio
 import itertools
@@ -22,29 +26,39 @@ from ..common.state import LEASE_PAUSE, WorkerState
 
 log = worker_logger("output")
 
-_PAUSE = 0.05  # seconds for which output gathers
-MAX_LOG = 2**20  # unsent characters of a job; the broker keeps no more
-_MAX_ITEM = 2**16  # characters; the broker deletes old lines by the item
-_MAX_REQUEST = 2**18  # characters, which stay below the 1 MiB that nginx accepts by default
-# These are guesses, and the times are in seconds.
+# The seconds for which output is collected before a request.
+_PAUSE = 0.05
+# The most characters of unsent lines for one job. The broker keeps no more than that either.
+MAX_LOG = 2**20
+# The most characters in one item of a request. The broker deletes old lines by whole items.
+_MAX_ITEM = 2**16
+# The most characters in a request. As bytes, they stay within nginx's default limit of 1 MiB.
+_MAX_REQUEST = 2**18
+# How often a request is tried, with only lines and with values. With each try, its timeout grows by
+# `_TRY_TIME` seconds, and the pause after it by `_BACKOFF`. All are guesses.
 _LINE_TRIES, _VALUE_TRIES = 2, 5
 _TRY_TIME = 2
 _BACKOFF = 1
 
 
 class _Item(NamedTuple):
+    """One item of a request, as JSON: some lines of a job, or some values of one of its steps."""
+
     job: Delivery
     text: str
     has_values: bool
 
 
 class _Unsent:
-    """The output of one job."""
+    """The unsent output of one job. Beyond `MAX_LOG`, its oldest lines are dropped."""
 
     def __init__(self) -> None:
         self._lines: deque[str] = deque()
         self._size = 0
-        self._groups: list[tuple[str, bool, deque[str]]] = []  # a step, its restart and its values
+        self._groups: list[tuple[str, bool, deque[str]]] = []
+        """The runs of values from the same step. Each has the step as JSON, whether the step has
+        restarted before these values, and the values.
+        """
 
     def add_line(self, line: str) -> None:
         self._lines.append(line)
@@ -53,6 +67,7 @@ class _Unsent:
             self._size -= len(self._lines.popleft())
 
     def add_value(self, text: str) -> None:
+        """Takes a step and its value as two lines of JSON. A step alone means that it restarts."""
         step, _, value = text.partition("\n")
         if not (value and self._groups and self._groups[-1][0] == step):
             self._groups.append((step, not value, deque()))
@@ -60,7 +75,7 @@ class _Unsent:
             self._groups[-1][2].append(value)
 
     def members(self) -> Iterator[tuple[str, bool]]:
-        """Yields those of each item, and whether it has values."""
+        """Yields the JSON fields of each item for this output, and whether the item has values."""
         while self._lines:
             yield f'"lines":[{",".join(take(self._lines, len, _MAX_ITEM))}]', False
         for step, restarts, values in self._groups:
@@ -71,10 +86,14 @@ class _Unsent:
 
 
 class OutputWriter:
+    """Sends the output of one worker. Only the control loop may use it, apart from `add`."""
+
     def __init__(self, state: WorkerState) -> None:
         self._state = state
         self._arrived: deque[tuple[Delivery, str, str]] = deque()
+        """The output that any thread has added, until the control loop sorts it into `_unsent`."""
         self._is_due = False
+        """Whether a call of `_on_due` is scheduled."""
         self._unsent: dict[Delivery, _Unsent] = {}
         self._sending: dict[Delivery, _Unsent] = {}
         self._turn = asyncio.Lock()
@@ -82,7 +101,7 @@ class OutputWriter:
         self._last_error: str | None = None
 
     def add(self, job: Delivery, kind: str, text: str) -> None:
-        """Takes a "line" or a "value" of a `Link`. Any thread may call it."""
+        """Queues output of the kind "line" or "value", as `Link` describes them."""
         self._arrived.append((job, kind, text))
         if not self._is_due:
             self._send_later()
@@ -97,7 +116,8 @@ class OutputWriter:
     def _send_later(self) -> None:
         self._is_due, loop = True, self._state.loop
         with suppress(RuntimeError):  # the worker has ended, and the loop is closed
-            # In the job's context, what the HTTP client logs would be stored with the job.
+            # The context is empty because, in the job's context, the log lines of the HTTP client
+            # would be stored with the job.
             loop.call_soon_threadsafe(loop.call_later, _PAUSE, self._on_due, context=Context())
 
     def _on_due(self) -> None:
@@ -129,7 +149,8 @@ class OutputWriter:
             self._sending = {}
 
     async def _send(self, batch: list[_Item]) -> None:
-        # No value may follow a gap.
+        """Sends items, and gives up those that cannot be stored."""
+        # Once a job has lost a value, its later values are dropped, so that readers see no gap.
         batch = [each for each in batch if not (each.has_values and each.job.output_error)]
         if not batch:
             return
@@ -147,7 +168,11 @@ class OutputWriter:
                 self._give_up(item, too_old_for("output") if is_old else str(error))
 
     async def _request(self, batch: list[_Item]) -> Any:
-        """Outlasts any outage, but acks must not wait for a request that alone keeps failing."""
+        """Makes one request, and returns the broker's list of the items that it has not stored.
+
+        The request is tried only a few times, because acks wait for it. An outage uses up only one
+        try, because the next waits until the broker accepts other writes again.
+        """
         transport, items = self._state.transport, ",".join([item.text for item in batch])
         body = f'{{"worker":{to_json(self._state.id)},"items":[{items}]}}'
         for tries in itertools.count(1):
@@ -160,11 +185,13 @@ class OutputWriter:
                 if is_invalid(error) or tries == (_VALUE_TRIES if has_values else _LINE_TRIES):
                     raise
             await asyncio.sleep((tries - 1) * _BACKOFF)
-            with suppress(QueenError):  # returns once the broker takes writes
+            # This empty write has no deadline, so it returns when an outage is over.
+            with suppress(QueenError):
                 await transport.request("steps", '{"items":[]}', expect="results",
                                         max_pause=LEASE_PAUSE)
 
     def _give_up(self, item: _Item, error: str) -> None:
+        """Drops an item. Lost values fail their job's attempt, and lost lines cause a warning."""
         if item.has_values:
             item.job.output_error = f"the job's values cannot be stored: {error}"
         elif error != self._last_error:

@@ -1,4 +1,8 @@
-"""Writes the progress of jobs in the background, so that no handler has to wait for the broker."""
+"""Writes the progress of jobs in the background, so that no handler has to wait for the broker.
+
+`StepRequests` passes each progress report here, and sends the writes that result. `Acks` calls
+`flush` before a job's ack.
+"""
 import asyncio
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
@@ -11,19 +15,22 @@ from ..common.state import WorkerState
 
 log = worker_logger("progress")
 
-_FLUSH_TIMEOUT = 2  # seconds for which an ack waits; a guess
+# The most seconds for which an ack waits for its job's progress. A guess.
+_FLUSH_TIMEOUT = 2
 
 
 def is_progress(write: str) -> bool:
+    """Whether a write to a job's steps, given as JSON, is a progress report."""
     return write.startswith('{"op":"progress"')
 
 
 class Progress:
-    """A job has one write in flight. Of the values that follow meanwhile, only the last is sent."""
+    """Keeps one write in flight for each job. Of the reports meanwhile, only the last is sent."""
 
     def __init__(
         self, state: WorkerState, send: Callable[[Delivery, str, Future[Any]], None]
     ) -> None:
+        """`send` submits a job's write, and puts the broker's response into the future."""
         self._state = state
         self._send = send
         self._unsent: dict[Delivery, str] = {}
@@ -32,7 +39,7 @@ class Progress:
         self._last_error: str | None = None
 
     def add(self, job: Delivery, write: str, waiter: Future[Any] | None = None) -> None:
-        """`waiter` receives the response to this write, or to a later one that replaces it."""
+        """Queues a report. `waiter` receives its response, or that of a report that replaces it."""
         self._unsent[job] = write
         if waiter:
             self._waiters.setdefault(job, []).append(waiter)
@@ -40,11 +47,12 @@ class Progress:
             self._writers[job] = self._state.spawn(self._write_all(job))
 
     async def flush(self, jobs: Iterable[Delivery]) -> None:
-        """The broker drops progress that arrives after its job's ack."""
+        """Waits briefly for these jobs' progress, which the broker would drop after their acks."""
         if self._writers and (writers := list(filter(None, map(self._writers.get, jobs)))):
             await asyncio.wait(writers, timeout=_FLUSH_TIMEOUT)
 
     async def _write_all(self, job: Delivery) -> None:
+        """Sends a job's reports until none is left. Logs an error that no waiter receives."""
         while write := self._unsent.pop(job, None):
             waiters = self._waiters.pop(job, [])
             self._send(job, write, request := new_response())

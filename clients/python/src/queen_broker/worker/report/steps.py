@@ -1,6 +1,11 @@
 """Makes the requests for the steps of all running jobs.
 
-A lone write goes out at once, and those that arrive during a request share the next one.
+A handler's steps reach the broker through a `Link`, and `StepRequests.link` is the worker's. It
+sends each read at once, and passes progress and output to their own writers.
+
+A *write* changes a job's steps, for example to save a step's value. A lone write goes out at once,
+and those that arrive during a request share the next one. A failed request does not raise: its
+response has a `status`, and usually an `error`.
 """
 import math
 from collections import deque
@@ -29,41 +34,48 @@ log = worker_logger("steps")
 
 _UNAVAILABLE = {"status": "unavailable"}
 _OVERDUE = 0.5  # seconds after which a write is probably being resent; a guess
-_RESEND_LEASES = 10  # for how long a workflow's save is resent after an error; a guess
+# For how many lengths of its lease a workflow's save is resent after an error. A guess.
+_RESEND_LEASES = 10
 
 
 class _Write(NamedTuple):
+    """A write that waits for the broker. `item` is its JSON, with the job's fence."""
+
     job: Delivery
     item: str
     response: Future[Any]
     arrived_at: float
     failing_since: float | None = None
+    """The monotonic time of the first error, for a write that is being resent."""
 
 
 class StepRequests:
+    """Serves all jobs of one worker. Other threads may call only `link` and `close`."""
+
     def __init__(self, state: WorkerState) -> None:
         self.progress = Progress(state, self._submit)
         self.output = OutputWriter(state)
         self.on_overrun: list[Callable[[Job, str], None]] = []
-        """Each receives a job whose step does not stop, and its error."""
+        """The functions to call, with a job and an error, if a step goes on after its timeout."""
         self._state = state
         self._oldest = math.inf
-        """When the oldest unconfirmed write arrived."""
+        """The monotonic time at which the oldest unconfirmed write arrived."""
         self._mailbox = Mailbox(state.loop)
         self._unsent: deque[_Write] = deque()
         self._sending = False
         self._paused = 0
         """How many saves wait to be resent after an error."""
         self._open: set[Future[Any]] = set()
+        """The futures that `link` has returned, and that have no response yet."""
         self._closed = False
 
     @property
     def overdue(self) -> bool:
-        """Whether writes are waiting for the broker to return."""
+        """Whether a write is held up by an outage or an error. Pops wait meanwhile."""
         return self._paused > 0 or monotonic() > self._oldest + _OVERDUE
 
     def link(self, job: Job, kind: str, text: str) -> Future[Any]:
-        """A `Link`. Any thread may call it."""
+        """Starts a request for a job, and returns its future. `Link` describes the kinds."""
         assert isinstance(job, Delivery)
         if kind in OUTPUT_KINDS:
             if not self._closed:
@@ -79,13 +91,14 @@ class StepRequests:
         return response
 
     def close(self) -> None:
-        """Frees the handlers that have been left behind."""
+        """Ends all open and later requests as unavailable, so that no abandoned handler waits."""
         self._closed = True
         with suppress(KeyError):  # several threads may be emptying the set
             while True:
                 self._open.pop().set_result(_UNAVAILABLE)
 
     def _start(self, job: Delivery, kind: str, text: str, response: Future[Any]) -> None:
+        """Handles a call of `link` in the control loop."""
         async def send(path: str, body: str | None, expect: str) -> None:
             # After the length of a lease, the job must run again anyway.
             deadline = monotonic() + job.lease.seconds
@@ -100,7 +113,8 @@ class StepRequests:
         if kind == "read":
             path = f"{job_path(job.queue, job.job_id or '')}/{text}"
             self._state.spawn(send(path, None, "children"))
-        elif kind == "notice":  # the steps of the job that has ended
+        # A failure hook reads the steps of the failed job that its notice names.
+        elif kind == "notice":
             queue, job_id, uid = (str(job.payload.get(key)) for key in ("queue", "jobId", "uid"))
             path = f"{job_path(queue, job_id)}/{text}&uid={quote(uid)}"
             self._state.spawn(send(path, None, "children"))
@@ -119,11 +133,12 @@ class StepRequests:
             self._submit(job, text, response)
 
     async def _confirm_read(self, job: Delivery, read: Any) -> Any:
-        """Returns the response to a read if the job still has its lease, or else why it must stop.
+        """Checks the lease after a late read. Returns the read, or a status that stops the job.
 
-        A read names only the job's id, so after the lease it may show a later run or job. A write
-        names the lease, and the release of a wait that does not exist changes nothing. A broker
-        that lacks `release` rejects the request, and has no continuations either.
+        A read names only the job's id, so after the lease has ended it may show a later run, or
+        another job with that id. A write names the lease, so this sends one that changes nothing:
+        the release of a wait that does not exist. An older broker rejects `release`. Its read is
+        accepted, because that broker has no continuations, and thus no later runs.
         """
         item = f'{{{job.fence},"op":"release","name":{to_json(f"$lease {job.lease.id}")}}}'
         response = await self._request(
@@ -144,7 +159,11 @@ class StepRequests:
             self._state.spawn(self._write_all())
 
     async def _write_all(self) -> None:
-        """A write outlasts any outage. The broker takes it unless another worker has the job."""
+        """Sends the writes, one request at a time, each after the output of its job.
+
+        A write has no deadline. Even after the lease has expired, the broker accepts a save unless
+        another lease has taken the job.
+        """
         while self._unsent:
             self._oldest = min(write.arrived_at for write in self._unsent)
             batch = take(self._unsent, lambda write: len(write.item))
@@ -158,7 +177,7 @@ class StepRequests:
     async def _write(self, batch: list[_Write]) -> None:
         body = '{"items":[' + ",".join(write.item for write in batch) + "]}"
         response = await self._request("steps", body, "results", math.inf)
-        # One item can fail a request.
+        # One item can fail a whole request, so a failed request is halved until that item is alone.
         if len(batch) > 1 and ("error" in response or lacks_key(response)):
             await self._write(batch[:len(batch) // 2])
             await self._write(batch[len(batch) // 2:])
@@ -171,7 +190,11 @@ class StepRequests:
                 write.response.set_result(result)
 
     def _resend(self, write: _Write, error: str) -> None:
-        """In the end the value counts as unstorable, so that its step does not run again."""
+        """Queues a failed save again after a pause, for up to `_RESEND_LEASES` leases.
+
+        After that, it reports the save as rejected. The value then counts as unstorable, so that
+        its step does not run again.
+        """
         def resume() -> None:
             self._paused -= 1
             if not self._closed:
@@ -186,6 +209,7 @@ class StepRequests:
         self._state.loop.call_later(LEASE_PAUSE, resume)
 
     async def _request(self, path: str, body: str | None, expect: str, deadline: float) -> Any:
+        """Makes a request, and turns its error into a response with a `status`."""
         try:
             return await self._state.transport.request(
                 path, body, expect=expect, deadline=deadline, max_pause=LEASE_PAUSE)
@@ -200,12 +224,18 @@ class StepRequests:
 
 
 def _lacks_values(write: _Write) -> bool:
-    """A saved step does not run again, so nothing would replace its lost values."""
+    """Whether this write saves a step of a job whose output has lost values.
+
+    Such a save must fail. A saved step does not run again, so nothing would replace the values.
+    """
     return bool(write.job.output_error) and write.item.startswith(
         f'{{{write.job.fence},"op":"save","value"')
 
 
 def _must_resend(write: _Write, result: Any) -> bool:
-    """Whether an error such as 500 or 403 has hit a workflow's save. Only those have `renew`."""
+    """Whether a workflow's save has failed with an error that may pass, such as 500 or 403.
+
+    The save is recognized by the field `renew`, which no other write has.
+    """
     return (result.get("status") == "failed" and not lacks_key(result)
             and write.item.endswith(',"renew":true}'))

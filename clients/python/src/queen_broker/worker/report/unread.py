@@ -1,4 +1,8 @@
-"""Warns when a job has completed without receiving all its messages."""
+"""Warns when a job has completed without receiving all the messages that were sent to it.
+
+Such messages expire with the job, which their sender probably does not expect. `Acks` calls this
+for a job whose outcome has `has_mail`.
+"""
 from contextlib import suppress
 from time import monotonic
 
@@ -14,7 +18,10 @@ _TIMEOUT = 2  # seconds; a guess
 
 
 async def warn_of_unread(transport: Transport, job: Delivery) -> None:
-    """Follows the job's ack, because a message can arrive until then."""
+    """Reads the job's status, and warns of unread messages. A failed request is ignored.
+
+    Call it after the job's ack, because a message can arrive until then.
+    """
     if "entities" not in job._settings.features:
         return
     with suppress(QueenError):

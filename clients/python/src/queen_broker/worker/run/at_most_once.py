@@ -1,8 +1,12 @@
-"""Records a job's start in the broker, so that no later delivery starts it again.
+"""Runs a task with `at_most_once`, whose handler must never start twice for the same message.
 
-The record is a step's `attempt`, because that kind can be overwritten, is safe to resend and is not
-among the finished steps. Its value is the id of the message that has started, or null. The retry of
-a dead job is a new message, so it runs. The TypeScript library writes the same record.
+`Execution` calls the handler through this file. It first records the start in the broker. A later
+delivery that finds the record becomes a dead letter, and does not run.
+
+The record is saved with the job's steps, under the kind `attempt`, because that kind can be
+overwritten, is safe to resend and is not among the finished steps. Its value is the id of the
+message that has started, or null. The retry of a dead job is a new message, so it runs. The
+TypeScript library writes the same record.
 """
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -21,19 +25,24 @@ from ..report.outcome import RELEASED, UNDECRYPTABLE, Outcome, failed
 
 log = worker_logger("at_most_once")
 
-_LATER: Outcome = {"status": "postponed", "delayMs": 5000}  # a guess
+_LATER: Outcome = {"status": "postponed", "delayMs": 5000}
+"""The outcome if the start cannot be recorded for now. The delay is a guess."""
 
 
 async def run_at_most_once(
     job: Job, link: Link, is_async: bool, run: Callable[[], Awaitable[Outcome]]
 ) -> Outcome:
-    """Never suspends unless `is_async`."""
+    """Records the job's start, and then calls `run`. Returns the job's outcome.
+
+    Unless `is_async`, it blocks for its requests and never suspends, so it needs no event loop.
+    """
     async def write(value: str | None, version: int) -> Any:
         return await result_of(link(job, "write", to_json({
             "op": "save", "kind": "attempt", "name": START_RECORD, "value": value,
             "attempts": version})), is_async)
 
     record: Any = {"value": None, "attempts": 0}
+    # A first delivery without steps can have no record, so it needs no read.
     if job.job_id and (job.has_steps or job.attempt > 1):
         listing = await result_of(link(job, "read", steps_query(job._settings.features)), is_async)
         if "pending" not in listing:
@@ -48,13 +57,16 @@ async def run_at_most_once(
     starts = not job.interruption
     outcome = await run() if starts else RELEASED
     asks_to_return = outcome["status"] in ("postponed", "suspended") and outcome != RELEASED
+    # Clear the record if the handler has asked to run again later, or has not started at all.
     if asks_to_return or not starts:
-        with suppress(asyncio.CancelledError):  # an interruption that was meant for the handler
+        # A cancellation here is an interruption that was meant for the handler.
+        with suppress(asyncio.CancelledError):
             await write(None, record["attempts"] + 2)
     return outcome
 
 
 def _not_started(job: Job, response: Any) -> Outcome:
+    """Returns the outcome of a job whose record could not be read or written."""
     if lacks_key(response):
         return UNDECRYPTABLE
     if response.get("status") == "rejected":

@@ -1,4 +1,11 @@
-"""One call of a handler."""
+"""Calls a handler once, with its middleware, and returns the outcome.
+
+`LocalRunner` runs an execution in a thread or in the application's event loop, also within a child
+process. The test mode runs executions too.
+
+Plain and async handlers share this code, which is written as coroutines. For a plain handler they
+never suspend, so `run` completes them without an event loop. The argument `wait` marks that case.
+"""
 import asyncio
 import inspect
 from collections.abc import Awaitable, Callable, Coroutine
@@ -18,10 +25,15 @@ from .job_log import ending_of
 from .results import Emits, batch_returned, encode_emitted, raised, returned
 
 Wait = Callable[["Execution", Awaitable[Any]], Any]
+"""A function that runs an awaitable in the application's event loop, and blocks meanwhile."""
 
 
 class Execution:
-    """Call `run` or `run_async` in a context of the job's own. Neither raises."""
+    """One call of a handler, with a job or a batch.
+
+    Call `run` or `run_async` in a `contextvars` context of the job's own. Neither raises: an error
+    becomes the outcome.
+    """
 
     def __init__(self, job: Job, handler: Handler, link: Link) -> None:
         if job.job_id and not job.batch:
@@ -30,24 +42,33 @@ class Execution:
         self.handler = handler
         self._link = link
         self.started_at: float | None = None
+        """The monotonic time at which the call began, or None if it has not."""
         self.error: BaseException | None = None
+        """What the handler or its middleware has raised, if anything."""
         self.task: asyncio.Future[Any] | None = None
-        """What an interruption cancels."""
+        """The asyncio task that runs the handler, if any. An interruption cancels it."""
 
     def run(self, hooks: RunHooks, wait: Wait) -> Outcome:
-        """`wait` serves a plain decorator around an async function, which returns an awaitable."""
+        """Calls a plain handler in this thread.
+
+        `wait` is needed if the handler returns an awaitable, as a plain decorator around an async
+        function does.
+        """
         return complete(self.run_async(hooks, wait))
 
     def run_async(self, hooks: RunHooks, wait: Wait | None = None) -> Coroutine[Any, Any, Outcome]:
+        """Returns the coroutine that calls the handler. For an async handler, omit `wait`."""
         run = self._run_logged if hooks.stores_logs and self._can_log() else self._run
         if self.handler.at_most_once and self.job._message_id:
             return run_at_most_once(self.job, self._link, not wait, lambda: run(hooks, wait))
         return run(hooks, wait)
 
     def _can_log(self) -> bool:
+        """Whether the job can have a stored log: it is tracked, and the broker stores output."""
         return self.job._attempt is not None and "output" in self.job._settings.features
 
     async def _run_logged(self, hooks: RunHooks, wait: Wait | None) -> Outcome:
+        """Like `_run`, and marks the start and the end of the attempt in the job's stored log."""
         output = self.job._with_output()
         output.start_attempt()
         outcome = await self._run(hooks, wait)
@@ -56,6 +77,7 @@ class Execution:
         return outcome
 
     async def _run(self, hooks: RunHooks, wait: Wait | None) -> Outcome:
+        """Calls the handler inside its middleware, and returns the outcome."""
         job, attempt, result = self.job, self.job._attempt, None
         emits: Emits = {}
         CURRENT_JOB.set(job)
@@ -67,16 +89,21 @@ class Execution:
                 if attempt:
                     ATTEMPT.set(attempt)
                     attempt.began_at = self.started_at
-                    if job.has_steps:  # later, a timer of the handler could expire meanwhile
+                    # Load the saved steps before the handler starts. If its first step loaded them,
+                    # one of the handler's own timers could expire during that request.
+                    if job.has_steps:
                         await job._tracked().journal.load()
                 async with around(hooks.hooks, job, is_async=not wait):
                     job.result = result = await (
                         self._call_tracked(attempt, wait) if attempt else self._call(wait))
-                    if job._emitted or job.batch:  # in the context that the hooks have made
+                    # Encode the emitted messages here, in the context that the middleware has set
+                    # up.
+                    if job._emitted or job.batch:
                         await encode_emitted(job, emits, hooks, not wait)
                 if result is not None and is_unfinished(result):
                     self._report_generator()
-                if hooks.hooks:  # a hook may have emitted too
+                # The middleware may have emitted further messages after the handler.
+                if hooks.hooks:
                     await encode_emitted(job, emits, hooks, not wait)
                 if job.batch:
                     return batch_returned(job, self.handler, result, emits)
@@ -91,10 +118,11 @@ class Execution:
             return returned(job, self.handler, result, emits)
 
     def free_frames(self) -> None:
-        """Frees the handler's local variables, once its failure has been logged.
+        """Frees the handler's local variables and result. Call it once a failure has been logged.
 
-        An error and the frames that refer to it form a cycle, and the garbage collector is
-        triggered by the number of objects and not by their size.
+        An error and the frames that refer to it form a cycle. That could keep large objects alive
+        for long, because the garbage collector is triggered by the number of objects and not by
+        their size.
         """
         drop_tracebacks(self.error)
         self.job.result, self.job._has_ended = None, True
@@ -106,13 +134,18 @@ class Execution:
             self.job._steps.free_frames()
 
     async def _call(self, wait: Wait | None, watch: Callable[[Any], Any] = lambda it: it) -> Any:
+        """Calls the handler. If that returns an awaitable, this awaits it through `watch`."""
         result = self.handler.run(self.job)
         if result is not None and inspect.isawaitable(result):
             return wait(self, watch(result)) if wait else await watch(result)
         return result
 
     async def _call_tracked(self, attempt: Attempt, wait: Wait | None) -> Any:
-        """A suspension is not a failure, even for the hooks."""
+        """Calls the handler of a tracked job, and then lets its steps end.
+
+        The steps decide which error is raised. If the job has only been suspended, none is, so that
+        the middleware does not see a failure.
+        """
         result = error = None
         try:
             result = await self._call(wait, attempt.watch)
@@ -128,10 +161,15 @@ class Execution:
         return result
 
     def _report_generator(self) -> None:
-        """Any other handler may have done its work before it returned one."""
+        """Fails the job if its handler is a generator function, whose body has never run.
+
+        Any other handler that returns a generator may have done its work, so it only gets a
+        warning.
+        """
         if is_generator(self.handler.function):
             raise TypeError(never_ran("the handler"))
         self.handler.warn("the handler has returned a generator, which nothing runs")
 
     def _lacks_key(self) -> bool:
+        """Whether the broker could not decrypt the job's steps."""
         return self.job._attempt is not None and self.job._attempt.lacks_key

@@ -1,8 +1,11 @@
-"""Knows which calls the jobs have running in executors, since cancelling a task does not end them.
+"""Keeps track of the functions that async handlers have running in executors.
 
-asyncio has no way to ask for these. `to_thread` and `sync_to_async` use `run_in_executor` too, so
-that method of the handlers' loop is wrapped. Only tracked jobs count, because no other can have
-steps or a parent.
+Cancelling a handler does not end its threads, and a retry must not run beside them. `LocalRunner`
+therefore delays the outcome of an interrupted job until these calls have ended.
+
+asyncio has no way to list such calls, so this file wraps `run_in_executor` of the handlers' loop,
+which `to_thread` and `sync_to_async` use too. Only the calls of tracked jobs are recorded, because
+no other job can have steps or a parent.
 """
 import asyncio
 from collections.abc import Callable
@@ -16,19 +19,21 @@ from ...jobs.job import CURRENT_JOB, Job
 
 
 class ExecutorCalls:
-    """Stands in for `run_in_executor`. Any thread may call `running` and `after`."""
+    """Replaces a loop's `run_in_executor`. Any thread may call `running` and `after`."""
 
     def __init__(self, original: Callable[..., asyncio.Future[Any]]) -> None:
         self._original = original
-        self._jobs: dict[Future[Any], Job] = {}  # of the calls that have not ended
+        self._jobs: dict[Future[Any], Job] = {}
+        """The job of each call that has not ended."""
 
     @classmethod
     def of(cls, loop: Any) -> "ExecutorCalls":
-        """The workers of a loop share one."""
+        """Returns the instance that all workers of a loop share, and installs it if need be."""
         if isinstance(current := loop.run_in_executor, cls):
             return current
         calls = cls(current)
-        with suppress(AttributeError):  # a loop that is written in native code
+        # A loop in native code may not allow this. Its jobs then do not wait for their threads.
+        with suppress(AttributeError):
             loop.run_in_executor = calls
         return calls
 
@@ -40,9 +45,10 @@ class ExecutorCalls:
             func = with_active_locale(func)
         if job is None or not any(each.job_id for each in job.batch or [job]):
             return self._original(executor, func, *args)
-        if executor is not None:  # it may pickle the function, which therefore stays as it is
+        # Another executor may pickle the function, so the executor is wrapped and not the function.
+        if executor is not None:
             return self._original(_Reporting(executor, partial(self._add, job)), func, *args)
-        # The default executor is private, so the function itself reports its end.
+        # The loop's default executor is private, so here the function is wrapped to report its end.
         call: Future[None] = Future()
 
         def run() -> Any:
@@ -54,7 +60,8 @@ class ExecutorCalls:
                 call.set_result(None)
 
         result = self._original(None, run)
-        result.add_done_callback(lambda _: call.cancel())  # unless it has started
+        # This ends a call that is cancelled before its start. It has no effect on a running one.
+        result.add_done_callback(lambda _: call.cancel())
         self._add(job, call)
         return result
 

@@ -30,6 +30,8 @@ _CANCELLATION_TIME = 1.0  # a guess
 
 
 class Interruptions:
+    """Measures the timeouts of one subscription's calls, and stops those calls."""
+
     def __init__(
         self, state: WorkerState, steps: StepRequests, runner: Runner, slots: Slots,
         on_abandoned: Callable[[Call], None],

@@ -1,4 +1,7 @@
-"""Logs the start and end of each job. Arguments and results stay out, as they may be secret."""
+"""Logs a line at the start and at the end of each job, for the option `log_jobs`.
+
+The pool and `Endings` call it. Arguments and results are left out, because they may be secret.
+"""
 import logging
 import sys
 
@@ -13,6 +16,7 @@ _ENDINGS = {"completed": "completed", "failed": "failed", "dlq": "failed",
 
 
 def is_wanted(log_jobs: bool | None) -> bool:
+    """Returns the option `log_jobs` or, if it is unset, whether standard error is a terminal."""
     try:
         return sys.stderr.isatty() if log_jobs is None else log_jobs
     except (AttributeError, ValueError):  # an application may replace or close the stream
@@ -28,12 +32,14 @@ def ended(job: Job, outcome: Outcome, seconds: float) -> None:
 
 
 def ending_of(outcome: Outcome) -> str:
+    """Returns the words for an outcome, such as "was postponed". Stored logs use them too."""
     if "wait" in outcome and outcome["wait"][0] == CONTINUE:
         return "continued"
     return "was released" if outcome == RELEASED else _ENDINGS[outcome["status"]]
 
 
 def _write(line: str) -> None:
+    """Logs a line, or prints it if logging has no handler and would drop it."""
     if log.hasHandlers():
         log.info("%s", line)
     else:  # logging would drop it

@@ -1,4 +1,8 @@
-"""Runs plain handlers in threads, and async handlers in the application's event loop."""
+"""Runs handlers in this process: plain ones in threads, async ones in the application's loop.
+
+`Worker` creates this runner or, with child processes, each child does. It receives executions from
+the control loop (see `Runner`), and posts their outcomes back to that loop.
+"""
 import asyncio
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -21,9 +25,13 @@ from .runner import Owner
 
 
 class LocalRunner:
-    """Create it in the application's event loop. Handlers inherit the creator's context."""
+    """The `Runner` for this process.
+
+    Create it in the application's event loop. Each handler gets a copy of the creator's context.
+    """
 
     free = sys.maxsize
+    """This runner has no limit of its own. The slots limit how many calls it gets."""
 
     def __init__(
         self, registry: Registry, control_loop: asyncio.AbstractEventLoop, threads: Threads
@@ -46,7 +54,8 @@ class LocalRunner:
     def ask_to_stop(self, execution: Execution, reason: Interruption) -> None:
         if not execution.job.interruption:
             execution.job._stop(reason)
-            if execution.job.interruption:  # it has no running step
+            # A workflow without a running step has been interrupted at once.
+            if execution.job.interruption:
                 self._to_handlers.post(self._cancel, execution)
 
     def interrupt(self, execution: Execution, interruption: Interruption) -> None:
@@ -57,6 +66,7 @@ class LocalRunner:
         self._threads.close()
 
     def _run_in_thread(self, execution: Execution, owner: Owner) -> None:
+        """Runs an execution, and then in the same thread each successor that the owner gives it."""
         current: Execution | None = execution
         while current:
             outcome = self._context.copy().run(current.run, self._hooks, self._wait)
@@ -70,12 +80,17 @@ class LocalRunner:
             self._task_context.run(self._start_task, successor, owner)
 
     def _report(self, ended: Execution, outcome: Outcome, owner: Owner) -> Execution | None:
-        """Returns a successor of the same kind, plain or async, and starts any other itself."""
+        """Posts an outcome to the owner, and asks the owner for the next execution.
+
+        Returns that successor if the caller can run it, because both are plain or both are async. A
+        successor of the other kind is started here.
+        """
         ended.free_frames()
         job = ended.job
         was_cut_off = job.interruption and outcome["status"] != "completed"
         if was_cut_off and self._calls.running(job):
-            # The ack would let a retry, a failure hook or the job's parent run beside the threads.
+            # The handler's threads still run. Free its slot, but keep the outcome until they end,
+            # because the ack would let a retry, a failure hook or the job's parent run beside them.
             self._to_control.post(owner.vacate, ended, self._is_followed(ended))
             self._calls.after(job, partial(self._to_control.post, owner.returned, ended, outcome))
             return None
@@ -94,11 +109,13 @@ class LocalRunner:
         return has_steps or is_invoked or self._registry.may_have_hook(job, ended.handler)
 
     def _cancel(self, execution: Execution) -> None:
-        # A task that has not started sees the interruption itself, and must report its outcome.
+        # A task that has not started is not cancelled, because it would then report no outcome. It
+        # notices the interruption itself.
         if execution.task and execution.started_at is not None:
             execution.task.cancel()
 
     def _wait(self, execution: Execution, awaitable: Awaitable[Any]) -> Any:
+        """Blocks a plain handler's thread while the application's loop runs its awaitable."""
         result: Future[Any] = Future()
 
         async def run() -> None:
@@ -118,19 +135,21 @@ class LocalRunner:
 async def local_runner(
     registry: Registry, control_loop: asyncio.AbstractEventLoop, threads: Threads | None = None
 ) -> AsyncIterator[LocalRunner]:
-    """Calls the start and stop hooks around the life of a runner."""
-    threads = threads or Threads("queen-handler")  # before a hook can apply gevent's patch
+    """Calls the App's start hooks, yields a runner, and calls the stop hooks afterwards."""
+    # The threads are set up first, because a start hook may apply gevent's patch.
+    threads = threads or Threads("queen-handler")
     for hook in registry.on_start:
         await _call(registry, hook)
     enable_own_loggers()
     async with AsyncExitStack() as stack:
         for hook in registry.on_stop:
             stack.push_async_callback(_call, registry, hook)
-        # A start hook may have configured Django or an error tracker.
+        # The runner is created last, because a start hook may configure Django or an error tracker.
         yield stack.enter_context(closing(LocalRunner(registry, control_loop, threads)))
 
 
 async def _call(registry: Registry, hook: Callable[[], Any]) -> None:
+    """Calls a start or stop hook, and warns if it returns a generator."""
     if is_unfinished(await call_hook(hook)):
         registry.mistakes.warn("a start or stop hook has returned a generator, which nothing runs; "
                                "declare one hook for the start and one for the stop, without yield")

@@ -1,4 +1,11 @@
-"""Finds the handler of a job, or the outcome that the job gets without running."""
+"""Decides, just before a job would start, whether it runs and with which handler.
+
+A job that does not run gets its outcome here. It may have been cancelled, have lost its lease or
+have expired, or its payload may be unusable or name an unknown task. The pool asks for every job.
+
+A subscription with a `source` reads *failure notices*: messages that describe the dead jobs of that
+queue, and whose handlers are failure hooks.
+"""
 from time import monotonic
 
 from ...errors import PermanentError, UnknownTask
@@ -16,23 +23,29 @@ log = worker_logger("admission")
 
 # Seconds; all are guesses.
 _WARNING_INTERVAL = 60
-_UNKNOWN_DELAYS = (5, 300)  # the shortest and the longest, for the job of an unknown task
-_MAX_NOTICE_AGE = 86_400  # after which the notice of an unknown task gets only the App's hooks
+# The shortest and the longest delay for the job of an unknown task.
+_UNKNOWN_DELAYS = (5, 300)
+# The age at which the notice of an unknown task stops waiting for a worker that knows the task.
+_MAX_NOTICE_AGE = 86_400
 
 
 class Admission:
-    """Any thread may use it."""
+    """Admits the jobs of one subscription. Any thread may use it."""
 
     def __init__(self, subscription: Subscription, hookless: HooklessTasks) -> None:
         self._subscription = subscription
         self._hookless = hookless
         self._unknown_tasks: dict[str, float] = {}
+        """For each unknown task, the monotonic time from which it may be logged again."""
 
     def admit(self, job: Delivery) -> Handler | Outcome:
+        """Returns the job's handler, or the outcome that the job gets without running."""
         if not job.may_start or job.partition_id in job.lease.superseded:
             return RELEASED
         if job.undecryptable:
             return UNDECRYPTABLE
+        # The notice of an unknown task waits, because a worker with newer code may have a hook for
+        # it. The App's own hooks run once it is too old, or if no such hook can exist.
         may_wait = (self._subscription.source is not None and job.time_in_queue <= _MAX_NOTICE_AGE
                     and not self._hookless.covers(job.payload))
         try:
@@ -49,7 +62,10 @@ class Admission:
         return handler
 
     def _postpone_unknown(self, job: Delivery, task: str) -> Outcome:
-        """The delay is the job's age, so it doubles each time."""
+        """Postpones the job of a task that this worker lacks, because another worker may have it.
+
+        The delay is the job's age, so it doubles each time. A notice that is too old is dropped.
+        """
         now, age, shown = monotonic(), job.time_in_queue, ascii(task[:200])[1:-1]
         if self._subscription.source and age > _MAX_NOTICE_AGE:
             log.warning("dropping a failure notice of queue %s for the unknown task %s",
@@ -58,7 +74,8 @@ class Admission:
         if self._unknown_tasks.get(task, 0) <= now:
             log.warning("queue %s has jobs of the unknown task %s, which are postponed until a "
                         "worker knows it", self._subscription.queue, shown)
-            if len(self._unknown_tasks) > MAX_PREFETCH:  # any producer can invent names
+            # Any producer can invent names, so their number must be bounded.
+            if len(self._unknown_tasks) > MAX_PREFETCH:
                 self._unknown_tasks.clear()
             self._unknown_tasks[task] = now + _WARNING_INTERVAL
         job.task = task[:255].encode(errors="replace").decode()

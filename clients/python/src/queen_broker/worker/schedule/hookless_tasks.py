@@ -1,4 +1,12 @@
-"""Finds the tasks of other programs whose failure notices only this App's hooks will handle."""
+"""Finds the tasks of other programs for which no worker has a failure hook of the task's own.
+
+A *failure notice* is a message that describes a dead job. `Admission` postpones the notice of a
+task that this worker does not know, because a worker with newer code may have a hook for it. That
+wait is pointless for a *hookless* task: one that a live worker runs, and that no reader of the
+notices knows. The App's own hooks then run at once.
+
+The facts come from the broker's list of workers, which is read after a pop of such notices.
+"""
 import math
 from collections.abc import Iterable
 from time import monotonic
@@ -14,15 +22,12 @@ from ..common.logs import worker_logger
 
 log = worker_logger("hookless_tasks")
 
-_MAX_AGE = 4  # seconds; less than a notice is postponed for
+# The seconds for which the list is reused. A notice is postponed for longer than that.
+_MAX_AGE = 4
 
 
 class HooklessTasks:
-    """The tasks that a live worker runs, and that no reader of the notices knows.
-
-    A reader counts while the broker lists it, because one that has stopped may be restarting.
-    The notice of any other unknown task waits, because a newer worker may have a hook for it.
-    """
+    """The hookless tasks for one subscription. Only one that reads notices has any."""
 
     def __init__(self, transport: Transport, subscription: Subscription) -> None:
         self._transport = transport
@@ -31,11 +36,14 @@ class HooklessTasks:
         self._read_at = -math.inf
 
     def covers(self, notice: object) -> bool:
-        """Any thread may call this."""
+        """Whether a notice's payload names a hookless task. Any thread may call this."""
         return failed_task(notice) in self._names
 
     async def update_for(self, messages: Iterable[Any]) -> None:
-        """Lists the workers if the App's hooks would otherwise wait with one of these notices."""
+        """Lists the workers again if a popped notice names an unknown task, and the list is old.
+
+        Only an App with hooks of its own needs the list.
+        """
         subscription = self._subscription
         if not (subscription.source and subscription.on_failure):
             return
@@ -44,7 +52,8 @@ class HooklessTasks:
             return
         self._names = set()
         try:
-            # In this order, a worker that has just started cannot be only in the first list.
+            # The readers are listed last. Otherwise a worker that starts between the two requests
+            # would seem to run its tasks without reading their notices.
             runners = await self._list(subscription.source)
             self._names = _hookless(runners, await self._list(subscription.queue))
         except QueenError as error:
@@ -58,6 +67,11 @@ class HooklessTasks:
 
 
 def _hookless(runners: list[Any], readers: list[Any]) -> set[str]:
+    """Returns the tasks that a live one of the `runners` has, and that none of the `readers` knows.
+
+    The runners consume the queue, and the readers its notices. A reader counts for as long as the
+    broker lists it, because one that has stopped may be restarting.
+    """
     reader_ids = {each["id"] for each in readers}
     run: set[str] = set()
     known: set[str] = set()
@@ -66,7 +80,8 @@ def _hookless(runners: list[Any], readers: list[Any]) -> set[str]:
             if worker["id"] not in reader_ids:
                 run.update(queue["tasks"] if worker["state"] == "live" else ())
             elif queue["moreTasks"] or not reports_hooks(worker.get("library")):
-                return set()  # it may know any task
+                # This reader's list of tasks is incomplete, so it may know any task.
+                return set()
             else:
                 known.update(queue["tasks"])
     return run - known

@@ -28,6 +28,8 @@ class Member(Protocol):
 
 
 class Turns:
+    """Hands out the shared slots of one worker."""
+
     def __init__(self, slots: SharedSlots, options: WorkerOptions, members: int) -> None:
         self.slots = slots
         self.is_shared = bool(options.slots or options.processes) and members > 1
