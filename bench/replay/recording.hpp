@@ -1,5 +1,5 @@
 // The traffic of one queue without its payloads, and its file format. See
-// docs/strategies/recordings.md.
+// docs/reference/comparisons.md.
 #pragma once
 #include "base/result.hpp"
 #include "conformance/simulation.hpp"

@@ -11,7 +11,8 @@ include(CMakePackageConfigHelpers)
 set(_package "${CMAKE_INSTALL_LIBDIR}/cmake/queen-plugin")
 install(TARGETS queen_plugin_api EXPORT queen-plugin-targets COMPONENT plugin-sdk)
 install(EXPORT queen-plugin-targets NAMESPACE queen:: DESTINATION ${_package} COMPONENT plugin-sdk)
-install(DIRECTORY queen DESTINATION include COMPONENT plugin-sdk FILES_MATCHING PATTERN "*.h" PATTERN "*.hpp")
+install(DIRECTORY queen DESTINATION include COMPONENT plugin-sdk FILES_MATCHING PATTERN "*.h" PATTERN "*.hpp"
+        PATTERN "*.md")
 # The package's version is the ABI's, QUEEN_ABI_MAJOR.QUEEN_ABI_MINOR of abi.h, not the broker's.
 file(STRINGS queen/plugin/abi/common.h _abi REGEX "^#define QUEEN_ABI_M(AJOR|INOR) ")
 string(REGEX REPLACE ".*MAJOR ([0-9]+)u.*MINOR ([0-9]+)u.*" "\\1.\\2" _abi_version "${_abi}")

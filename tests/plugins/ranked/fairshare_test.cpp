@@ -94,7 +94,7 @@ TEST_F(Affinity, SharesStillHold) {
     EXPECT_NEAR(slots_of(0, 1s, 40s), 9, 0.3);
 }
 
-/// Checks the bound that docs/reference/scheduling.md states.
+/// Checks the bound that plugins/fairshare/README.md states.
 class RandomTraffic : public FairShare, public testing::WithParamInterface<int> {
 protected:
     void draw_workers() {
