@@ -1,3 +1,7 @@
+// Reports a worker's health to an orchestrator such as Kubernetes, through a file, an HTTP port or both.
+//
+// This runs in the keeper's thread (see keeper-thread.ts), so a probe gets its response even while a handler blocks the
+// application's event loop.
 import { once } from 'node:events';
 import { rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -5,9 +9,10 @@ import { describe } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import type { HealthOptions } from './common/options.js';
 
+/** How often the health file is touched. */
 const INTERVAL_MS = 1000;
 
-/** Reports the worker's health to an orchestrator. Returns a function that ends this. */
+/** Starts the reports that `options` asks for. Returns a function that ends them and removes the file. */
 export async function reportHealth(
   options: HealthOptions,
   isHealthy: () => boolean,
@@ -24,7 +29,7 @@ export async function reportHealth(
   });
   if (healthPort !== undefined) await once(server.listen(healthPort, healthHost), 'listening');
 
-  // This is synchronous, because handlers can fill the thread pool of asynchronous file operations.
+  // The write is synchronous, because handlers can fill the thread pool that asynchronous file operations need.
   const touch = () => isHealthy() && healthFile !== undefined && writeFileSync(healthFile, `${process.pid}\n`);
   touch();
   const timer = setInterval(() => {

@@ -1,4 +1,10 @@
-// The program of the keeper's thread. It runs no code of the application. An uncaught error here fails the worker.
+// The program of the *keeper*: the thread that makes a worker's pops, renews its leases, measures its timeouts and
+// sends its acks. None of this then depends on the *host*, which is the application's thread and which a handler may
+// block.
+//
+// `KeeperClient` starts the thread and calls the methods of `Keeper`. keeper/protocol.ts documents those methods, and
+// the *cells* of shared memory that hold each job's state. The thread runs no code of the application, and an uncaught
+// error in it fails the worker.
 import { writeSync } from 'node:fs';
 import { parentPort, workerData } from 'node:worker_threads';
 import type { Logger } from '../base/logger.js';
@@ -34,32 +40,41 @@ import { OutputWriter } from './report/output.js';
 import { isProgress, Progress } from './report/progress.js';
 import { StepRequests } from './report/steps.js';
 
-/** How long a stopping worker tries to send its last acks. With the default grace period, this stays within 30 s. */
+/** How long a stopping worker tries to send its last acks. With the default grace period, a stop stays within 30 s. */
 const FLUSH_MS = 5000;
-// These are guesses.
+// The remaining constants are guesses.
+/** How often the keeper checks its leases for due renewals, timeouts and completed jobs. */
 const TICK_MS = 50;
+/** How long a stopping worker waits for its last heartbeat. */
 const LAST_REPORT_MS = 1000;
-/** Parsing a shorter pop costs less than a message with its summary. */
+/**
+ * The length of a pop's response above which only the host parses it, and sends the keeper a summary. A shorter
+ * response costs less to parse twice than that message would.
+ */
 const LONG_POP = 16_384;
-/** A host that is blocked for this long, and not by a job within its timeout, is unhealthy. */
+/** How long the host may be blocked before the worker is unhealthy. A job within its timeout does not count. */
 const UNRESPONSIVE_MS = 30_000;
 
 const hasMessages = objectWith('messages');
 
+/** The messages for the host that `post` has collected. */
 const unposted: object[] = [];
 
-/** Each message wakes the host, so those of one tick travel together. */
+/** Sends a message to the host. Each transfer wakes that thread, so the messages of one `nextTick` share one. */
 function post(envelope: object): void {
   if (unposted.push(envelope) === 1) process.nextTick(() => parentPort!.postMessage(unposted.splice(0)));
 }
 
+/** Returns the key of a subscription, which is a queue with a consumer group. */
 function keyOf({ queue, group }: Pick<PopRequest, 'queue' | 'group'>): string {
   return JSON.stringify([queue, group]);
 }
 
+/** Whether a response is long and has the form of a successful pop, so that the keeper can leave it unparsed. */
 const isLongPop = (text: string) =>
   text.length > LONG_POP && text.startsWith('{"success":true,"queue":') && text.endsWith('}');
 
+/** Holds the leases of all subscriptions, and connects them to the senders in `report`. */
 class Keeper implements KeeperApi, Context, Writers {
   readonly host = new Channel<ClientApi>(post, this);
   readonly state: WorkerState;
@@ -73,24 +88,30 @@ class Keeper implements KeeperApi, Context, Writers {
   readonly consumerLabels?: string;
   gathers = true;
   readonly #options: KeeperOptions;
-  /** The leases of the handlers that are left behind, by `leaseId/index`. Their steps may still finish. */
+  /**
+   * The leases of abandoned jobs, whose handlers have ignored their timeout, by `leaseId/index`. Such a handler may
+   * still finish a step after its job's ack, and the save needs the lease.
+   */
   readonly #leftBehind = new Map<string, Lease>();
+  /** The leases that have unacknowledged jobs, by id. */
   readonly #leases = new Map<string, Lease>();
   readonly #heartbeat: Heartbeat = new Heartbeat(this, this.#leases);
   readonly #cancellations = new Cancellations();
+  /** The ack queue of each subscription. */
   readonly #acks = new Map<string, Acks>();
-  /** The open pop of each subscription. */
+  /** The pop that each subscription has in flight. `waits` says whether it is a long poll. */
   readonly #pops = new Map<string, { open: AbortController; waits: boolean }>();
-  /** The pops that wait for their summary, by ticket. */
+  /** The long pops for which the host has yet to send a summary, by ticket. */
   readonly #unparsed = new Map<number, Pop>();
   #nextTicket = 0;
+  /** The timer of `#tick`. It runs only while there are leases to watch or the host may be stuck. */
   #ticker?: NodeJS.Timeout;
-  /** When the host got the ping that it has not responded to, or last had a reason not to respond. */
+  /** Since when the host owes the response to a ping. The time moves on while the host may rightly be blocked. */
   #pingedAt?: number;
   /** When the keeper abandoned a job, if the host has not responded since. */
   #abandonedAt?: number;
   readonly #health: Health = { isStarting: true, takesJobs: false, hasFailed: false };
-  /** As the host knows it. */
+  /** Whether requests to the broker are failing, as last reported to the host. */
   #isCutOff = false;
   #endHealth?: () => void;
 
@@ -131,6 +152,7 @@ class Keeper implements KeeperApi, Context, Writers {
     const { queue, group, batch, partitions, leaseSeconds, waitMs, gatherMs } = request;
     const { state } = this;
     const acks = this.#acksOf(request);
+    // Take no more jobs while too many acks are unconfirmed.
     await state.until(() => state.stopped || acks.pending <= MAX_PREFETCH);
     const query = new URLSearchParams({
       batch: `${batch}`,
@@ -172,6 +194,10 @@ class Keeper implements KeeperApi, Context, Writers {
     this.#heartbeat.describe(description);
   }
 
+  /**
+   * Creates the shared memory for the jobs of a pop, and returns what the host gets. `body` is missing for a long pop,
+   * which normally becomes a `Lease` only when the host has sent its summary to `adopt`.
+   */
   #receive(request: PopRequest, text: string, sentAt: number, grantedAt: number, body?: PopBody): PopResult {
     const transferMs = now() - grantedAt;
     const count = body?.messages.length ?? request.batch;
@@ -235,13 +261,13 @@ class Keeper implements KeeperApi, Context, Writers {
     this.collect();
     const chosen = only ? [this.#acksOf(only)] : [...this.#acks.values()];
     for (const acks of chosen) acks.flush();
-    // The acks that wait long from now on belong to later jobs.
+    // An ack that is still gathering after this flush belongs to a later job, so `isSending` ignores it.
     await this.state.until(() => chosen.every((acks) => !acks.isSending));
   }
 
   cancelPop(of: Pick<PopRequest, 'queue' | 'group'>): void {
     const pop = this.#pops.get(keyOf(of));
-    if (pop?.waits) pop.open.abort(); // any other ends by itself, and may have a group to create
+    if (pop?.waits) pop.open.abort(); // a pop that does not wait ends soon, and may have to create its group
   }
 
   stopGathering(): void {
@@ -262,7 +288,7 @@ class Keeper implements KeeperApi, Context, Writers {
     await within(FLUSH_MS, this.flush());
     await within(LAST_REPORT_MS, this.#heartbeat.close());
     this.state.closed.abort();
-    await within(TICK_MS, this.flush()); // the acks that are given up log it
+    await within(TICK_MS, this.flush()); // lets the aborted acks log their failure
     this.#endHealth?.();
   }
 
@@ -280,6 +306,7 @@ class Keeper implements KeeperApi, Context, Writers {
     void this.host.call('abandoned', lease.id, index).finally(() => (this.#abandonedAt = undefined));
   }
 
+  /** Begins to keep the lease of a pop. Without a summary from the host, it parses the pop here. */
   #keep(pop: Pop, summary = summarize(JSON.parse(pop.text) as PopBody, pop.request)): Lease {
     const lease = new Lease(this, this.#acksOf(pop.request), pop, summary);
     if (lease.isOrdered) for (const older of this.#leases.values()) older.yieldTo(lease);
@@ -293,15 +320,17 @@ class Keeper implements KeeperApi, Context, Writers {
     return this.#acks.get(key)!;
   }
 
+  /** Whether any handler is running within its timeout, and may therefore block the host. */
   get #working(): boolean {
     return [...this.#leases.values()].some((lease) => lease.working);
   }
 
+  /** Does the periodic work of all leases, and ends the process if an abandoned handler keeps blocking the host. */
   #tick(): void {
     const time = now();
     const { isFailing } = this.transport;
     if (isFailing !== this.#isCutOff) this.host.notify('setCutOff', (this.#isCutOff = isFailing));
-    // A blocked host sends no summary.
+    // A blocked host sends no summary, so the keeper parses a pop itself once it has waited for a tick.
     for (const [ticket, { grantedAt }] of this.#unparsed) if (time > grantedAt + TICK_MS) this.adopt(ticket);
     for (const lease of this.#leases.values()) {
       if (lease.unacknowledged === 0) this.#leases.delete(lease.id);
@@ -318,6 +347,7 @@ class Keeper implements KeeperApi, Context, Writers {
     }
   }
 
+  /** Whether the worker has not failed and its host responds. Each call sends a ping, unless one is open. */
   #isHealthy(): boolean {
     if (this.#pingedAt === undefined) {
       this.#pingedAt = now();
@@ -327,7 +357,10 @@ class Keeper implements KeeperApi, Context, Writers {
     return !this.#health.hasFailed && now() < this.#pingedAt + UNRESPONSIVE_MS;
   }
 
-  /** The blocked host can neither log nor exit. */
+  /**
+   * Sends the last acks, and ends the whole process. The keeper must do this, and write to standard error itself,
+   * because the blocked host can neither log nor exit.
+   */
   async #killProcess(): Promise<void> {
     try {
       await this.close();
@@ -338,7 +371,7 @@ class Keeper implements KeeperApi, Context, Writers {
       // The first process of a container cannot kill itself, but the inspector can interrupt its main thread.
       const session = new (await import('node:inspector')).Session();
       session.connectToMainThread();
-      // A listener of the program could block the exit.
+      // The program's `exit` listeners are removed, because one of them could block the exit.
       session.post('Runtime.evaluate', { expression: "process.removeAllListeners('exit').exit(137)" });
     }
   }

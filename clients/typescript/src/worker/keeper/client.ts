@@ -1,3 +1,8 @@
+// The host's side of the connection to the keeper. The *host* is the application's thread, and the *keeper* is the
+// thread that makes the pops, renews leases and sends acks.
+//
+// Fetchers pop through this class, and pools start and end jobs through it. For a short job, that only changes the
+// job's *cell*, an integer in shared memory. protocol.ts lists the values of a cell.
 import { Worker as Thread } from 'node:worker_threads';
 import { QueenError } from '../../base/errors.js';
 import { now } from '../../base/time.js';
@@ -28,32 +33,37 @@ import { summarize } from './summary.js';
 /** A released message that is this close to its queue's maximum age may expire before its next pop. A guess. */
 const NEAR_REMOVAL_MS = 3_600_000;
 
+/** The jobs of one pop, as the fetcher receives them. */
 export interface Popped {
   readonly deliveries: Delivery[];
+  /** How long the response took to arrive. */
   readonly transferMs: number;
-  /** Whether the queue has a limit. */
+  /** Whether the queue has a limit on its running jobs or its rate. */
   readonly limited: boolean;
 }
 
-/** A pop that is sent with an ack. `receive` is called exactly once. */
+/** A pop that is sent with an ack, to refill that job's slot. `receive` gets the result, also if it is empty. */
 export interface Refill {
   readonly request: PopRequest;
   readonly receive: (popped?: Popped) => void;
 }
 
-/** Starts the keeper's thread, and is the host's way to it. */
+/** Starts the keeper's thread, and passes it the starts and outcomes of jobs. The worker fails if the thread does. */
 export class KeeperClient {
   readonly channel: Channel<KeeperApi>;
   readonly #state: WorkerState;
   readonly #thread: Thread;
+  /** The id under which the keeper knows each policy. */
   readonly #policyIds = new Map<Policy, number>();
+  /** Whether a `collect` message is scheduled. */
   #collecting = false;
   #closing = false;
+  /** Whether the keeper's requests to the broker are failing. */
   #isCutOff = false;
 
   constructor(options: KeeperOptions, host: HostApi, state: WorkerState) {
     this.#state = state;
-    // The application's loaders and instrumentation have no business in this thread.
+    // The application's loaders and instrumentation must not be loaded in the keeper's thread.
     const env = { ...process.env, NODE_OPTIONS: '' };
     const thread = (this.#thread = new Thread(SOURCE, { eval: true, workerData: options, execArgv: [], env }));
     const api: ClientApi = { ...host, setCutOff: (value) => (this.#isCutOff = value) };
@@ -71,6 +81,7 @@ export class KeeperClient {
     return this.#parse(request, await this.channel.call('pop', request));
   }
 
+  /** Turns the text of a pop into deliveries, and sends the keeper its summary if it has asked for one. */
   #parse(request: PopRequest, popped?: PopResult): Popped | undefined {
     if (!popped) return undefined;
     const { text, ticket, cells, times, transferMs } = popped;
@@ -88,7 +99,10 @@ export class KeeperClient {
     };
   }
 
-  /** Marks a job as running under `policy`, or else as not to be run. Returns false if the keeper has withdrawn it. */
+  /**
+   * Marks a waiting job as running under `policy` or, without one, as ending without a run. Returns false if the keeper
+   * has withdrawn the job, which then must not start.
+   */
   take({ cells, times, index }: Delivery, policy?: Policy): boolean {
     if (Atomics.compareExchange(cells, index, WAITING, policy ? this.#idOf(policy) : ENDED) !== WAITING) return false;
     if (policy) times[2 * index] = Date.now();
@@ -96,34 +110,39 @@ export class KeeperClient {
   }
 
   /**
-   * Whether a job that has waited in the worker must be popped again. A seek may have given it to another pop, and only
-   * a new pop would show that. A job near its queue's maximum age stays, because only its lease keeps it from removal.
+   * Whether a job has waited in the worker for so long that it must be released and popped again. A seek may have given
+   * it to another pop, and only a new pop would show that.
+   *
+   * A last delivery stays, and so does every job during an outage. A job near its queue's maximum age also stays,
+   * because only its lease keeps it from removal.
    */
   isStale({ receivedAt, message }: Delivery, time: number, maxAgeMs = Infinity): boolean {
     if (time < receivedAt + MAX_WAIT_MS || message.lastDelivery || this.#isCutOff) return false;
     return Date.now() - Date.parse(message.createdAt) + NEAR_REMOVAL_MS < maxAgeMs;
   }
 
-  /** Takes a job for a batch, unless it must not start. The keeper then only renews its lease. */
+  /** Takes a job for a batch, so that the keeper no longer releases it. Returns false if the job must not start. */
   hold({ cells, index }: Delivery): boolean {
     return cells[index] === HELD || Atomics.compareExchange(cells, index, WAITING, HELD) === WAITING;
   }
 
-  /** The keeper applies the timeout of a batch's call to its first job. */
+  /** Marks the start of a batch's call. Only its first job counts as running, and the keeper times the call by it. */
   startCall(deliveries: readonly Delivery[], policy: Policy): void {
     const time = Date.now();
     for (const { times, index } of deliveries) times[2 * index] = time;
     Atomics.store(deliveries[0]!.cells, deliveries[0]!.index, this.#idOf(policy));
   }
 
+  /** Marks the end of a batch's call. Takes the call's first job. */
   endCall({ cells, index }: Delivery): void {
     Atomics.store(cells, index, HELD);
   }
 
+  /** Returns the function through which a job sends its steps, progress and output to the keeper. */
   linkOf(delivery: Delivery): StepLink {
     return (...request) => {
       const { leaseId, index, cells } = delivery;
-      // A handler may outlive its worker.
+      // The call fails if the handler has outlived its worker. The job then learns that its lease is lost.
       if (!isOutput(request))
         return this.channel.call('step', leaseId, index, ...request).catch(() => ({ status: 'lost' }));
       delivery.hasOutput = true;
@@ -132,7 +151,13 @@ export class KeeperClient {
     };
   }
 
-  /** Has a job acknowledged, and `rest` released. Returns false if the keeper has reported its timeout already. */
+  /**
+   * Passes a job's outcome to the keeper. Unless the job has completed, the jobs `rest` are released with it. With
+   * `refill`, the ack's request also pops a job.
+   *
+   * A *plain* completion only sets the job's cell, and one `collect` message serves many of them. Returns false if the
+   * keeper has withdrawn the job, as it does when it abandons a handler after its timeout.
+   */
   finish(
     { leaseId, cells, times, index, hasOutput }: Delivery,
     outcome: Outcome,
@@ -163,7 +188,7 @@ export class KeeperClient {
       const released = outcome.status === 'completed' ? [] : rest.map((each) => each.index);
       this.channel.notify('finish', leaseId, index, outcome, released);
     } else if (!this.#collecting) {
-      // If a handler blocks the event loop before this runs, the keeper finds the job by itself.
+      // If a handler blocks the event loop before this message is sent, the keeper's next tick finds the cell.
       this.#collecting = true;
       setImmediate(() => {
         this.#collecting = false;
@@ -173,7 +198,7 @@ export class KeeperClient {
     return true;
   }
 
-  /** Gives up jobs that are not running. */
+  /** Returns jobs that are not running to their queue, without a failure. */
   release(deliveries: readonly Delivery[]): void {
     for (const leaseId of new Set(deliveries.map((each) => each.leaseId))) {
       const [first, ...rest] = deliveries.filter((each) => each.leaseId === leaseId).map(({ index }) => index);
@@ -181,6 +206,7 @@ export class KeeperClient {
     }
   }
 
+  /** Lets the keeper send its last acks, and ends its thread. */
   async close(): Promise<void> {
     try {
       await this.channel.call('close');
@@ -190,6 +216,7 @@ export class KeeperClient {
     }
   }
 
+  /** Returns the id of a policy for a job's cell, and sends the policy to the keeper at its first use. */
   #idOf(policy: Policy): number {
     let id = this.#policyIds.get(policy);
     if (id === undefined) {

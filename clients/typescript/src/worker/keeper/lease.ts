@@ -1,3 +1,8 @@
+// The lease of one pop, and the types that the senders in `report` share with it.
+//
+// This runs in the *keeper*, the worker's thread for leases and acks. The *host*, which is the application's thread,
+// starts and ends the jobs. A lease follows that through each job's *cell* in shared memory (see protocol.ts). It
+// renews itself, measures timeouts, releases jobs that wait too long, and passes each outcome to the ack queue.
 import { describe } from '../../base/errors.js';
 import { now } from '../../base/time.js';
 import type { PoppedMessage } from '../../jobs/attempt.js';
@@ -24,18 +29,21 @@ import {
 /** The pause after the broker has rejected a renewal. A guess. */
 const RETRY_MS = 1000;
 
+/** A pop with its request and its times. */
 export interface Pop extends PopResult {
   readonly request: PopRequest;
   readonly sentAt: number;
+  /** When the response began to arrive, which is taken as the start of the lease. */
   readonly grantedAt: number;
 }
 
+/** A message, as the broker names it in a list of cancelled jobs. */
 export interface Position {
   readonly partitionId: string;
   readonly offset: number;
 }
 
-/** A job, by its place in its pop. */
+/** A job that the worker holds, named by its lease and its index in the pop. */
 export interface Held {
   readonly lease: Lease;
   readonly index: number;
@@ -45,15 +53,16 @@ export function keyOf({ lease, index }: Held): string {
   return `${lease.id} ${index}`;
 }
 
+/** The outcome of a job on its way to the broker. */
 export interface Ack {
   readonly lease: Lease;
   readonly index: number;
   readonly outcome: Outcome;
-  /** Asks for a job in place of this one. */
+  /** Set if the ack's request should also pop a job for the freed slot. `resolve` must be called in any case. */
   readonly next?: { readonly request: PopRequest; resolve(popped?: PopBody): void };
 }
 
-/** What a lease needs from the acks of its subscription. */
+/** What a lease needs from the ack queue of its subscription, which is a queue with a consumer group. */
 export interface AckQueue {
   /** Whether a request is in flight, or about to be sent. */
   readonly isSending: boolean;
@@ -62,31 +71,39 @@ export interface AckQueue {
   add(ack: Ack): void;
 }
 
-/** What leases and acks need from the keeper. */
+/** What leases and the senders in `report` need from the keeper. */
 export interface Context {
   readonly host: Channel<ClientApi>;
   readonly state: WorkerState;
   readonly transport: Transport;
+  /** The policies of handlers, by the id in a running job's cell. */
   readonly policies: ReadonlyMap<number, Policy>;
+  /** How long a job keeps its lease after its timeout, before it is abandoned. */
   readonly holdMs: number;
   /** Whether acks may wait for `gatherMs`. */
   readonly gathers: boolean;
-  /** Whether saves of steps are waiting for the broker to return. */
+  /** Whether a write of a step is overdue or being resent, as in an outage of the broker. */
   readonly hasOverdueSteps: boolean;
   readonly consumerId: string;
   readonly consumerLabels?: string;
-  /** Whether a pop might take a job from this worker, whose save the broker then rejects. */
+  /**
+   * Whether pops of this queue must wait until the worker's steps are saved. If a lease has expired during an outage, a
+   * pop could receive the same job again, and the broker would then reject the save.
+   */
   hasStepsToSave(queue: string): boolean;
+  /** Reports a job whose handler has not returned within `holdMs` of its timeout. */
   abandoned(lease: Lease, index: number): void;
 }
 
 /** A job that the keeper has seen running. */
 interface Run {
-  /** Tells the calls of a batch apart, which can have the same first job. */
+  /** The start time in shared memory. It distinguishes the calls of a batch, which can have the same first job. */
   readonly startedAt: number;
+  /** When the job times out. */
   deadline: number;
   /** The error of a step that has not stopped after its timeout. */
   overrun?: string;
+  /** The interruptions that the host has been sent, so that it gets each only once. */
   readonly reported: Set<Interruption>;
 }
 
@@ -104,28 +121,38 @@ export class Lease {
    * wrong if that response has waited for a paused worker.
    */
   readonly certainUntil: number;
-  /** The indexes of the jobs that must not complete. */
+  /**
+   * The indexes of the jobs that must be released whatever their outcome, because the emitted messages of an earlier
+   * job in their ordered partition may not have been stored.
+   */
   readonly stopped = new Set<number>();
-  /** The failures of the jobs whose values are lost, by index. Those must neither save a step nor complete. */
+  /**
+   * The jobs whose output values could not be stored, by index, each with the failure that it gets. Such a job must
+   * neither save a step nor complete.
+   */
   readonly lostValues = new Map<number, Outcome>();
-  /** How many of its jobs the broker has rejected as no longer held, in transactions. */
+  /** How often the broker has rejected the transaction of a single job because the lease no longer held that job. */
   rejections = 0;
+  /** How many jobs have an ack that is not yet confirmed or given up, or no outcome. At 0, the lease is dropped. */
   unacknowledged: number;
 
   readonly #context: Context;
   readonly #acks: AckQueue;
   readonly #request: PopRequest;
   readonly #summary: Summary;
-  /** The text of the pop until `messages` is used. */
+  /** The text of the pop or, after the first use of `messages`, its messages. */
   #body: string | readonly PoppedMessage[];
   /** The indexes of the jobs that have no outcome yet, in ascending order. */
   readonly #open: Set<number>;
   readonly #runs = new Map<number, Run>();
+  /** The indexes of the jobs that the broker has reported as cancelled. */
   readonly #cancelled = new Set<number>();
-  /** An estimate. The database's clock decides. */
+  /** When the lease expires. This is an estimate, because the database's clock decides. */
   #expiresAt: number;
   #renewAt: number;
+  /** When the jobs that have not started are released for other workers. */
   #staleAt = now() + MAX_WAIT_MS;
+  /** When the keeper found that the lease had ended. */
   #lostAt = Infinity;
 
   constructor(context: Context, acks: AckQueue, pop: Pop, summary: Summary) {
@@ -149,7 +176,7 @@ export class Lease {
     acks.expect(this.#open.size);
   }
 
-  /** Jobs that end soon never need these. */
+  /** The pop's messages without their payloads. They are parsed on first use, which short jobs never need. */
   get messages(): readonly PoppedMessage[] {
     if (typeof this.#body === 'string') {
       this.#body = (JSON.parse(this.#body) as PopBody).messages;
@@ -158,7 +185,7 @@ export class Lease {
     return this.#body;
   }
 
-  /** Whether somebody could cancel one of the jobs. */
+  /** Whether an unfinished job could still be cancelled. Only a tracked job, which has a `jobId`, can be. */
   get cancellable(): boolean {
     return [...this.#open].some((index) => this.messages[index]!.jobId !== undefined && !this.#cancelled.has(index));
   }
@@ -170,14 +197,14 @@ export class Lease {
     );
   }
 
-  /** Whether a renewal is overdue or has failed, while the steps of a workflow may still finish. */
+  /** Whether a workflow is running and may still save a step, while the lease's renewal is overdue or has failed. */
   get endangersSteps(): boolean {
     const { holdMs, policies } = this.#context;
     const isAtRisk = now() > this.#expiresAt - this.lengthMs / 2 && now() < this.#lostAt + holdMs;
     return isAtRisk && this.running.some((index) => policies.get(this.cells[index]!)?.isWorkflow);
   }
 
-  /** Brings the timeout of a running job forward. */
+  /** Makes a running job time out now, because a step has ignored its own timeout. `overrun` is the error text. */
   timeOut(index: number, overrun: string): void {
     const run = this.#runs.get(index);
     if (run && now() < run.deadline) Object.assign(run, { deadline: now(), overrun });
@@ -194,7 +221,10 @@ export class Lease {
     return [...this.#open].filter((index) => this.cells[index]! > 0 && this.times[2 * index]);
   }
 
-  /** The first outcome of a job counts. */
+  /**
+   * Queues a job's ack, after those of the `DONE` jobs before it in its ordered partition. Only the first outcome of a
+   * job counts.
+   */
   finish(index: number, outcome: Outcome, next?: Ack['next']): void {
     let first = index;
     while (this.#follows(first) && this.cells[first - 1] === DONE) first--;
@@ -207,12 +237,12 @@ export class Lease {
     return this.#request.ordered;
   }
 
-  /** The worker's `gatherMs` if the ack of this job may wait that long after a success, or else 0. */
+  /** Returns the worker's `gatherMs` if the ack of this job may wait that long after a success, or else 0. */
   gatherMsOf(index: number): number {
     return this.#summary.gathers?.[index] && this.#context.gathers ? this.#request.gatherMs : 0;
   }
 
-  /** Marks the successors of a job whose emitted messages may not have been stored. */
+  /** Adds the later jobs of this job's ordered partition to `stopped`. */
   stopAfter(index: number): void {
     while (this.#continues(++index)) this.stopped.add(index);
   }
@@ -221,19 +251,19 @@ export class Lease {
     return (JSON.parse(`{${this.ackMembers(index)}}`) as { taskName?: string }).taskName;
   }
 
-  /** The timeout of a running job, in whole milliseconds. */
+  /** Returns the timeout of a running job, in whole milliseconds. */
   timeoutOf(index: number): number | undefined {
     const policy = this.#context.policies.get(this.cells[index]!);
     return policy && Math.ceil(policy.timeoutMs);
   }
 
-  /** The members of a request that name the job and this lease. */
+  /** Returns the JSON members that name a job and this lease, so that the broker can check who holds the job. */
   fenceOf(index: number): string {
     const { partitionId, offset } = this.messages[index]!;
     return `"partitionId":"${partitionId}","offset":${offset},"leaseId":"${this.id}"`;
   }
 
-  /** The members of an ack that name the job and this lease, and describe its run. */
+  /** Returns the JSON members of an ack that name a job and this lease, and report the job's run. */
   ackMembers(index: number): string {
     const { labels, labelIndexes, offsets, queuedAt } = this.#summary;
     const job = `${labels[labelIndexes[index]!]},"offset":${offsets[index]}`;
@@ -245,11 +275,15 @@ export class Lease {
     return `${job},"durationMs":${Math.round(this.times[2 * index + 1]!)}${wait}`;
   }
 
-  /** The ack with which the worker itself gives a job up. If that has started, it must not expire afterwards. */
+  /**
+   * Returns the outcome with which the worker releases a job. One that has started is marked as interrupted, so that it
+   * cannot expire in its next delivery.
+   */
   releaseOf(index: number): Outcome {
     return this.times[2 * index] && this.#request.reportsInterruptions ? { ...RELEASED, interrupted: true } : RELEASED;
   }
 
+  /** Records a job's cancellation. A waiting job no longer starts, and the next tick interrupts a running one. */
   cancel({ partitionId, offset }: Position): void {
     const index = this.messages.findIndex((each) => each.offset === offset && each.partitionId === partitionId);
     if (index < 0) return;
@@ -257,7 +291,10 @@ export class Lease {
     this.#revoke(index);
   }
 
-  /** An ordered partition has one lease at a time, so a newer one shows that a seek has ended this one. */
+  /**
+   * Keeps this lease's jobs from starting in the ordered partitions that a newer lease of the subscription also has.
+   * Such a partition has one lease at a time, so a seek must have ended this one.
+   */
   yieldTo(newer: Lease): void {
     if (newer.#acks !== this.#acks || this.#open.size === 0) return;
     for (const [partitionId, first] of this.#summary.firsts) {
@@ -266,12 +303,16 @@ export class Lease {
     }
   }
 
-  /** Does whatever is due. The keeper calls this many times a second. */
+  /**
+   * Renews the lease if that is due, acknowledges completed jobs, watches running ones, and releases those that must no
+   * longer wait. The keeper calls this many times a second.
+   */
   tick(time: number): void {
     if (time >= this.#renewAt) void this.#renew();
     this.collect();
     const expired = time >= this.#expiresAt;
-    // While acks do not get through, a released job would run neither here nor elsewhere.
+    // Keep waiting jobs while acks are being sent. If those do not get through, a released job would run neither here
+    // nor elsewhere.
     const canRelease = !this.#acks.isSending;
     for (const index of this.#open) {
       const cell = this.cells[index]!;
@@ -282,7 +323,7 @@ export class Lease {
       } else if (this.#continues(index)) {
         if (expired) this.#withdraw(index); // the host releases it after the jobs before it
       } else {
-        // A last delivery may have to wait until it can run alone.
+        // A last delivery is not released for waiting, because it may have to wait until it can run alone.
         const stale = canRelease && time >= this.#staleAt && !this.messages[index]!.lastDelivery;
         const unwanted = expired || cell === WITHDRAWN || stale;
         if (unwanted && this.#withdraw(index)) this.#endSequence(index, RELEASED);
@@ -296,12 +337,13 @@ export class Lease {
     Atomics.compareExchange(this.cells, index, HELD, REVOKED);
   }
 
-  /** Returns whether the job will never start. */
+  /** Takes a waiting job from the host. Returns whether the job is now withdrawn, and will therefore never start. */
   #withdraw(index: number): boolean {
     const before = Atomics.compareExchange(this.cells, index, WAITING, WITHDRAWN);
     return before === WAITING || before === WITHDRAWN;
   }
 
+  /** Whether a job is in the same ordered partition as the job before it. */
   #continues(index: number): boolean {
     return this.#summary.continues[index] === 1;
   }
@@ -311,18 +353,24 @@ export class Lease {
     return this.#continues(index) && this.#open.has(index - 1);
   }
 
+  /** Acknowledges a job, and releases the waiting jobs behind it in its ordered partition. */
   #endSequence(index: number, outcome: Outcome): void {
     this.finish(index, outcome);
     while (this.#continues(++index)) if (this.#withdraw(index)) this.finish(index, RELEASED);
   }
 
+  /**
+   * Notifies the host when a running job is cancelled, loses its lease or times out. If the handler is still running
+   * `holdMs` after its timeout, the job is abandoned.
+   */
   #watch(index: number, policyId: number, time: number): void {
     const policy = this.#context.policies.get(policyId);
-    if (!policy) return; // its message is on the way
+    if (!policy) return; // the host's `define` has not arrived yet
     const startedAt = this.times[2 * index]!;
     if (this.#runs.get(index)?.startedAt !== startedAt) {
       this.#runs.set(index, { startedAt, deadline: time + policy.timeoutMs, reported: new Set() });
-      // Until a job ends, each start shows that the host is still filling free slots.
+      // Until a job of this pop ends, each start shows that the host is still filling free slots. The other jobs may
+      // therefore wait longer.
       if (this.#open.size === this.#summary.offsets.length) this.#staleAt = time + MAX_WAIT_MS;
     }
     const { deadline, overrun, reported } = this.#runs.get(index)!;
@@ -334,7 +382,7 @@ export class Lease {
     if (this.#cancelled.has(index) && !policy.batch) report('cancelled');
     if (this.#lostAt < Infinity) report('lease_lost');
     if (time >= deadline) report('timeout');
-    // During an outage, the handler may only be waiting for its save.
+    // No job is abandoned while saves are overdue, because its handler may only be waiting for the broker.
     if (time < deadline + this.#context.holdMs || this.#context.hasOverdueSteps) return;
     if (Atomics.compareExchange(this.cells, index, policyId, policy.batch ? HELD : WITHDRAWN) !== policyId) return;
     this.times[2 * index + 1] = Math.max(Date.now() - this.times[2 * index]!, 0);
@@ -342,6 +390,7 @@ export class Lease {
     this.#context.abandoned(this, index);
   }
 
+  /** Extends the lease, and learns of cancelled jobs. If the lease has ended, it is not renewed again. */
   async #renew(): Promise<void> {
     const { transport, state } = this.#context;
     const sentAt = now();

@@ -1,5 +1,9 @@
-// The keeper is a thread that pops, renews leases, sends acks and enforces timeouts, so that none of this depends on
-// the event loop of the handlers. This file is what the two threads agree on.
+// The interface between the two threads of a worker.
+//
+// The *host* is the application's thread, which schedules the jobs and normally runs their handlers. The *keeper* makes
+// the pops, renews leases, sends acks and measures timeouts, so that none of this depends on the host's event loop. The
+// threads call each other through a `Channel`, and name a job by its lease id and its index in the pop. A
+// *subscription* is a queue with a consumer group.
 import type { Logger } from '../../base/logger.js';
 import type { PoppedMessage } from '../../jobs/attempt.js';
 import type { Interruption, Policy, Subscription } from '../../jobs/job.js';
@@ -10,95 +14,116 @@ import type { StepRequest, StepResponse } from '../../protocol/steps.js';
 import type { GroupReport } from '../../protocol/workers.js';
 import type { HealthOptions } from '../common/options.js';
 
-// Each job of a pop has a cell in shared memory, which the threads change by compare-and-exchange. Starting and
-// completing a job therefore cost no message. A positive value means that the job is running, and names its policy.
-/** The host may start the job, or the keeper may withdraw it. */
+// Each job of a pop has a *cell*: an integer in shared memory, which the threads change by compare-and-exchange.
+// Starting and completing a job therefore need no message of their own. A positive value means that the job is running,
+// and is the id of its policy (see `define`). The other values follow.
+
+/** The job has not started. The host may start it, or the keeper may withdraw it. */
 export const WAITING = 0;
-/** The handler has returned without a result. */
+/** The job has completed with nothing else to report, so the keeper acknowledges it when it sees this value. */
 export const DONE = -1;
-/** The host sends the outcome in a message. */
+/** The job has ended or will not run, and the host sends its outcome in a message. */
 export const ENDED = -2;
-/** The keeper has taken the job from the host. */
+/** The keeper has taken the job from the host: it must not start, or its handler has been abandoned. */
 export const WITHDRAWN = -3;
-/** The job belongs to a batch, and only the host ends it. During a call, its first job is running instead. */
+/** The job belongs to a batch, and only the host ends it. During a call, the call's first job is running instead. */
 export const HELD = -4;
-/** Such a job has been cancelled, or its lease has ended, so it must not start. */
+/** A job that was `HELD` has been cancelled, or its lease has ended, so it must not start. */
 export const REVOKED = -5;
 
-/** What the host reports for the probes. */
+/** The worker's condition, which the host reports to the keeper for the health and readiness probes. */
 export interface Health {
-  /** The start hooks have not ended, and may block the host. */
+  /** Whether the start hooks have yet to end. They may block the host without making it unhealthy. */
   isStarting: boolean;
   takesJobs: boolean;
   hasFailed: boolean;
 }
 
+/** What the keeper's thread receives at its start. */
 export interface KeeperOptions extends HealthOptions {
   readonly transport: TransportSettings;
-  /** How long a job that has timed out keeps its lease. */
+  /**
+   * How long a job keeps its lease after its timeout. The keeper then *abandons* it: the job fails, although its
+   * handler is still running. This is infinite with child processes, which are killed instead.
+   */
   readonly holdMs: number;
   /** Names the worker in its pops and its reports. */
   readonly consumerId: string;
   readonly consumerLabels?: string;
 }
 
+/** The parameters of a pop, and what the keeper must know to acknowledge its jobs. */
 export interface PopRequest {
   readonly queue: string;
   readonly group?: string;
+  /** The parameters that say where a new consumer group begins. */
   readonly start?: Subscription['start'];
   readonly ordered: boolean;
   readonly hasBatches?: boolean;
-  /** Whether the acks have the names and waiting times of tasks. */
+  /** Whether an ack names its job's task, and says how long the job has waited in the queue. */
   readonly reportsTasks: boolean;
+  /** Whether an ack says how long its job has run. */
   readonly reportsDurations: boolean;
-  /** Whether an ack may say that its job has not started, which then does not count against a rate. */
+  /** Whether an ack may say that its job has not started, so that the job does not count against a rate limit. */
   readonly refunds: boolean;
-  /** Whether an ack may say that the job that it postpones had started. */
+  /** Whether an ack that releases a job may say that the job had started. */
   readonly reportsInterruptions: boolean;
+  /** Maps each alias of a task to the current name, which acks report. */
   readonly aliases?: ReadonlyMap<string, string>;
+  /** The most jobs to pop. */
   readonly batch: number;
+  /** The most partitions to take them from. */
   readonly partitions: number;
   readonly leaseSeconds: number;
+  /** How long the broker waits for a job if there is none. */
   readonly waitMs: number;
-  /** How long the broker may hold the pop, and the longest wait of its acks. */
+  /** How long the broker may hold the pop of a busy queue to collect more jobs. Its acks may wait as long. */
   readonly gatherMs: number;
-  /** Whether other jobs may depend on the acks, even without ordering. */
+  /** Whether other jobs may be waiting for these acks, even without ordering, so that they must not wait long. */
   readonly needsPromptAcks: boolean;
 }
 
+/** The broker's response to a pop. */
 export interface PopBody {
   leaseId: string;
   messages: PoppedMessage[];
+  /** Whether the queue has a limit on its running jobs or its rate. */
   limited?: boolean;
-  /** Whether the group is busy and has caught up. */
+  /** Whether the consumer group is busy and has caught up, so that acks may wait for `gatherMs`. */
   gather?: boolean;
   errors?: { detail: string }[];
 }
 
+/** A pop as the keeper passes it to the host. */
 export interface PopResult {
-  /** A `PopBody`. Parsing it is cheaper than copying objects between threads. */
+  /** The JSON of a `PopBody`. Parsing it is cheaper than copying objects between threads. */
   readonly text: string;
   /** Set if the keeper has not parsed the text. The host then calls `adopt` before it starts a job. */
   readonly ticket?: number;
+  /** The cell of each job. */
   readonly cells: Int32Array;
   /** Two numbers in shared memory for each job that has started: `Date.now()` at its start, and its duration. */
   readonly times: Float64Array;
-  /** How long the body took to arrive. */
+  /** How long the response took to arrive, from its headers to its end. */
   readonly transferMs: number;
 }
 
-/** The fields of a pop's acks, in a form that threads copy cheaply. A typed array has an entry per job. */
+/**
+ * What the keeper needs to acknowledge the jobs of a pop, in a form that threads copy cheaply. Each typed array has one
+ * entry for each job.
+ */
 export interface Summary {
   readonly leaseId: string;
-  /** Members of a JSON object that name a partition, the lease and a task. Consecutive jobs share them. */
+  /** JSON members for acks, which name a partition, the lease and a task. Consecutive jobs share one string. */
   readonly labels: string[];
+  /** The position of the job's string in `labels`. */
   readonly labelIndexes: Uint32Array;
   readonly offsets: Float64Array;
-  /** 1 if the job runs after the one before it. A pop groups its messages by partition. */
+  /** 1 if the job must run after the one before it, because both are in the same ordered partition. */
   readonly continues: Uint8Array;
-  /** The index of the first job of each ordered partition, by its id. */
+  /** The index of the first job of each ordered partition, by the partition's id. */
   readonly firsts: Map<string, number>;
-  /** When the job entered its queue, or 0 if it has started before. */
+  /** When the job entered its queue, or 0 if this is not its first start. */
   readonly queuedAt: Float64Array;
   /** 1 if the job's ack may wait for `gatherMs`. Missing if none may. */
   readonly gathers?: Uint8Array;
@@ -106,32 +131,41 @@ export interface Summary {
 
 /** What the host can ask of the keeper. */
 export interface KeeperApi {
+  /** Starts the health file and the health port. */
   start(): Promise<void>;
+  /** Pops jobs and keeps their lease. Returns `undefined` for an empty response, or if the pop was cancelled. */
   pop(request: PopRequest): Promise<PopResult | undefined>;
-  /** Begins to keep the jobs of a pop. Without a summary, the keeper parses the pop itself. */
+  /** Begins to keep the lease of a pop that had a `ticket`. Without a summary, the keeper parses the pop itself. */
   adopt(ticket: number, summary?: Summary): void;
+  /** Registers a handler's policy, such as its timeout, under the id that the cells of its running jobs hold. */
   define(id: number, policy: Policy): void;
   /** Acknowledges the jobs that are `DONE`. */
   collect(): void;
-  /** A handler has returned after the keeper had acknowledged its job. */
+  /** Reports that the handler of an abandoned job has returned, so that the keeper can forget the job. */
   returnedLate(leaseId: string, index: number): void;
   /** Acknowledges the job `index`, and releases the jobs `rest`. */
   finish(leaseId: string, index: number, outcome: Outcome, rest: number[]): void;
-  /** Acknowledges a job and pops in the same request. If acks share a request, the last gets the jobs of all. */
+  /**
+   * Acknowledges a job, and pops another for its slot in the same request. If several such acks share a request, the
+   * call of the last one returns the jobs for all of them.
+   */
   finishAndPop(leaseId: string, index: number, outcome: Outcome, request: PopRequest): Promise<PopResult | undefined>;
-  /** Begins to report the worker to the broker, or changes what is reported. */
+  /** Sets what the heartbeat says about the worker. The first call starts the heartbeat. */
   describe(description: Description): void;
+  /** Makes a job's request for its steps or its progress. */
   step(leaseId: string, index: number, ...request: StepRequest): Promise<StepResponse>;
+  /** Takes a log line or a value of a job, to be stored in the background. */
   addOutput(leaseId: string, index: number, policyId: number, ...request: StepRequest): void;
   /** Resolves when the acks so far, or those of one subscription, have been confirmed or given up. */
   flush(only?: Pick<PopRequest, 'queue' | 'group'>): Promise<void>;
   /** Makes the open pop of one subscription return no jobs. */
   cancelPop(of: Pick<PopRequest, 'queue' | 'group'>): void;
-  /** Ends the long waits of acks, and allows no more. */
+  /** Sends the acks that are waiting for `gatherMs`, and lets no later ack wait that long. */
   stopGathering(): void;
+  /** Aborts the open pops, and allows no more. */
   abortPops(): void;
   setHealth(change: Partial<Health>): void;
-  /** Sends the last acks, for a limited time. */
+  /** Sends the last acks and the last heartbeat, for a limited time, and then aborts all requests. */
   close(): Promise<void>;
 }
 
@@ -139,22 +173,25 @@ export interface KeeperApi {
 export interface HostApi {
   log(level: keyof Logger, message: string): void;
   warnOnce(message: string): void;
+  /** Returns the token for requests or, if the broker has `rejected` one, its replacement. */
   token(rejected?: string): Promise<string | undefined>;
+  /** Asks the host to stop a running job. */
   interrupt(leaseId: string, index: number, interruption: Interruption): void;
   /**
-   * The keeper has reported the failure of a job whose handler has not returned since its timeout.
-   * That of a batch is left to the host.
+   * Reports a handler that has not returned within `holdMs` of its timeout. The keeper has already failed a single job.
+   * The host must end the jobs of a batch itself.
    */
   abandoned(leaseId: string, index: number): void;
-  /** A lease whose jobs may be in batches has ended. */
+  /** Reports that a lease has ended whose jobs may be in batches. */
   lost(leaseId: string): void;
-  /** The subscriptions of each queue, for the next report. */
+  /** Returns the consumer groups of each queue, for the next heartbeat. */
   groups(): Map<string, GroupReport[]>;
+  /** Does nothing. The response shows that the host's event loop is running. */
   ping(): void;
 }
 
-/** What the keeper's client adds to that. */
+/** All that the keeper can call in the host: `HostApi`, and one method that `KeeperClient` serves itself. */
 export interface ClientApi extends HostApi {
-  /** The keeper's requests have begun to fail, or get through again. */
+  /** Reports that the keeper's requests to the broker have begun to fail, or get through again. */
   setCutOff(isCutOff: boolean): void;
 }

@@ -1,8 +1,14 @@
-// Parsing a pop is the largest cost of a short job. The host must do it, so it sends the keeper a summary.
+// Extracts from a pop's response what the keeper, the worker's thread for leases and acks, needs for its acks.
+//
+// Parsing a pop is the largest cost of a short job. The application's thread must parse it anyway, so for a long pop
+// that thread calls `summarize` and sends the result. Otherwise the keeper calls it itself.
 import { isFirstStart, type PoppedMessage } from '../../jobs/attempt.js';
 import type { PopBody, PopRequest, Summary } from './protocol.js';
 
-/** Any producer can write a payload, and its task must not make the broker reject a batch of acks. */
+/**
+ * A task name that an ack may report. Any producer can write a payload, and an invalid name in one must not make the
+ * broker reject a whole request of acks.
+ */
 const TASK_NAME = /^\P{Cs}{1,255}$/u;
 
 export function summarize(body: PopBody, request: PopRequest): Summary {
@@ -35,7 +41,10 @@ export function summarize(body: PopBody, request: PopRequest): Summary {
   return { leaseId, labels, labelIndexes, offsets, continues, firsts, queuedAt, gathers: gathersOf(body, request) };
 }
 
-/** A caller may await a tracked job, and a job that has been delivered before may be suspected of a crash. */
+/**
+ * Returns a 1 for each job whose ack may wait for `gatherMs`, or `undefined` if none may. The ack of a tracked job does
+ * not wait, because a caller may be awaiting it. Nor does that of a redelivered job, which may be suspected of a crash.
+ */
 function gathersOf({ gather, limited, messages }: PopBody, request: PopRequest): Uint8Array | undefined {
   const holdsUpJobs = limited || request.ordered || request.needsPromptAcks;
   if (!gather || holdsUpJobs) return undefined;

@@ -1,3 +1,5 @@
+// Encodes acks, and sends one batch of them to the broker. `Acks` calls this in the keeper, which is the worker's
+// thread for leases and acks. The same request can pop new jobs for the slots that the acknowledged jobs have freed.
 import { describe, hasStatus } from '../../base/errors.js';
 import { now, pause } from '../../base/time.js';
 import { withoutResult, type Outcome } from '../../jobs/outcome.js';
@@ -7,9 +9,15 @@ import { members } from '../../protocol/steps.js';
 import type { Ack, Context } from '../keeper/lease.js';
 import type { PopBody, PopRequest } from '../keeper/protocol.js';
 
-const RETRY_MS = 1000; // a guess
+/** The pause before a rejected request is repeated. A guess. */
+const RETRY_MS = 1000;
 
-/** The transport repeats a request through an outage. A rejected one is repeated for the length of a lease. */
+/**
+ * Sends acks of one queue and consumer group, and logs those that fail.
+ *
+ * The transport repeats the request through an outage. If the broker rejects it as invalid or too large, it is halved
+ * until the bad ack is alone. After any other error, it is repeated for the length of a lease.
+ */
 export async function sendAcks(context: Context, batch: Ack[], retryUntil?: number): Promise<void> {
   const first = batch[0]!;
   retryUntil ??= now() + first.lease.lengthMs;
@@ -18,6 +26,7 @@ export async function sendAcks(context: Context, batch: Ack[], retryUntil?: numb
   try {
     type Result = { success: boolean; error: string | null };
     type Response = Result[] | { results: Result[]; next: PopBody | null } | undefined;
+    // These acks each ask for a new job. One pop serves them all.
     const askers = state.stopped ? [] : batch.filter(({ next, lease }) => next && !context.hasStepsToSave(lease.queue));
     const next = askers.at(-1)?.next;
     const head = members({
@@ -34,11 +43,11 @@ export async function sendAcks(context: Context, batch: Ack[], retryUntil?: numb
       signal,
     });
     const { results, next: popped } = response && 'results' in response ? response : { results: response };
-    // The other slots must be free when the jobs arrive.
+    // The last asker gets all popped jobs, so that the slots of the others are already free when the jobs arrive.
     for (const ack of askers) ack.next!.resolve(ack.next === next ? (popped ?? undefined) : undefined);
     results?.forEach(({ success, error }, index) => {
       const ack = batch[index]!;
-      // A job whose lease has ended is released already.
+      // A rejected release needs no warning, because a job whose lease has ended is back in its queue anyway.
       if (!success && !isRelease(ack.outcome)) state.log.warn(`the ack of ${describeJob(ack)} was rejected: ${error}`);
     });
   } catch (error) {
@@ -58,21 +67,27 @@ export async function sendAcks(context: Context, batch: Ack[], retryUntil?: numb
   }
 }
 
-/** This pop does not wait, because later acks would wait with it. */
+/** Returns the pop that is sent with acks. It does not wait for jobs, because later acks would wait with it. */
 function popOf({ consumerId, consumerLabels }: Context, { queue, leaseSeconds }: PopRequest, batch: number): object {
   return { queue, batch, partitions: batch, leaseSeconds, consumerId, consumerLabels };
 }
 
+/** Whether an outcome only returns its job to the queue, without a delay or a failure. */
 function isRelease({ status, delayMs }: Outcome): boolean {
   return status === 'postponed' && delayMs === undefined;
 }
 
-/** Parsing the results would take a tenth of an empty job's time. A response in any other form is parsed. */
+/**
+ * Whether a response shows, without being parsed, that every ack has succeeded. Parsing it would take a tenth of the
+ * time of an empty job. A response in any other form is parsed.
+ */
 function allSucceeded(text: string): boolean {
   return text.startsWith('[{"index":0,"') && text.endsWith('}]') && !text.includes('"success":false');
 }
 
-/** Returns the members of an ack's object. The default status is `completed`. */
+/**
+ * Returns the JSON members of an ack, without braces. The status `completed` is left out, because it is the default.
+ */
 export function encodeAck({ lease, index, outcome }: Ack): string {
   const job = lease.ackMembers(index);
   const release = isRelease(outcome) ? lease.releaseOf(index) : undefined;
@@ -80,6 +95,7 @@ export function encodeAck({ lease, index, outcome }: Ack): string {
   return outcome.result ? `${ack},"result":${outcome.result}` : ack;
 }
 
+/** Names an ack's job for the log. */
 export function describeJob({ lease, index }: Ack): string {
   const { jobId, transactionId } = lease.messages[index]!;
   return `job ${jobId ?? transactionId} of queue ${lease.queue}`;

@@ -1,6 +1,8 @@
-// Sends the acks of one subscription. A lone ack goes out at once, and those of jobs that end close together
-// share a request. Only one request is in flight: in a cumulative queue, a nack that overtook the acks
-// before it would redeliver their jobs. The acks of jobs that have emitted messages go in a transaction with those.
+// Queues the acks of one subscription, which is a queue with a consumer group, and sends them in order.
+//
+// This runs in the keeper, the worker's thread for leases and acks, where each `Lease` adds the outcomes of its jobs. A
+// lone ack goes out at once, and those of jobs that end close together share a request (see gathering.ts). Only one
+// request is in flight: in a cumulative queue, a nack that overtook the acks before it would redeliver their jobs.
 import { setImmediate } from 'node:timers/promises';
 import { now } from '../../base/time.js';
 import { afterSuspension, UNDECRYPTABLE } from '../../jobs/outcome.js';
@@ -15,7 +17,8 @@ import type { Progress } from './progress.js';
 import type { StepRequests } from './steps.js';
 import { warnOfUnread } from './unread.js';
 
-const WARNING_INTERVAL_MS = 60_000; // a guess
+/** The least time between two warnings of a missing decryption key. A guess. */
+const WARNING_INTERVAL_MS = 60_000;
 
 /** The parts whose unsent requests for a job must reach the broker before its ack. */
 export interface Writers {
@@ -24,12 +27,15 @@ export interface Writers {
   readonly output: OutputWriter;
 }
 
+/** The unsent acks of one subscription, and the loop that sends them. */
 export class Acks implements AckQueue {
   readonly #writers: Writers;
   readonly #context: Context;
   readonly #unsent: Ack[] = [];
   readonly #gathering = new Gathering();
+  /** How many acks are unsent or in flight. The loop runs while there are any. */
   #pending = 0;
+  /** How many checks for unread messages are in flight. */
   #mailChecks = 0;
   #warnedAt = -Infinity;
 
@@ -38,7 +44,7 @@ export class Acks implements AckQueue {
     this.#writers = writers;
   }
 
-  /** The acks that the broker has not confirmed, and the checks for unread messages that follow some. */
+  /** How many acks the broker has not confirmed, plus the checks for unread messages that follow some acks. */
   get pending(): number {
     return this.#pending + this.#mailChecks;
   }
@@ -64,6 +70,10 @@ export class Acks implements AckQueue {
     if (++this.#pending === 1) void this.#run();
   }
 
+  /**
+   * Sends batches of acks until none is left. The progress and output of a batch's jobs go first, then their
+   * suspensions, then the transaction with their emitted messages, and last the remaining acks.
+   */
   async #run(): Promise<void> {
     await setImmediate(); // collects the acks of this turn of the event loop
     while (this.#unsent.length > 0) {
@@ -71,7 +81,7 @@ export class Acks implements AckQueue {
       if (!this.isSending) this.#context.state.notify();
       await gathered;
       const batch = takeBatch(this.#unsent, lengthOf);
-      const hasRest = this.#unsent.length > 0; // it has waited already
+      const hasRest = this.#unsent.length > 0; // those acks have waited already, so they are flushed below
       await this.#writers.progress.flush(batch);
       await this.#writers.output.flush(batch);
       const waits = batch.some(({ outcome }) => outcome.wait);
@@ -92,6 +102,7 @@ export class Acks implements AckQueue {
     }
   }
 
+  /** Warns if a completed job has left messages of `handle.send` unread. */
   async #checkMail({ lease, index }: Ack): Promise<void> {
     this.#mailChecks++;
     await warnOfUnread(this.#context, lease.queue, lease.messages[index]!.jobId!);
@@ -99,6 +110,7 @@ export class Acks implements AckQueue {
     this.#context.state.notify();
   }
 
+  /** Warns if a job is postponed because the broker cannot decrypt its data. */
   #warnOfMissingKey(acks: Ack[]): void {
     const ack = acks.find(({ outcome }) => outcome.errorType === UNDECRYPTABLE.errorType && !outcome.error);
     if (!ack || now() < this.#warnedAt + WARNING_INTERVAL_MS) return;
@@ -107,7 +119,10 @@ export class Acks implements AckQueue {
     this.#context.state.log.warn(`the broker cannot decrypt the data of ${describeJob(ack)}; ${advice}`);
   }
 
-  /** A wait is its job's ack. Returns the ack that the job needs instead, if the broker has written nothing. */
+  /**
+   * Sends the request that suspends a job, if its outcome has one. That request takes the place of the ack. Returns the
+   * ack that the job still needs, if any.
+   */
   async #suspend(ack: Ack): Promise<Ack[]> {
     const { lease, index, outcome } = ack;
     if (!outcome.wait) return [ack];
@@ -118,16 +133,21 @@ export class Acks implements AckQueue {
   }
 }
 
+/** Replaces a completion with a failure if the job's output values could not be stored. */
 function unlessValuesAreLost(ack: Ack): Ack {
   const failure = ack.outcome.status === 'completed' && ack.lease.lostValues.get(ack.index);
   return failure ? { ...ack, outcome: failure } : ack;
 }
 
+/**
+ * Returns how long an ack may wait for others beyond the usual short wait: `gatherMs` if nothing depends on it, or 0.
+ */
 function longWaitOf({ lease, index, outcome, next }: Ack): number {
   if (outcome.status !== 'completed') return 0;
   return outcome.emits || next ? 0 : lease.gatherMsOf(index);
 }
 
+/** Returns the length of the parts of an ack that can be large. */
 function lengthOf({ outcome }: Ack): number {
   return ((outcome.result ?? outcome.error)?.length ?? 0) + (outcome.emits?.length ?? 0);
 }

@@ -1,3 +1,7 @@
+// Stores the messages of `job.emit` in one transaction with their job's ack, so that either both count or neither does.
+//
+// `Acks` calls this in the keeper, which is the worker's thread for leases and acks. In an ordered partition, no later
+// job may complete unless that transaction has committed.
 import { describe, hasStatus } from '../../base/errors.js';
 import { RELEASED } from '../../jobs/outcome.js';
 import { objectWith } from '../../protocol/http/shapes.js';
@@ -6,12 +10,18 @@ import { members } from '../../protocol/steps.js';
 import type { Ack, Context } from '../keeper/lease.js';
 import { describeJob, encodeAck } from './ack-requests.js';
 
-/** For a job whose transaction fails while it has its lease. A guess. */
+/** How long a job is postponed if its transaction fails while it still has its lease. A guess. */
 const REJECTION_DELAY_MS = 5000;
-/** The first may be about one message, but these show that its lease has ended. */
+/**
+ * After this many rejected jobs, a lease counts as ended, and its other jobs that emit are released without a
+ * transaction. One rejection is not enough, because it may concern only that message.
+ */
 const MAX_REJECTIONS = 2;
 
-/** Stores the emitted messages. Returns the acks that must still be sent. */
+/**
+ * Commits the emitted messages of a batch with their acks. The other completions of an ordered queue join the
+ * transaction, so that they keep their order. Returns the acks that must still be sent.
+ */
 export async function commitEmits(context: Context, batch: Ack[]): Promise<Ack[]> {
   const committed: Ack[] = [];
   const rest: Ack[] = [];
@@ -32,13 +42,15 @@ export async function commitEmits(context: Context, batch: Ack[]): Promise<Ack[]
     return rest;
   } catch (error) {
     const left: Ack[] = [];
-    // One job fails the whole transaction.
+    // One bad job fails the whole transaction, so halve it until that job is alone.
     if (committed.length === 1) left.push(nackOf(context, committed[0]!, error));
     else await sendHalves(committed, async (half) => void left.push(...(await commitEmits(context, half))));
+    // Check the other acks again, because a failure may have stopped the jobs behind it.
     return [...left, ...(await commitEmits(context, rest))];
   }
 }
 
+/** Sends these acks and their emitted messages as one transaction. Throws unless it has committed. */
 async function transact({ transport, state }: Context, batch: Ack[]): Promise<void> {
   const head = members({ type: 'ack', consumerGroup: batch[0]!.lease.group });
   const operations = batch.map((ack) => `{${head},${encodeAck(ack)}}`);
@@ -50,15 +62,19 @@ async function transact({ transport, state }: Context, batch: Ack[]): Promise<vo
     urgent: true,
     signal: state.closed.signal,
   });
-  // The ids are random, so a duplicate means that an earlier send has committed.
+  // The ids of emitted messages are random, so a duplicate means that an earlier send of this request has committed.
   if (!success && reason !== 'duplicate') throw new Error(error);
 }
 
-/** Returns the nack of a job whose transaction has failed. */
+/**
+ * Returns the ack for a job whose own transaction has failed, and stops the later jobs of its ordered partition. An
+ * invalid or oversized message makes the job a dead letter. After any other error, it is postponed.
+ */
 function nackOf({ state: { log } }: Context, ack: Ack, cause: unknown): Ack {
   ack.lease.stopAfter(ack.index);
   if (!hasStatus(cause, 400, 413)) {
     log.warn(`the ack of ${describeJob(ack)} was rejected: ${describe(cause)}`);
+    // The broker's error begins with QTXN if it has rejected the ack itself, as it does after the end of the lease.
     if (cause instanceof Error && cause.message.startsWith('QTXN')) ack.lease.rejections++;
     return { ...ack, outcome: { ...ack.lease.releaseOf(ack.index), delayMs: REJECTION_DELAY_MS } };
   }

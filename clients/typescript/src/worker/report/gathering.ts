@@ -1,26 +1,35 @@
+// Decides how long acks wait for the other jobs of their queue and consumer group, so that they share a request. `Acks`
+// uses this in the keeper, which is the worker's thread for leases and acks.
+//
+// The ack of a failed or postponed job does not wait. Most completions have a *short* wait. On a busy queue, a
+// completion that nothing depends on has a *long* wait, which is the option `gatherMs`.
 import { clearTimeout, setTimeout } from 'node:timers';
 
-/** About the duration of a request. A longer wait would leave more of a queue's limit unused. */
+/**
+ * The short wait, which is about the duration of a request. A longer one would leave more of a queue's limit unused.
+ */
 const SHORT_WAIT_MS = 3;
-/** With this many acks, the fixed cost of a request no longer matters. A guess. */
+/** This many acks are sent without a further wait, because the fixed cost of a request no longer matters. A guess. */
 const ENOUGH = 100;
 
 /**
- * Decides how long acks wait for the other jobs of their subscription, so that they share a request. The request is
- * sent when the first wait ends. A lone job does not wait, and long jobs cause a short wait only once.
+ * Times the next request of one ack queue. It is sent when the first wait ends, or when no other job is left to wait
+ * for. A lone job therefore does not wait, and long jobs cause a short wait only once.
  *
  * A long wait begins when its job ends. A short one begins after the previous request, so that the jobs which that
  * request has popped can join it.
  */
 export class Gathering {
-  /** The jobs that have no outcome yet. */
+  /** How many popped jobs have no outcome yet. */
   #open = 0;
-  /** How many of them have outlasted a short wait in which no job ended. */
+  /** How many of the open jobs have outlasted a short wait in which no job ended. Later short waits ignore them. */
   #slow = 0;
+  /** How many acks have arrived for the next request. */
   #gathered = 0;
   /** The shortest wait of the gathered acks. */
   #waitMs = Infinity;
   #longTimer?: NodeJS.Timeout;
+  /** Makes a `wait` in progress check its condition again. */
   #onChange?: () => void;
 
   /** Whether `wait` is in progress, and every ack may wait long. */
@@ -28,11 +37,12 @@ export class Gathering {
     return this.#onChange !== undefined && this.#waitMs > SHORT_WAIT_MS;
   }
 
+  /** Counts the jobs of a pop as open. */
   received(jobs: number): void {
     this.#open += jobs;
   }
 
-  /** `longWaitMs` is the worker's `gatherMs`, if nothing depends on this ack. */
+  /** Counts a job's ack. An `urgent` one does not wait. `longWaitMs` is its long wait, or 0 if it has none. */
   ended(urgent: boolean, longWaitMs = 0): void {
     const waitMs = urgent ? 0 : Math.max(longWaitMs, SHORT_WAIT_MS);
     this.#slow = Math.min(this.#slow, --this.#open);
@@ -70,6 +80,7 @@ export class Gathering {
     if (!condition()) await new Promise<void>((resolve) => (this.#onChange = () => condition() && resolve()));
   }
 
+  /** Whether the request should go out now, because an ack is due or a further wait would gain nothing. */
   get #isComplete(): boolean {
     const awaited = this.#waitMs > SHORT_WAIT_MS ? this.#open : this.#open - this.#slow;
     return this.#waitMs === 0 || awaited === 0 || this.#gathered === 0 || this.#gathered >= ENOUGH;

@@ -1,4 +1,8 @@
-// Reports the worker to the broker, for operators. A failed report never affects the work.
+// Sends the worker's heartbeat: a regular report of its queues and running jobs, which the broker lists for operators.
+// A failed report never affects the work.
+//
+// This runs in the keeper, the worker's thread for leases and acks, so reports go on while a handler blocks the *host*,
+// which is the application's thread. The host supplies the description of the queues (see ../heartbeat.ts).
 import { hostname } from 'node:os';
 import { describe } from '../../base/errors.js';
 import { now, pause, within } from '../../base/time.js';
@@ -8,15 +12,16 @@ import type { GroupReport } from '../../protocol/workers.js';
 import { VERSION } from '../../version.js';
 import type { Context, Lease } from '../keeper/lease.js';
 
-// The broker's limits.
+// The broker's limits on the queues and running jobs in one report.
 const MAX_QUEUES = 100;
 const MAX_JOBS = 10;
 /** The share of a report's 64 KiB that the queues and their tasks may take. */
 const MAX_QUEUE_BYTES = 48_000;
 const MIN_INTERVAL_MS = 1000;
-/** If a handler blocks the host for longer, the report repeats the groups of the last one. A guess. */
+/** How long a report waits for the host's list of consumer groups, before it repeats the last list. A guess. */
 const HOST_TIMEOUT_MS = 500;
 
+/** Reports one worker at the interval that the broker asks for. */
 export class Heartbeat {
   readonly #context: Context;
   readonly #leases: ReadonlyMap<string, Lease>;
@@ -26,6 +31,7 @@ export class Heartbeat {
   #groups = new Map<string, GroupReport[]>();
   #loop?: Promise<void>;
   #intervalMs = 8000;
+  /** Whether the last report has failed. Only the first failure in a row is logged. */
   #failing = false;
 
   constructor(context: Context, leases: ReadonlyMap<string, Lease>) {
@@ -33,6 +39,7 @@ export class Heartbeat {
     this.#leases = leases;
   }
 
+  /** Sets the worker's description, shortened to the broker's limits. The first call starts the reports. */
   describe({ queues, ...rest }: Description): void {
     const listed = queues.slice(0, MAX_QUEUES).map(({ name, tasks, ...load }, _, { length }) => {
       const size = (text: string) => Buffer.byteLength(JSON.stringify(text)) + 1;
@@ -44,7 +51,7 @@ export class Heartbeat {
     this.#loop ??= this.#run();
   }
 
-  /** Sends the last report. */
+  /** Ends the reports with a last one, which says that the worker has stopped. */
   async close(): Promise<void> {
     this.#ended.abort();
     await this.#loop;
@@ -66,7 +73,7 @@ export class Heartbeat {
     const running = [...this.#leases.values()].flatMap((lease) =>
       lease.running.map((index) => ({ lease, index, at: lease.times[2 * index]! })),
     );
-    // Queues take turns, so that the long jobs of one do not hide those of another.
+    // List the longest-running jobs. Queues take turns, so that the long jobs of one do not hide those of another.
     const counts = new Map<string, number>();
     const ranked = running
       .sort((a, b) => a.at - b.at)

@@ -1,5 +1,8 @@
-// Sends the lines and values of all jobs in the background, with one request in flight. Saves and acks call `flush`
-// first. Lines that the broker does not take are dropped, but values fail their attempt.
+// Stores the output of all jobs in the background, with one request in flight. Output is the *lines* of a job's stored
+// log, and the *values* of `job.write`.
+//
+// This runs in the keeper, the worker's thread for leases and acks. The saves of steps and the acks call `flush` first,
+// so a job's output is stored before them. Lines that cannot be stored are dropped, but lost values fail their attempt.
 import { describe, hasStatus } from '../../base/errors.js';
 import { now, pause } from '../../base/time.js';
 import type { Policy } from '../../jobs/job.js';
@@ -11,46 +14,57 @@ import type { StepRequest } from '../../protocol/steps.js';
 import { takeItem, UnsentLines } from '../common/unsent-lines.js';
 import { keyOf, type Context, type Held } from '../keeper/lease.js';
 
-/** How long output gathers. */
+/** How long output is collected before it is sent, unless it is flushed. */
 const PAUSE_MS = 50;
-// These are guesses.
+// How often a request is tried, and the units in which its deadline and its pause grow with each try. These are
+// guesses.
 const TRIES = { lines: 2, values: 5 };
 const TRY_MS = 2000;
 const BACKOFF_MS = 1000;
 
-/** The output of one job. */
+/** The output of one job that waits to be sent. */
 interface Unsent extends Held {
   readonly policy?: Policy;
   readonly lines: UnsentLines;
+  /** The values, in runs of the same step. `restarts` means that the step has begun again. */
   readonly groups: { readonly step: string; readonly restarts: boolean; readonly values: string[] }[];
 }
 
+/** One item of a request, as JSON. It has either lines or values of one job. */
 interface Item {
   readonly job: Unsent;
   readonly text: string;
   readonly hasValues: boolean;
 }
 
+/** An item that the broker has not stored, by its position in the request. */
 interface Unstored {
   readonly index: number;
   readonly error?: string;
 }
 
+/** Collects output, and sends it in rounds. A round sends all that had been collected when it began. */
 export class OutputWriter {
   readonly #context: Context;
+  /** The output for the next round, by job. */
   #unsent = new Map<string, Unsent>();
+  /** The output of the current round, by job. */
   #sending = new Map<string, Unsent>();
-  /** The sending of `#sending`, and that of `#unsent` once it is due. */
+  /** Resolves when the current round has ended. */
   #round = Promise.resolve();
+  /** Resolves when the next round has ended. It is set once that round is due. */
   #nextRound?: Promise<void>;
   #timer?: NodeJS.Timeout;
+  /** The sequence number of the last item. */
   #seq = 0;
+  /** The cause in the last warning, which is not logged twice in a row. */
   #lastError?: string;
 
   constructor(context: Context) {
     this.#context = context;
   }
 
+  /** Takes a line or a value, in the format of `StepRequest`. `policy` gives the retry if values are lost. */
   add({ lease, index }: Held, policy: Policy | undefined, [kind, text]: StepRequest): void {
     const key = keyOf({ lease, index });
     let job = this.#unsent.get(key);
@@ -72,6 +86,7 @@ export class OutputWriter {
     else if (isIn(this.#sending)) await this.#round;
   }
 
+  /** Starts the next round as soon as the current one has ended. Resolves at its end. */
   #sendSoon(): Promise<void> {
     return (this.#nextRound ??= this.#round.then(() => (this.#round = this.#sendAll())));
   }
@@ -99,7 +114,7 @@ export class OutputWriter {
   }
 
   async #send(items: Item[]): Promise<void> {
-    // No value may follow a gap.
+    // Once a job has lost values, its later ones are dropped too, so that the stored values have no gap.
     const batch = items.filter(({ hasValues, job }) => !(hasValues && job.lease.lostValues.has(job.index)));
     if (batch.length === 0) return;
     try {
@@ -110,7 +125,10 @@ export class OutputWriter {
     }
   }
 
-  /** Outlasts any outage. But acks must not wait for a request that alone keeps failing. */
+  /**
+   * Sends one request, and returns the items that the broker has not stored. It waits through any outage. While other
+   * requests get through, it gives up after a few tries, because acks are waiting for it.
+   */
   async #request(batch: Item[]): Promise<Unstored[]> {
     const { transport, state, consumerId } = this.#context;
     const { signal } = state.closed;
@@ -126,12 +144,13 @@ export class OutputWriter {
         if (isFinal) throw error;
       }
       await pause((tries - 1) * BACKOFF_MS, signal);
-      // This returns once the broker takes writes.
+      // This empty write returns only once the broker accepts writes again, so an outage uses up no further tries.
       const check = { ...options, body: '{"items":[]}', expect: objectWith('results') };
       await transport.request('steps', check).catch(() => undefined);
     }
   }
 
+  /** Drops an item, and logs the cause. If the item has values, its job's attempt will fail. */
   #giveUp({ job: { lease, index, policy = { timeoutMs: 0 } }, hasValues }: Item, cause: string): void {
     const { jobId, failures = 0 } = lease.messages[index]!;
     const error = `the job's values cannot be stored: ${cause}`;

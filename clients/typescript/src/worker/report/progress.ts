@@ -1,27 +1,34 @@
-// Writes the progress of jobs in the background, so that no handler has to wait for the broker.
+// Writes the progress of jobs in the background, so that a handler need not wait for the broker.
+//
+// This runs in the keeper, the worker's thread for leases and acks. Progress travels in the requests for steps (see
+// steps.ts).
 import { within } from '../../base/time.js';
 import type { StepRequest, StepResponse } from '../../protocol/steps.js';
 import { keyOf, type Context, type Held } from '../keeper/lease.js';
 import type { StepRequests } from './steps.js';
 
-/** How long an ack waits. A guess. */
+/** The longest time for which an ack waits for its job's progress. A guess. */
 const FLUSH_MS = 2000;
 
+/** A job's latest progress that has not been sent, and the callers who wait for the response. */
 interface Unsent {
   readonly write: string;
   readonly waiters: ((response: StepResponse) => void)[];
 }
 
+/** Whether the JSON members of a step request are a write of progress. */
 export function isProgress(write: string): boolean {
   return write.startsWith('"op":"progress"');
 }
 
-/** A job has one write in flight. Of the values that follow meanwhile, only the last is sent. */
+/** Keeps at most one write in flight for each job. Of the values that arrive meanwhile, only the last is sent. */
 export class Progress {
   readonly #context: Context;
   readonly #steps: StepRequests;
   readonly #unsent = new Map<string, Unsent>();
+  /** The loop of each job that has a write in flight. */
   readonly #writers = new Map<string, Promise<void>>();
+  /** The error in the last warning, which is not logged twice in a row. */
   #lastError?: string;
 
   constructor(context: Context, steps: StepRequests) {
@@ -29,7 +36,10 @@ export class Progress {
     this.#steps = steps;
   }
 
-  /** The kind `write` waits for the response to this value, or to a later one that replaces it. */
+  /**
+   * Takes a job's progress. With the kind `write`, the result is the broker's response to this value, or to a later one
+   * that replaces it. Otherwise it resolves at once.
+   */
   add(job: Held, ...[kind, write]: StepRequest): Promise<StepResponse> {
     const key = keyOf(job);
     const waiters = this.#unsent.get(key)?.waiters ?? [];
@@ -38,7 +48,7 @@ export class Progress {
     return new Promise((resolve) => (kind === 'write' ? waiters.push(resolve) : resolve({ status: 'saved' })));
   }
 
-  /** The broker drops progress that arrives after its job's ack. */
+  /** Waits until the progress of these jobs is written, because the broker drops any that arrives after the ack. */
   async flush(jobs: readonly Held[]): Promise<void> {
     if (this.#writers.size === 0) return;
     await within(FLUSH_MS, Promise.all(jobs.flatMap((job) => this.#writers.get(keyOf(job)) ?? [])));
@@ -51,6 +61,7 @@ export class Progress {
       const response = await this.#steps.send(lease, index, 'write', next.write);
       for (const resolve of next.waiters) resolve(response);
       const { error } = response;
+      // A caller who waits gets the error in the response, so it needs no warning.
       const isUnreported = error && next.waiters.length === 0 && error !== this.#lastError;
       if (!isUnreported) continue;
       this.#lastError = error;

@@ -1,5 +1,8 @@
-// Makes the requests for the steps of all jobs. A lone write goes out at once, and those that arrive during a
-// request share the next one.
+// Makes the requests for the steps of all jobs: it reads saved steps, writes saves and waits, and creates children.
+//
+// This runs in the keeper, the worker's thread for leases and acks. The requests come from the handlers in the *host*,
+// which is the application's thread. A lone write goes out at once, and those that arrive during a request share the
+// next one.
 import { setImmediate } from 'node:timers/promises';
 import { BrokerError, describe, hasStatus, lacksKey, UnavailableError } from '../../base/errors.js';
 import { now, pause, within } from '../../base/time.js';
@@ -11,21 +14,25 @@ import { members, RENEW, type StepRequest, type StepResponse } from '../../proto
 import type { Context, Held, Lease } from '../keeper/lease.js';
 import type { OutputWriter } from './output.js';
 
-/** How long a write waits for those of a busy host. A guess. */
+/** The longest time for which a write waits for further ones from a busy host. A guess. */
 const GATHER_MS = 5;
-/** A write is then probably being resent. A guess. */
+/** A write that is unconfirmed for this long is overdue: the transport is probably resending it. A guess. */
 const OVERDUE_MS = 500;
-/** How often, and for how many leases, a workflow's save is resent after an error. These are guesses. */
+/** The pause before a workflow's save is resent after an error. A guess. */
 const RESEND_MS = 1000;
+/** For how many lease lengths such a save is resent. A guess. */
 const RESEND_LEASES = 10;
+/** The error code for a save that is not sent because its job's output values could not be stored. */
 const LOST_VALUES = 'lost_values';
 
+/** A write that waits to be sent. `item` is its JSON. */
 interface Write extends Held {
   readonly arrivedAt: number;
   readonly item: string;
   resolve(response: StepResponse): void;
 }
 
+/** Sends the step requests of one worker. Writes are batched, with one batch in flight. */
 export class StepRequests {
   readonly #context: Context;
   readonly #output: OutputWriter;
@@ -41,30 +48,33 @@ export class StepRequests {
     this.#output = output;
   }
 
-  /** Whether writes are waiting for the broker to return. */
+  /** Whether a write is overdue or being resent, as in an outage. The worker then makes no pop. */
   get overdue(): boolean {
     return this.#failing > 0 || now() > this.#oldest + OVERDUE_MS;
   }
 
-  /** Never rejects. */
+  /** Makes a job's request, and returns the response. It never rejects: a failure is a response too. */
   send(lease: Lease, index: number, ...[kind, text]: StepRequest): Promise<StepResponse> {
     if (kind === 'overrun') {
       lease.timeOut(index, text);
       return Promise.resolve({});
     }
-    const deadline = now() + lease.lengthMs; // the job must then run again anyway
+    const deadline = now() + lease.lengthMs; // after a lease without the broker, the job must run again anyway
     if (kind === 'read') return this.#read(lease, index, text, deadline);
     const item = `{${lease.fenceOf(index)},${text}}`;
     if (kind === 'create') return this.#request(deadline, 'steps/children', 'status', item);
     const written = this.#add(lease, index, item);
-    if (!text.endsWith(RENEW)) return written; // only the saves of a workflow have that
+    if (!text.endsWith(RENEW)) return written; // only the saves of a workflow end like that
     return written.then((response) => (mayPass(response) ? this.#resend(lease, index, item, response) : response));
   }
 
   /**
-   * A read names only the job's id, so after the lease it may show a later run or job. A late read therefore confirms
-   * the lease with a write: the release of a wait that does not exist, which changes nothing. A broker that lacks
-   * `release` rejects the request, and has no continuations either.
+   * Reads a job's steps or children. The request names only the job's id, so after the end of the lease it may show a
+   * later run or another job.
+   *
+   * A late read therefore confirms the lease with a write that changes nothing: the release of a wait that does not
+   * exist. A broker that lacks `release` rejects that write. The read then counts, because such a broker has no
+   * continuations either.
    */
   async #read(lease: Lease, index: number, suffix: string, deadline: number): Promise<StepResponse> {
     const path = jobPath(lease.queue, lease.messages[index]!.jobId!) + suffix;
@@ -77,7 +87,10 @@ export class StepRequests {
     return result.status === 'saved' || result.status === 'rejected' ? read : result;
   }
 
-  /** In the end the value counts as unstorable, so that its step does not run again. */
+  /**
+   * Repeats a workflow's save after an error that may pass. If the error lasts, the result is `rejected`. The value
+   * then counts as unstorable, so that its step does not run again.
+   */
   async #resend(lease: Lease, index: number, item: string, response: StepResponse): Promise<StepResponse> {
     const { log, closed } = this.#context.state;
     const deadline = now() + RESEND_LEASES * lease.lengthMs;
@@ -92,6 +105,7 @@ export class StepRequests {
     return mayPass(response) ? { ...response, status: 'rejected' } : response;
   }
 
+  /** Queues a write for the next request, and returns its own result. */
   #add(lease: Lease, index: number, item: string): Promise<StepResponse> {
     return new Promise((resolve) => {
       this.#unsent.push({ lease, index, arrivedAt: now(), item, resolve });
@@ -117,16 +131,20 @@ export class StepRequests {
     this.#oldest = Infinity;
   }
 
-  /** A write outlasts any outage. The broker takes it unless another worker has the job. */
+  /**
+   * Sends a batch of writes, and waits through any outage. The broker accepts a late save unless another worker has
+   * taken the job.
+   */
   async #write(batch: Write[]): Promise<void> {
     const body = `{"items":[${batch.map(({ item }) => item).join()}]}`;
     const response = await this.#request(Infinity, 'steps', 'results', body);
-    // One item can fail a request.
+    // One bad item can fail the whole request, so a failed batch is halved until that item is alone.
     const hasFailed = response.error !== undefined || lacksKey(response);
     if (hasFailed && batch.length > 1) return sendHalves(batch, (half) => this.#write(half));
     batch.forEach((write, index) => write.resolve(response.results?.[index] ?? response));
   }
 
+  /** Makes one request, and turns an error into a response. `field` is a member that a valid response has. */
   async #request(deadline: number, path: string, field: string, body?: string): Promise<StepResponse> {
     const { transport, state } = this.#context;
     const { signal } = state.closed;
@@ -145,14 +163,17 @@ export class StepRequests {
   }
 }
 
-/** A saved step does not run again, so nothing would replace its lost values. */
+/**
+ * Whether a write would save a step of a job whose output values are lost. It must not, because a saved step does not
+ * run again, so nothing would write those values again.
+ */
 function lacksValues({ lease, index, item }: Write): boolean {
   if (!lease.lostValues.has(index)) return false;
   const { op, kind } = JSON.parse(item) as { op: string; kind?: string };
   return op === 'save' && kind !== 'interrupted';
 }
 
-/** Whether a request has had an error such as 500 or 403, which says nothing about its content. */
+/** Whether a request has had an error that may go away, such as 500 or 403, which says nothing about its content. */
 function mayPass(response: StepResponse): boolean {
   return response.status === 'failed' && !lacksKey(response) && response.code !== LOST_VALUES;
 }

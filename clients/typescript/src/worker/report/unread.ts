@@ -1,19 +1,25 @@
-// Warns when a job has completed without receiving all its messages.
+// Warns when a job has completed without receiving all the messages that `handle.send` has sent to it. `Acks` calls
+// this in the keeper, which is the worker's thread for leases and acks.
 import { now } from '../../base/time.js';
 import { objectWith } from '../../protocol/http/shapes.js';
 import { jobPath } from '../../protocol/message.js';
 import type { Context } from '../keeper/lease.js';
 
-const TIMEOUT_MS = 2000; // a guess
+/** How long the check may be repeated. A guess. */
+const TIMEOUT_MS = 2000;
 
-/** An older broker reports only the state. */
+/** The part of a job's status that the check needs. An older broker reports only `state`. */
 interface Status {
   readonly state: string;
   readonly unreadMessages?: number;
+  /** Whether the job is an entity, whose unread messages pass to its next job and are not lost. */
   readonly entity?: boolean;
 }
 
-/** Follows the job's ack, because a message can arrive until then. It never rejects. */
+/**
+ * Reads a job's status, and warns of unread messages. Call it after the job's ack, because a message can arrive until
+ * then. It never rejects.
+ */
 export async function warnOfUnread({ transport, state }: Context, queue: string, jobId: string): Promise<void> {
   const request = { expect: objectWith('state'), deadline: now() + TIMEOUT_MS, signal: state.closed.signal };
   const status = await transport.request<Status>(jobPath(queue, jobId), request).catch(() => undefined);
