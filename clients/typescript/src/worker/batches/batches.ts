@@ -1,4 +1,9 @@
-// Collects the jobs of a pool's batch handlers, and decides when each batch is due.
+// Holds the jobs of one subscription's batch handlers until their batches are due, and sizes the pops for them. A
+// *subscription* is a queue with a consumer group. Its scheduler and its fetcher use this, in the application's thread.
+//
+// Jobs arrive in *sequences*: the jobs that a pop took from one ordered partition, or a single job. They wait in their
+// handler's `Collector`, and leave as a `Plan`, which has the calls of one batch. `Pacing` delays the pops of an
+// ordered queue, `Gate` holds calls back while they keep failing, and `Suspects` finds a job that crashes its worker.
 import { now } from '../../base/time.js';
 import type { Handler } from '../../jobs/job.js';
 import type { Outcome } from '../../jobs/outcome.js';
@@ -13,14 +18,16 @@ import { Pacing } from './pacing.js';
 import { Plan } from './plan.js';
 import { Suspects } from './suspects.js';
 
-/** The size of its jobs is not known yet. A guess. */
+/** The most jobs of the first pop, when the size of the jobs is not known yet. A guess. */
 const FIRST_POP = 32;
-/** How many are remembered. */
+/** The most partitions that `#returned` remembers. */
 const MAX_PARTITIONS = 10_000;
 
+/** Decides which of a subscription's batches starts next, and notifies the scheduler when one is due. */
 export class Batches implements Owner {
+  /** When the next batch is due. It is infinite if no job waits for a batch. */
   dueAt = Infinity;
-  /** Whether the last pop was the first, and would otherwise have had more jobs. */
+  /** Whether the last pop was the first and has reached `FIRST_POP`, so that it has probably left jobs behind. */
   isCutShort = false;
   /** The batches that are between two calls. */
   plans: Plan[] = [];
@@ -30,10 +37,13 @@ export class Batches implements Owner {
   readonly #queue: Queue;
   readonly #onDue: () => void;
   readonly #collectors = new Map<Handler, Collector>();
-  /** The last offset of each partition that went back to the broker. */
+  /** The highest offset of each partition that has gone back to the broker. Jobs up to it do not wait again. */
   readonly #returned = new Map<string, number>();
+  /** The pacing of pops, if the subscription can have any. `#pacing` says whether it applies now. */
   #possiblePacing?: Pacing;
+  /** How many jobs one call takes on average, as estimated from the last pop. */
   #jobsPerSlot: number;
+  /** The most jobs of a pop, from the size of those in the last one. It is missing until a pop has brought jobs. */
   #maxPop?: number;
   #timer?: NodeJS.Timeout;
 
@@ -46,7 +56,7 @@ export class Batches implements Owner {
     this.#queue = queue;
     this.#onDue = onDue;
     this.#jobsPerSlot = Math.min(...limits.map((each) => each?.size ?? 1));
-    // A task's pop is never put off, because a job that is not here yet may expire at any time.
+    // Only a consumer's pops are paced. A task's job that is still in the broker may expire at any time.
     if (!queue.subscription.taskOf && limits[0]?.waitMs) this.#possiblePacing = new Pacing(limits[0].waitMs);
   }
 
@@ -54,14 +64,14 @@ export class Batches implements Owner {
     return this.dueAt < Infinity && this.dueAt <= now();
   }
 
-  /** The wait of the batch that is filling, here or in the broker, or else 0. */
+  /** The option `waitMs` of the batch that is filling, here or in the broker, or else 0. The heartbeat reports it. */
   get fillingWaitMs(): number {
     if (this.#putsPopOff) return this.#pacing!.waitMs;
     const filling = [...this.#collectors.values()].filter(({ dueAt }) => dueAt > now() && dueAt < Infinity);
     return Math.max(0, ...filling.map(({ limits }) => limits.waitMs));
   }
 
-  /** How many jobs would fill the slots, if they are like those of the last pop. */
+  /** Returns how many jobs to pop for the free slots. That is 0 while a batch is due, or the pop is put off. */
   demand(freeSlots: number): number {
     if (this.isDue || this.#putsPopOff) return 0;
     const wanted = Math.min(freeSlots * this.#jobsPerSlot, this.#maxPop ?? FIRST_POP);
@@ -71,7 +81,10 @@ export class Batches implements Owner {
     return Math.max(Math.min(wanted - held, this.suspects.maxJobs), 1);
   }
 
-  /** A pop has at most the bytes of one batch, which bounds those that each slot holds. */
+  /**
+   * Estimates from a pop how many jobs fill a slot, and how many the next pop may have. A pop gets at most the bytes of
+   * one batch, which bounds the memory that each slot holds.
+   */
   notePop(sequences: readonly Sequence[], requested: number): void {
     let [jobs, slots, most] = [0, 0, MAX_POP];
     for (const sequence of sequences) {
@@ -88,13 +101,16 @@ export class Batches implements Owner {
     this.#maxPop = Math.max(Math.floor(most / this.#jobsPerSlot), 1) * this.#jobsPerSlot;
   }
 
-  /** Returns `undefined` unless the job can share a call with others. */
+  /** Returns a job's batch handler. Returns `undefined` if it has none, or must run alone as a last delivery. */
   handlerOf({ message: { data, lastDelivery }, arrival }: Delivery): Handler | undefined {
     const handler = arrival && this.#queue.subscription.handlerOf((data as Envelope | null)?.task, data);
     return handler?.policy.batch && !lastDelivery ? handler : undefined;
   }
 
-  /** A job waits for a batch only once, and a backlog does not wait behind the first pop. */
+  /**
+   * Whether a job must not wait for its batch to fill. A job waits only once, so this holds if it has been delivered
+   * before, or if its pop was put off. In an ordered queue, it also holds if a backlog waits behind the first pop.
+   */
   hasWaited({ message, arrival }: Delivery): boolean {
     const isRedelivered = message.deliveryAttempt > 1 || !!message.failures;
     if (isRedelivered || message.offset <= (this.#returned.get(message.partitionId) ?? -1)) return true;
@@ -102,7 +118,7 @@ export class Batches implements Owner {
     return isOrderedBacklog || !!this.#pacing?.hasWaited(arrival!.at);
   }
 
-  /** Returns those whose next job does not belong in a batch. */
+  /** Collects sequences for their batches. Returns those whose first job does not belong in a batch. */
   add(sequences: readonly Sequence[]): Sequence[] {
     const others = [];
     const added = new Map<Collector, Sequence[]>();
@@ -119,7 +135,7 @@ export class Batches implements Owner {
     return others;
   }
 
-  /** Returns a batch that is due. Those that have begun come first. */
+  /** Removes and returns a batch that is due. One that is between two calls comes before a new one. */
   take(): Plan | undefined {
     if (!this.isDue) return undefined;
     const plan = this.plans.shift() ?? this.#cut([...this.#collectors.values()].sort((a, b) => a.dueAt - b.dueAt)[0]!);
@@ -127,19 +143,23 @@ export class Batches implements Owner {
     return plan;
   }
 
-  /** Takes a batch that needs further calls. */
+  /** Takes back a batch that needs further calls, which are due at once. */
   resume(plan: Plan): void {
     this.plans.push(plan);
     this.#update();
   }
 
-  /** A job that has not completed, for whatever reason, may leave a backlog behind it. */
+  /**
+   * Notes the state of a batch after a call. Unless all its jobs have completed, its partitions may have a backlog, so
+   * the next pop must not be put off.
+   */
   noteProgress({ completed, deliveries }: Plan): void {
     const pacing = this.#pacing;
     if (pacing && completed < deliveries.length)
       for (const { message } of deliveries) pacing.expect(message.partitionId);
   }
 
+  /** Records the outcome of one job of a batch. */
   noteEnd(plan: Plan, delivery: Delivery, outcome: Outcome): void {
     this.#pacing?.noteEnd(delivery, outcome);
     if (outcome.status === 'completed') plan.completed++;
@@ -147,13 +167,14 @@ export class Batches implements Owner {
     if (outcome.status === 'failed' && !plan.isIsolated) this.suspects.noteFailure(delivery);
   }
 
-  /** Makes the collected jobs due. */
+  /** Makes the collected jobs due. A drain calls this when no more jobs will come. */
   flush(): void {
     for (const each of this.#collectors.values()) each.flush();
     this.#update();
     this.#onDue();
   }
 
+  /** Releases the jobs that wait for a call, or only those of one partition. */
   release(partition?: string): void {
     for (const plan of this.plans) plan.release(partition === undefined ? undefined : new Set([partition]));
     this.plans = this.plans.filter(({ parts, tails }) => parts.length + tails.length > 0);
@@ -161,7 +182,7 @@ export class Batches implements Owner {
     this.#update();
   }
 
-  /** Leaves the jobs that find no slot to other workers. */
+  /** Releases the collected jobs that have been due for too long without a slot, so that other workers get them. */
   releaseStale(): void {
     for (const each of this.#collectors.values()) {
       if (each.dueAt + MAX_WAIT_MS <= now()) this.#releaseCollected(each);
@@ -169,18 +190,23 @@ export class Batches implements Owner {
     this.#update();
   }
 
-  /** Under a limit, a pop that is not full may still leave a backlog. */
+  /**
+   * The pacing of pops, if it applies now. It is only for an ordered queue, and not in a drain. Under a limit it is off
+   * too, because a pop that is not full may then still leave a backlog.
+   */
   get #pacing(): Pacing | undefined {
     const { settings, limited, drains } = this.#queue;
     const mayPace = settings.ordering !== 'none' && !limited && !drains;
     return mayPace ? this.#possiblePacing : undefined;
   }
 
+  /** Whether the next pop must wait, so that a batch can fill in the broker. */
   get #putsPopOff(): boolean {
     const pacing = this.#pacing;
     return !!pacing && pacing.popsAt > now() && [...this.#collectors.values()].every(({ fill }) => fill === 0);
   }
 
+  /** Remembers that a job goes back to the broker, so that it does not wait for a batch again. */
   #noteReturn({ message: { partitionId, offset } }: Delivery): void {
     if (this.#returned.size >= MAX_PARTITIONS) this.#returned.clear();
     this.#returned.set(partitionId, Math.max(this.#returned.get(partitionId) ?? 0, offset));
@@ -191,8 +217,10 @@ export class Batches implements Owner {
     return this.#collectors.get(handler)!;
   }
 
+  /** Takes one batch from a collector, and updates the pacing. */
   #cut(collector: Collector): Plan {
     const { deliveries, tails } = collector.cut((jobs, fill) => {
+      // With so many partitions, one job of each fills a batch, so no pop needs to be put off.
       if (collector.hasManyPartitions) this.#possiblePacing = undefined;
       this.#pacing?.noteBatch(jobs, fill, collector.lifetimeMs(jobs[0]!));
     });
@@ -205,6 +233,10 @@ export class Batches implements Owner {
     this.#keeper.release(released.flat());
   }
 
+  /**
+   * Recomputes `dueAt`, and sets the timer for the next batch or the next pop that has been put off. While a batch is
+   * due and has no slot, the timer fires after `MAX_WAIT_MS`, so that its jobs can be released.
+   */
   #update(): void {
     const collected = [...this.#collectors.values()].map(({ dueAt }) => dueAt);
     this.dueAt = this.plans.length > 0 ? 0 : Math.min(...collected);

@@ -1,18 +1,19 @@
-// The rule for the failing calls of a batch handler. The Python library has the same one.
+// The rule for the failing calls of a batch handler. `Gate` applies it in the application's thread, and the Python
+// library has the same rule.
 //
-// A worker cannot tell an outage of the handler's sink from a run of bad jobs. It therefore halves and retries as
-// always, which finds the good jobs, and holds back only two things. While calls keep failing, the handler gets at most
-// half of the slots. While many jobs are failing, a failed last retry only postpones its job, which is then called
-// *spared*.
+// The *sink* is whatever the handler writes to, such as a database. A worker cannot distinguish an outage of the sink
+// from a run of bad jobs. It therefore halves and retries as always, which finds the good jobs, and holds back only two
+// things. While calls keep failing, the handler gets at most half of the slots. While many jobs are failing, a failed
+// last retry only postpones its job. Such a job and its call are *spared*.
 import type { Attempt } from '../../jobs/attempt.js';
 import type { Outcome } from '../../jobs/outcome.js';
 
 // All constants are guesses.
-/** So many failed calls in a row, or failing jobs, do not look like an outage. */
+/** The threshold for a possible outage: this many failed calls in a row, or more failing jobs than this. */
 const FEW = 5;
-/** After this time, one job fewer counts as failing. */
+/** The time in which the count of failing jobs falls by one. */
 const MEMORY_MS = 20_000;
-/** The time between two spared calls, and for which calls must fail before slots are held back. */
+/** The pause after a spared call has failed. Calls must also fail for this long before slots are held back. */
 const PAUSE_MS = 1000;
 /** The longest delay of a postponed job. */
 const LONGEST_DELAY_MS = 10_000;
@@ -27,6 +28,7 @@ class FailingJobs {
   readonly #clock: Clock;
   /** When the count will be 0, unless another job fails or completes. */
   #zeroAt = 0;
+  /** The jobs that have been counted, by offset and partition. */
   readonly #seen = new Set<string>();
 
   constructor(clock: Clock) {
@@ -37,7 +39,7 @@ class FailingJobs {
     return Math.max(this.#zeroAt - this.#clock(), 0) / MEMORY_MS;
   }
 
-  /** A job counts once, however often it fails. */
+  /** Counts a job that has failed. Each job counts once, however often it fails. */
   add({ offset, partition }: Attempt): void {
     const key = `${offset} ${partition}`;
     if (this.#seen.has(key)) return;
@@ -51,7 +53,7 @@ class FailingJobs {
   }
 }
 
-/** Follows the calls of one handler. Each `startCall` needs an `endCall`. */
+/** Follows the calls of one handler, and decides which must wait or are spared. Each `startCall` needs an `endCall`. */
 export class Breaker {
   readonly #drains: boolean;
   readonly #clock: Clock;
@@ -59,14 +61,16 @@ export class Breaker {
   readonly #failing: FailingJobs;
   #running = 0;
   #failedInARow = 0;
+  /** When the current run of failed calls began. */
   #failingSince = 0;
+  /** Until when the jobs that would be spared are postponed without a call. */
   #pausedUntil = 0;
   /**
-   * In an ordered queue, the one partition whose first job was not spared. Only the job behind that one can show that
-   * the sink works, and that the failing jobs are bad.
+   * In an ordered queue, the one partition whose first job was not spared, as a test. If that job dies and the one
+   * behind it completes, the sink works and the failing jobs are bad, so their count is reset.
    */
   #testedPartition?: string;
-  /** Whether a retry has completed since. The failures then came from an outage. */
+  /** Whether a retry has completed since the test began. The failures then came from an outage, so the test is void. */
   #isTestVoid = false;
 
   /** `random` returns a number from 0 to 1. */
@@ -95,7 +99,7 @@ export class Breaker {
     return Math.round(this.#drains ? longest - (time % longest) : (longest * (1 + this.#random())) / 2);
   }
 
-  /** Returns whether the call is spared. */
+  /** Records the start of a call. Returns whether the call is spared, which only that of a single job can be. */
   startCall(jobs: readonly Attempt[]): boolean {
     this.#running++;
     const job = jobs[0]!;
@@ -105,7 +109,7 @@ export class Breaker {
     return false;
   }
 
-  /** Neither a permanent error nor a postponement shows whether the sink works. */
+  /** Records the end of a call. A permanent error or a postponement is ignored, as it says nothing about the sink. */
   endCall(jobs: readonly Attempt[], { status }: Outcome, isSpared: boolean): void {
     this.#running--;
     if (status === 'completed') this.#noteSuccess(heads(jobs));
@@ -118,12 +122,15 @@ export class Breaker {
     return keepsFailing && this.#running >= Math.max(Math.floor(slots / 2), 1);
   }
 
-  /** A job without retries is never spared. */
+  /** Whether a job is on its last retry while many jobs are failing. A job without retries is never spared. */
   #maySpare(job: Attempt): boolean {
     return job.lastAttempt && job.failures > 0 && this.#failing.count > FEW;
   }
 
-  /** Only first attempts lower the count, because retries also complete in a flapping sink. */
+  /**
+   * Records a successful call, given its `heads`. Only first attempts lower the count of failing jobs, because retries
+   * also complete while a sink keeps going down and coming back.
+   */
   #noteSuccess(firsts: readonly Attempt[]): void {
     this.#failedInARow = 0;
     this.#pausedUntil = 0;
@@ -140,7 +147,8 @@ export class Breaker {
     const time = this.#clock();
     if (this.#failedInARow === 0) this.#failingSince = time;
     this.#failedInARow++;
-    // A drain leaves such jobs in the queue, like others in their back-off.
+    // In a drain, the pause lasts until a call succeeds. The drain leaves such jobs in the queue, like others in their
+    // back-off.
     if (isSpared) this.#pausedUntil = this.#drains ? Infinity : time + PAUSE_MS;
     if (jobs.length === 1) this.#failing.add(jobs[0]!);
   }

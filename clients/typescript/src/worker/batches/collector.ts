@@ -1,3 +1,9 @@
+// Collects the jobs of one batch handler, decides when they are due, and cuts batches from them. `Batches` has one
+// collector for each handler, in the application's thread.
+//
+// Jobs arrive in *sequences*: the jobs that a pop took from one ordered partition, or a single job. They are due when
+// they fill a batch, or when one has waited for the handler's `waitMs`. The wait ends early if no more jobs can arrive,
+// or if a job has used half of its lifetime.
 import { now } from '../../base/time.js';
 import type { BatchLimits, Handler } from '../../jobs/job.js';
 import type { Envelope } from '../../jobs/task-queue.js';
@@ -9,6 +15,7 @@ import type { Suspects } from './suspects.js';
 /** Absorbs the rounding errors in a sum of fractions. */
 const EPSILON = 1e-6;
 
+/** What a collector needs from `Batches`, which documents these members. */
 export interface Owner {
   readonly suspects: Suspects;
   handlerOf(delivery: Delivery): Handler | undefined;
@@ -18,10 +25,11 @@ export interface Owner {
 /** The jobs of one handler that wait for their batch. */
 export class Collector {
   readonly limits: BatchLimits;
-  /** How many batches they make. */
+  /** How many batches the waiting jobs make. Half a batch is 0.5. */
   fill = 0;
+  /** When the next batch is due. It is infinite if no job waits. */
   dueAt = Infinity;
-  /** Those of earlier batches, until they are more than a batch can hold. */
+  /** The partitions of earlier batches. The set stops growing once it has more than a batch has jobs. */
   readonly #knownPartitions = new Set<string>();
   #sequences: Sequence[] = [];
 
@@ -33,18 +41,22 @@ export class Collector {
     this.limits = handler.policy.batch!;
   }
 
+  /** Whether earlier batches have had more partitions than one batch has jobs. */
   get hasManyPartitions(): boolean {
     return this.#knownPartitions.size > this.limits.size;
   }
 
-  /** How many jobs like these fill a batch. */
+  /**
+   * Returns how many jobs like those of a sequence fill a batch. Large jobs, a limit on the queue's running jobs, and
+   * lost leases all make it smaller than the handler's `size`.
+   */
   sizeFor([first]: Sequence): number {
     const byBytes = Math.max(Math.floor(this.limits.maxBytes / first!.arrival!.meanBytes), 1);
     const size = Math.min(this.limits.size, byBytes, this.queue.settings.maxRunning || Infinity);
     return this.owner.suspects.shrink(size, first!);
   }
 
-  /** From its entry into the queue until a job expires, or may be removed. */
+  /** Returns the time from a job's entry into the queue until it expires, or until the broker may remove it. */
   lifetimeMs({ message }: Delivery): number {
     const { subscription, settings } = this.queue;
     const envelope = subscription.taskOf ? (message.data as Envelope) : {};
@@ -56,10 +68,12 @@ export class Collector {
     this.#update(sequences);
   }
 
+  /** Makes the waiting jobs due now. */
   flush(): void {
     if (this.fill > 0) this.dueAt = Math.min(this.dueAt, now());
   }
 
+  /** Removes and returns the waiting sequences, or only those of one partition. */
   remove(partition?: string): Sequence[] {
     const isKept = ([first]: Sequence) => partition !== undefined && first!.message.partition !== partition;
     const removed = this.#sequences.filter((each) => !isKept(each));
@@ -68,6 +82,13 @@ export class Collector {
     return removed;
   }
 
+  /**
+   * Removes the jobs of one batch, oldest first. `tails` are the remainders of their sequences, which must run after
+   * the batch.
+   *
+   * `onCut` receives the batch's jobs and how full it is, up to 1. It is called before the remaining jobs get their due
+   * time, because it may change what `hasWaited` returns for them.
+   */
   cut(onCut: (deliveries: Delivery[], fill: number) => void): { deliveries: Delivery[]; tails: Sequence[] } {
     const { handler, owner } = this;
     const deliveries: Delivery[] = [];
@@ -92,7 +113,7 @@ export class Collector {
     return { deliveries, tails };
   }
 
-  /** Follows each change of the sequences. `added` are those that `dueAt` does not cover. */
+  /** Recomputes `fill` and `dueAt` after a change. `added` are the sequences that `dueAt` does not cover yet. */
   #update(added: readonly Sequence[]): void {
     const time = now();
     this.fill = this.#sequences.reduce((sum, each) => sum + each.length / this.sizeFor(each), 0);
@@ -104,7 +125,7 @@ export class Collector {
       const [first] = sequence;
       const { partition, createdAt } = first!.message;
       let since = this.owner.hasWaited(first!) ? -Infinity : first!.arrival!.at;
-      // It may have waited behind the last batch.
+      // In a blocked partition, the wait counts from the push, because the job may have waited behind the last batch.
       if (blocked.has(partition)) since = Math.min(since, time - (Date.now() - Date.parse(createdAt)));
       const halfLives = sequence.map((each) => Date.parse(each.message.createdAt) + this.lifetimeMs(each) / 2);
       const spareMs = Math.min(...halfLives) - Date.now();
@@ -112,7 +133,10 @@ export class Collector {
     }
   }
 
-  /** A partition delivers no more while the worker holds all that it may. */
+  /**
+   * Returns the *blocked* partitions, which deliver no more jobs while the worker holds these. An ordered partition has
+   * one lease at a time, and any other is limited by the queue's `maxInFlight`.
+   */
   #blocked(): Set<string> {
     const { ordering, maxInFlight } = this.queue.settings;
     const most = ordering === 'none' ? maxInFlight : 1;
@@ -125,6 +149,10 @@ export class Collector {
     return new Set([...held.keys()].filter((partition) => held.get(partition)! >= most));
   }
 
+  /**
+   * Whether the blocked partitions are exactly those of earlier batches, so that no further job is likely to arrive.
+   * Before the first batch, the queue is assumed to have only its default partition.
+   */
   #blocksAll(blocked: ReadonlySet<string>): boolean {
     const known = this.#knownPartitions.size > 0 ? this.#knownPartitions : new Set(['Default']);
     return blocked.size === known.size && this.#sequences.every(([first]) => known.has(first!.message.partition));

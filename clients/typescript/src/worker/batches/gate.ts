@@ -1,4 +1,7 @@
-// Applies the breaker of each batch handler to its calls, and postpones the jobs that must wait.
+// Applies the rule for failing calls (see breaker.ts) to the batch handlers of one queue and consumer group.
+//
+// Every call of a batch passes through `enter` and `leave`, in the application's thread. The gate postpones the jobs of
+// a call that must wait. It also postpones a *spared* job: one whose last retry has failed during a possible outage.
 import { now } from '../../base/time.js';
 import type { Handler } from '../../jobs/job.js';
 import { RELEASED, type Outcome } from '../../jobs/outcome.js';
@@ -9,15 +12,18 @@ import type { KeeperClient } from '../keeper/client.js';
 import { Breaker, heads } from './breaker.js';
 import type { BatchCall, Plan } from './plan.js';
 
+/** Receives each job that the gate has postponed with a delay, instead of letting its call start. */
 type OnPostponed = (plan: Plan, delivery: Delivery, outcome: Outcome) => void;
 
+/** Keeps a breaker for each handler, and carries out its decisions. */
 export class Gate {
   readonly #keeper: KeeperClient;
   readonly #queue: Queue;
   readonly #onPostponed: OnPostponed;
   readonly #breakers = new Map<Handler, Breaker>();
-  /** The longest delay since the last call of `expectsJobs`. */
+  /** The longest delay given to a job without failures since the last call of `expectsJobs`. */
   #longestDelayMs = 0;
+  /** When the last of the postponed jobs without failures is due again. */
   #expectedUntil = 0;
 
   constructor(keeper: KeeperClient, queue: Queue, onPostponed: OnPostponed) {
@@ -27,8 +33,8 @@ export class Gate {
   }
 
   /**
-   * Returns whether the call may start, and otherwise postpones its jobs.
-   * The search for a job that crashes its worker never waits, and nor does a last delivery.
+   * Returns whether a call may start, and otherwise postpones its jobs. The calls that search for a job that crashes
+   * its worker never wait, and nor does a last delivery.
    */
   enter(call: BatchCall): boolean {
     const { plan, deliveries, jobs } = call;
@@ -43,7 +49,7 @@ export class Gate {
     return true;
   }
 
-  /** Takes the outcome of a call, and returns that of each of its jobs. */
+  /** Takes the outcome of a call, and returns that of each of its jobs. A spared job's failure is a postponement. */
   leave({ plan, jobs }: BatchCall, outcome: Outcome): readonly Outcome[] {
     const outcomes = outcome.each ?? jobs.map(() => outcome);
     const breaker = this.#breakerOf(plan.handler);
@@ -67,7 +73,7 @@ export class Gate {
     return this.#breakers.get(handler)!;
   }
 
-  /** In an ordered partition, the first job gets the delay, and the others wait behind it. */
+  /** Postpones the jobs of a call. In an ordered partition, the first gets the delay, and the others wait behind it. */
   #postpone({ plan, deliveries, jobs }: BatchCall, delayMs: number): void {
     const firsts = new Set(heads(jobs));
     if ([...firsts].some(({ failures }) => failures === 0))
@@ -80,7 +86,10 @@ export class Gate {
     if (jobs[0]!.isOrdered) plan.release(new Set(jobs.map(({ partition }) => partition)));
   }
 
-  /** The job was due in time, so it counts as started, and must not expire afterwards. */
+  /**
+   * Returns the outcome of a job that the gate holds back. It is marked as interrupted, which keeps the job from
+   * expiring: it was ready to start in time.
+   */
   #released(delayMs?: number): Outcome {
     const { reportsInterruptions } = ackFields(this.#queue.features, this.#queue.settings, false);
     return { ...RELEASED, delayMs, ...(reportsInterruptions && { interrupted: true }) };

@@ -1,10 +1,12 @@
-// The calls in which the jobs of one batch run: one if it succeeds, and otherwise its halves.
+// The calls in which the jobs of one batch run: a single call if it succeeds, and otherwise its halves, until the bad
+// job is alone. The pool runs these calls one at a time, in the application's thread.
 import type { Attempt } from '../../jobs/attempt.js';
 import type { Handler } from '../../jobs/job.js';
 import { RELEASED, type Outcome } from '../../jobs/outcome.js';
 import type { Admission, Delivery, Sequence } from '../common/delivery.js';
 import type { KeeperClient } from '../keeper/client.js';
 
+/** One call of a batch handler. `deliveries` and `jobs` have the same order. */
 export interface BatchCall {
   readonly plan: Plan;
   readonly deliveries: Delivery[];
@@ -13,15 +15,18 @@ export interface BatchCall {
   handler?: Handler;
 }
 
-/** The jobs of an ordered partition are adjacent, and are acknowledged in their order. */
+/**
+ * The jobs of one batch that have yet to run. Those of an ordered partition are adjacent, and are acknowledged in their
+ * order.
+ */
 export class Plan {
-  /** Each is one call. */
+  /** The remaining calls, each as the list of its jobs. */
   parts: Delivery[][];
-  /** Whether its jobs are suspected of a crash, so that the pool runs nothing else. */
+  /** Whether the jobs are suspected of a crash, so that the pool runs nothing else. */
   isIsolated = false;
-  /** How many of its deliveries have completed. */
+  /** How many of the batch's jobs have completed. */
   completed = 0;
-  /** Whether a failure of its running call only postpones that call's job. */
+  /** Whether a failure of the running call only postpones its job, as during an outage. See breaker.ts. */
   isSpared = false;
   readonly #keeper: KeeperClient;
 
@@ -36,7 +41,11 @@ export class Plan {
     this.parts = deliveries.length > 0 ? [deliveries] : [];
   }
 
-  /** Passes the jobs of the next part that must not run to `refuse`, and returns the others. */
+  /**
+   * Removes the next part, and returns the call with those of its jobs that may run. A job that `admit` gives an
+   * outcome goes to `refuse`, and one that was cancelled or has lost its lease is released. In an ordered partition,
+   * the jobs behind either are released too.
+   */
   nextCall(
     admit: (delivery: Delivery) => Admission,
     refuse: (delivery: Delivery, job: Attempt, outcome: Outcome) => void,
@@ -52,7 +61,7 @@ export class Plan {
         call.jobs.push(job);
         call.handler = handler;
       } else if (job.isOrdered && call.jobs.at(-1)?.partition === job.partition) {
-        this.parts.unshift(part.slice(part.indexOf(delivery))); // its nack must follow the acks before it
+        this.parts.unshift(part.slice(part.indexOf(delivery))); // this job must end after those before it
         break;
       } else {
         if (mayStart) refuse(delivery, job, outcome);
@@ -64,7 +73,10 @@ export class Plan {
     return call;
   }
 
-  /** Schedules the jobs of a failed call again, in calls of `size`. */
+  /**
+   * Schedules the jobs of a failed call again, in calls of `size`. They get their payloads and headers as those
+   * arrived, because the handler may have changed them.
+   */
   split(deliveries: readonly Delivery[], size: number): void {
     const renewed = deliveries.map((each) => {
       const { data, headers } = each.arrival!.original(each.index);
@@ -75,7 +87,7 @@ export class Plan {
     this.parts = [...parts, ...this.parts];
   }
 
-  /** Gives up the jobs that are not running, or those of some partitions. */
+  /** Releases the jobs that are not running, including the tails, or only those of some partitions. */
   release(partitions?: ReadonlySet<string>): void {
     if (partitions?.size === 0) return;
     const isKept = ({ message }: Delivery) => partitions?.has(message.partition) === false;

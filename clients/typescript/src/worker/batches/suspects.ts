@@ -1,8 +1,12 @@
-// Finds the job that crashes its worker, among the jobs of a batch whose lease was lost.
+// Finds the job that crashes its worker, among the jobs of a batch whose lease was lost. `Batches` and `Isolation` use
+// this in the application's thread.
 //
-// A lost lease usually means a kill or an outage, so the first two only halve the batches. After that, the jobs are
-// suspects. They run in small calls, and then one by one. The worker holds no other job meanwhile, so a further crash
-// counts only against those of the call.
+// A lost lease usually means a kill or an outage, so the first two *losses* only halve the batches. After that, the
+// jobs are *suspects*. They run in small calls, and then one by one. The worker holds no other job of the queue
+// meanwhile, so a further crash counts only against those of the call.
+//
+// In a *cumulative* queue, an ack also covers the earlier messages of its partition, and the broker counts deliveries
+// for the partition and not for each message.
 import { now } from '../../base/time.js';
 import type { Attempt } from '../../jobs/attempt.js';
 import type { Handler, Policy } from '../../jobs/job.js';
@@ -14,24 +18,27 @@ import type { Queue } from '../common/queue.js';
 import type { KeeperClient } from '../keeper/client.js';
 import { Plan } from './plan.js';
 
-/** Lost leases. A guess. */
+/** How many leases a job may lose before it is a suspect. A guess. */
 const TOLERATED = 2;
 /** A job with this many excess losses has lost one in a call of its own. */
 export const CRASHED_ALONE = 3;
-/** For this long, a new worker runs other jobs before such a one. A guess. */
+/** How long a new worker postpones a job that has crashed alone, so that other jobs run first. A guess. */
 const HEAD_START_MS = 2000;
-/** How many are remembered. */
+/** The most partitions that `#failedAttempts` remembers. */
 const MAX_PARTITIONS = 10_000;
 
+/** Counts the losses of one queue's jobs, and plans the calls of the suspects among them. */
 export class Suspects {
-  // Both limit the next pop, most of which would be released again.
+  // These two limit the next pop during a search, because most jobs of a larger one would only be released again.
   maxJobs = Infinity;
   maxPartitions = Infinity;
   readonly #keeper: KeeperClient;
   readonly #queue: Queue;
   readonly #handlerOf: (delivery: Delivery) => Handler | undefined;
+  /** The delivery count at the last failure in each partition of a cumulative queue, by the partition's id. */
   readonly #failedAttempts = new Map<string, number>();
   #headStartEnds?: number;
+  /** Whether the last suspects were released in order to pop them again. That is not done twice in a row. */
   #hasPoppedAgain = false;
 
   constructor(keeper: KeeperClient, queue: Queue, handlerOf: (delivery: Delivery) => Handler | undefined) {
@@ -40,13 +47,20 @@ export class Suspects {
     this.#handlerOf = handlerOf;
   }
 
-  /** A cumulative partition passes its count of deliveries on, which looks like a loss. */
+  /**
+   * Records a job's failure in a cumulative queue. The partition passes its delivery count on to the later jobs, where
+   * that delivery would otherwise look like a loss.
+   */
   noteFailure({ message }: Delivery): void {
     if (!isCumulative(this.#queue.settings)) return;
     if (this.#failedAttempts.size >= MAX_PARTITIONS) this.#failedAttempts.clear();
     this.#failedAttempts.set(message.partitionId, message.deliveryAttempt);
   }
 
+  /**
+   * Returns how many leases a batch's job has lost: its earlier deliveries that did not end in a failure. Returns 0 if
+   * the broker does not count failures.
+   */
   losses(delivery: Delivery): number {
     const { deliveryAttempt, partitionId, failures = 0 } = delivery.message;
     if (deliveryAttempt === 1) return 0;
@@ -55,18 +69,25 @@ export class Suspects {
     return counts ? Math.max(deliveryAttempt - 1 - failed, 0) : 0;
   }
 
-  /** A low limit tolerates fewer, because the search must begin before the last delivery. */
+  /**
+   * Returns a job's losses beyond the tolerated ones. With any, it is a suspect. A low `maxDeliveries` tolerates fewer,
+   * because the search must begin before the last delivery.
+   */
   excessLosses(delivery: Delivery): number {
     const spare = Math.max((this.#queue.settings.maxDeliveries || Infinity) - CRASHED_ALONE, 0);
     return Math.max(this.losses(delivery) - Math.min(spare, TOLERATED), 0);
   }
 
-  /** The size of a batch of jobs like this one. */
+  /** Returns the size of a batch of jobs like this one: `size`, halved for each of the first two losses. */
   shrink(size: number, delivery: Delivery): number {
     return Math.max(size >> Math.min(this.losses(delivery), TOLERATED), 1);
   }
 
-  /** If a pop has suspects, returns those to run now, if any, and releases its other jobs. */
+  /**
+   * Returns `undefined` if a pop has no suspects. Otherwise it returns a plan with the suspects to run now, which may
+   * be none, and releases the other jobs. Those with the fewest losses run first. `isCutShort` says that the pop was
+   * the worker's small first one.
+   */
   screen(sequences: readonly Sequence[], isCutShort: boolean): Plan | undefined {
     const { settings, drains } = this.#queue;
     this.maxJobs = this.maxPartitions = Infinity;
@@ -85,7 +106,8 @@ export class Suspects {
     if (hasCrashed && delayMs > 0) {
       if (this.#keeper.hold(first[0]!)) this.#keeper.finish(first.shift()!, { status: 'postponed', delayMs }, []);
     } else if (mustPopAgain) {
-      // Such a lease cannot be released in part, and completing a short one resets the count.
+      // Release all jobs, and pop a lease of the right length. A cumulative lease cannot be released in part, so a job
+      // that must run alone needs its own. Completing a lease that is too short would reset the delivery count.
       this.#hasPoppedAgain = true;
       if (hasCrashed) this.maxJobs = 1;
     } else {
@@ -100,7 +122,10 @@ export class Suspects {
     return plan;
   }
 
-  /** Moves jobs to the plan, for calls of `size`. */
+  /**
+   * Moves suspects from their sequences to the plan, in calls of `size`, and limits the next pop. In a cumulative
+   * queue, the plan keeps the rest of each partition too, because releasing that would end the lease.
+   */
   #take(plan: Plan, sequences: readonly Sequence[], size: number): void {
     const jobs: Delivery[] = [];
     const cumulative = isCumulative(this.#queue.settings);
@@ -108,7 +133,8 @@ export class Suspects {
       let most = size - jobs.length;
       if (most <= 0) break;
       if (cumulative) {
-        // After a failure, the count says nothing about the later jobs.
+        // After a failure, the partition's delivery count says nothing about the later jobs, so only the first is a
+        // suspect.
         most = sequence[0]!.message.failures ? 1 : sequence.length;
         this.maxPartitions = 2 * (index + 1);
       }
@@ -122,9 +148,12 @@ export class Suspects {
 }
 
 /**
- * Keeps shared crashes from using a job's retries: a failure with its own limit does not count as a delivery.
- * Where that adds no retry, one delivery is kept for a crash in the job's last batch.
- * A cumulative queue keeps none, because the job's `attempt` would repeat.
+ * Returns a job's outcome, changed so that the leases which its batches have lost do not cost it a retry. If the job
+ * has retries left but is out of deliveries, its failure gets the queue's `retryLimit`. A failure with a limit of its
+ * own does not count as a delivery.
+ *
+ * Where that adds no retry, this begins one delivery early, which keeps one for a crash in the job's last batch. A
+ * cumulative queue keeps none, because the job's `attempt` would repeat.
  */
 export function keepingRetries(outcome: Outcome, job: Attempt, { retries }: Policy, settings: QueueSettings): Outcome {
   const usesQueueRetry = outcome.status === 'failed' && retries === undefined && !job.lastAttempt;
