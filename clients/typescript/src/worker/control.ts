@@ -1,4 +1,7 @@
-// Takes a worker from its start to its first pops, and later ends its jobs in order.
+// Starts a worker's parts in the right order, and ends its jobs when it stops.
+//
+// `Worker` builds the parts and calls this class, in the application's thread. A *pool* holds the jobs of one queue and
+// consumer group, and the *keeper* is the thread that renews their leases and sends their acks.
 import { now, pause, within } from '../base/time.js';
 import type { Internals } from '../client/internals.js';
 import { INTERRUPT_MS } from '../jobs/attempt.js';
@@ -22,11 +25,15 @@ import { Isolation } from './schedule/isolation.js';
 import type { Pool } from './schedule/pool.js';
 import type { Shared } from './schedule/shared.js';
 
-/** How long the first job waits for the schedules. A broker with a full disk takes no timers. A guess. */
+/**
+ * How long the first pop waits until the schedules are set. The wait is limited because a broker with a full disk
+ * accepts no timers, but can still deliver jobs. A guess.
+ */
 const SCHEDULE_TIMEOUT_MS = 5000;
 /** How often the keeper gets a new description of the worker. That is twice for each heartbeat. */
 const DESCRIBE_MS = 4000;
 
+/** Runs the phases of one worker, and keeps the keeper informed of its readiness and its description. */
 export class Control {
   /** Whether an uncaught error has stopped the worker. Any running job may be its cause, so none is released. */
   hasCrashed = false;
@@ -34,9 +41,11 @@ export class Control {
   readonly #shared: Shared;
   readonly #pools: readonly Pool[];
   readonly #labels?: string;
+  /** The loops of the fetchers that have started. */
   readonly #fetching: Promise<void>[] = [];
   #features: Features = [];
   #declarations?: Declarations;
+  /** Whether every pool has its fetcher. */
   #isConsuming = false;
 
   constructor(app: Internals, shared: Shared, pools: readonly Pool[], labels?: string) {
@@ -111,7 +120,7 @@ export class Control {
     return this.#declarations?.stop();
   }
 
-  /** Updates what the readiness probe responds. */
+  /** Notifies the keeper, which serves the readiness probe, whether the worker takes jobs now. */
   reportReadiness(): void {
     const { state, keeper } = this.#shared;
     const isPaused = this.#pools.some(({ scheduler }) => scheduler.paused);

@@ -1,11 +1,16 @@
 // Describes the worker for operators: its queues, tasks and slots, and what each consumer group is waiting for.
-// The keeper's thread adds the running jobs, and sends the heartbeat to the broker (see report/heartbeat.ts).
+//
+// This runs in the application's thread, which has the pools. The keeper's thread adds the running jobs, and sends the
+// result to the broker as a heartbeat (see report/heartbeat.ts).
 import type { Subscription } from '../jobs/job.js';
 import type { Description } from '../protocol/compat.js';
 import { takesGroups, type GroupReport } from '../protocol/workers.js';
 import type { Pool } from './schedule/pool.js';
 import type { Turns } from './schedule/turns.js';
 
+/**
+ * Returns the worker's slots, and the tasks and slots of each queue. The total leaves out the pools of failure hooks.
+ */
 export function describeSlots(pools: readonly Pool[], turns: Turns): Omit<Description, 'app' | 'labels'> {
   const poolsOf = (counts: (subscription: Subscription) => boolean) =>
     pools.filter((each) => counts(each.subscription));

@@ -28,6 +28,10 @@ import { Turns } from './schedule/turns.js';
 /** How many workers this process has created. The number makes their ids differ. */
 let created = 0;
 
+/**
+ * One worker: the keeper's thread, a runner for the handlers, and a pool for each subscription, which is a queue with a
+ * consumer group and its handlers. The App and the command line create it.
+ */
 export class Worker {
   readonly #app: Internals;
   readonly #options: WorkOptions;
@@ -64,10 +68,12 @@ export class Worker {
     this.#control = new Control(app, this.#shared, this.#pools, consumerLabels);
   }
 
+  /** Whether the worker has neither failed nor been asked to stop. */
   get healthy(): boolean {
     return !this.#shared.state.stopped;
   }
 
+  /** Changes the concurrency of one queue or, without `queue`, of all queues that have not declared their own. */
   setConcurrency(concurrency: number, queue?: string): void {
     checkInteger('concurrency', concurrency, 1);
     const pools = this.#pools.filter(({ subscription }) => {
@@ -89,12 +95,15 @@ export class Worker {
     this.#control.reportReadiness();
   }
 
-  /** Resolves when the acks so far have been confirmed or given up, or when the worker has ended. */
+  /** Resolves when the acks of the jobs that have ended are confirmed or given up, or when the worker has ended. */
   async flush(): Promise<void> {
     await this.#shared.keeper.channel.call('flush').catch(() => undefined); // `run` reports a failure
   }
 
-  /** Resolves only if the worker was asked to stop, or has drained. */
+  /**
+   * Runs the worker until it has been asked to stop or has drained, and then shuts it down. Rejects with the first
+   * error if the worker has failed. Without `signal`, SIGTERM and SIGINT stop it.
+   */
   async run(signal?: AbortSignal): Promise<void> {
     const { state, keeper, runner } = this.#shared;
     const fail = (error: unknown) => state.fail(error);
@@ -106,7 +115,8 @@ export class Worker {
       .then(() => keeper.close())
       .catch(fail)
       .then(() => undeclared);
-    // A stop hook may close the App, so `stop` does not wait for the hooks.
+    // The App uses this entry to stop the worker. `stop` does not wait for the stop hooks, because one of them may
+    // itself be closing the App.
     const running = { queues: this.#options.queues, stop: () => (state.stop(), closed) };
     const crash = () => {
       this.#control.hasCrashed = true;
@@ -117,7 +127,8 @@ export class Worker {
     this.#app.registry.onCrash.add(crash);
     this.#app.registry.warnOfUnused();
     void state.supervise(this.#control.serve(this.#options.drain).then(() => state.stop()));
-    // A stop hook can make a job fail that still runs after a crash, and that failure must not reach the broker.
+    // After a crash, the stop hooks run only once the keeper has closed. A hook can make a job fail that is still
+    // running, and that failure must not reach the broker.
     const ended = finished.then(() => (this.#control.hasCrashed ? closed : undefined));
     await Promise.all([closed, ended.then(() => runner.stop()).catch(fail)]);
     this.#app.registry.onCrash.delete(crash);
@@ -126,6 +137,7 @@ export class Worker {
     if (state.failure) throw state.failure.error;
   }
 
+  /** Returns the functions that the keeper calls in this thread. A pool ignores the calls about other pools' jobs. */
   #host(): HostApi {
     const { log, producer } = this.#app;
     const { tokens } = producer.transport;
@@ -142,6 +154,7 @@ export class Worker {
   }
 }
 
+/** Checks the queue order, and creates the object that divides the shared slots among the pools. */
 function toTurns({ slots, processes, queueOrder = [] }: WorkOptions, known: Subscription[], pools: number): Turns {
   const shared = Math.min(slots ?? Infinity, processes || Infinity);
   const unknown = queueOrder.find((name) => !known.some((each) => sourceOf(each) === name));
@@ -152,6 +165,7 @@ function toTurns({ slots, processes, queueOrder = [] }: WorkOptions, known: Subs
   return new Turns(shared, queueOrder, pools);
 }
 
+/** Returns the subscriptions that the option `queues` selects. Throws if a worker cannot serve that selection. */
 function select(subscriptions: Subscription[], queues?: readonly string[]): Subscription[] {
   const unknown = queues?.find((name) => !subscriptions.some((each) => sourceOf(each) === name));
   if (unknown !== undefined) throw new Error(`queue ${unknown} has no task or consumer`);

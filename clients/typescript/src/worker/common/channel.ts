@@ -1,10 +1,14 @@
+// Remote procedure calls between two threads or processes. The worker uses a channel to the keeper, which is the thread
+// that holds its leases, and one to each child process.
 import { BrokerError, describe, QueenError } from '../../base/errors.js';
 
 type Methods<Api> = Record<keyof Api, (...args: never[]) => unknown>;
 
+/** One message: a call if it has `method`, and otherwise the response to the call `id`. */
 interface Envelope {
-  /** Tells these messages from any that a handler sends to its parent process. */
+  /** Distinguishes the channel's messages from any that a handler sends to its parent process. */
   queen: true;
+  /** Missing in a call that needs no response. */
   id?: number;
   method?: string;
   args?: unknown[];
@@ -20,17 +24,21 @@ export class Channel<Remote extends Methods<Remote>> {
   #nextId = 0;
   #closed?: Error;
 
-  /** The owner passes each message that arrives to `receive`. */
+  /**
+   * `post` sends a message to the other side, and `local` has the methods that the other side may call. The owner must
+   * pass each message that arrives to `receive`.
+   */
   constructor(post: (envelope: object) => void, local: object) {
     this.#post = post;
     this.#local = local;
   }
 
-  /** Calls a method without waiting for it. An error is uncaught on the other side. */
+  /** Calls a remote method without waiting for it. If it throws, that is an uncaught error on the other side. */
   notify<Name extends keyof Remote & string>(method: Name, ...args: Parameters<Remote[Name]>): void {
     if (!this.#closed) this.#post({ queen: true, method, args });
   }
 
+  /** Calls a remote method, and returns its result. An error keeps only its text, and a broker's status and code. */
   call<Name extends keyof Remote & string>(method: Name, ...args: Parameters<Remote[Name]>) {
     return new Promise<Awaited<ReturnType<Remote[Name]>>>((resolve, reject) => {
       if (this.#closed) return reject(this.#closed);

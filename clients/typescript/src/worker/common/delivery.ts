@@ -1,33 +1,39 @@
-// A leased message, as the thread of the handlers holds it.
+// The types for a leased message in the *host*, which is the application's thread. The message's lease and its ack are
+// in the *keeper*, a second thread. All stages of the worker pass these objects on.
 import { now } from '../../base/time.js';
 import type { Attempt, PoppedMessage } from '../../jobs/attempt.js';
 import type { Handler } from '../../jobs/job.js';
 import type { Outcome } from '../../jobs/outcome.js';
 
-/** A message that the keeper holds for this worker. */
+/** A popped message, with what the host needs to start and end its job. */
 export interface Delivery {
   readonly message: PoppedMessage;
   readonly leaseId: string;
+  /** The states of all jobs of the pop, in memory that the keeper shares. See keeper/protocol.ts. */
   readonly cells: Int32Array;
+  /** The start times and durations of all jobs of the pop, also shared. See `PopResult`. */
   readonly times: Float64Array;
   /** The position of the message in its pop. */
   readonly index: number;
   readonly receivedAt: number;
-  /** Only a subscription with batches has this. */
+  /** The pop that has brought the message. It is set only in a subscription with batch handlers. */
   readonly arrival?: Arrival;
-  /** Its outcome must follow those messages to the keeper, which a cell would overtake. */
+  /**
+   * Set once the job has sent log lines or values to the keeper. Its outcome must then travel as a message too, because
+   * a change of its cell would overtake that output.
+   */
   hasOutput?: true;
 }
 
-/** The jobs that a pop took from an ordered partition, or a single job. */
+/** Jobs that must run in order: those that a pop took from an ordered partition or, without ordering, a single job. */
 export type Sequence = Delivery[];
 
-/** What a batch needs to know of a pop. */
+/** What batches need to know about one pop: its time, the size of its messages, and their original contents. */
 export class Arrival {
   readonly at = now();
-  /** Of a message. */
+  /** The mean length of a message in the pop's response. */
   readonly meanBytes: number;
-  /** The text of the pop or, once one is needed, of each message. */
+  /** The pop's response or, after the first call of `original`, the JSON of each message. */
   #text: string | string[];
 
   constructor(text: string, messages: number) {
@@ -35,7 +41,7 @@ export class Arrival {
     this.#text = text;
   }
 
-  /** Returns a message as it has arrived. A handler may have changed its payload since. */
+  /** Returns a fresh copy of a message, for a repeated call. The failed call may have changed its payload. */
   original(index: number): PoppedMessage {
     if (typeof this.#text === 'string') {
       this.#text = (JSON.parse(this.#text) as { messages: PoppedMessage[] }).messages.map((each) =>

@@ -1,4 +1,5 @@
-// The limits on the jobs that a worker holds before they start. Python has the same values.
+// The limits on the jobs that a worker holds before they start. The code that pops, schedules and keeps leases shares
+// them, and the Python library has the same values.
 
 /** The most jobs that one pop asks for, unless a single batch has more. */
 export const MAX_POP = 1000;

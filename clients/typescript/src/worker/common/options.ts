@@ -1,4 +1,5 @@
-// The options of a worker, with their defaults and their checks.
+// The options of a worker, with their defaults and their checks. The App validates their types with `WORK`, and
+// `Worker` their values with `checkOptions`.
 import type { Duration } from '../../base/durations.js';
 import { checkInteger, checkRange } from '../../base/errors.js';
 import type { Checked, Table } from '../../base/options.js';
@@ -6,6 +7,7 @@ import { MAX_TIMER_MS } from '../../base/time.js';
 
 const GRACE_MS = 20_000;
 export const MAX_GATHER_MS = 1000; // the broker's limit
+/** A label's name or value. `=` and `,` are the separators in the list of labels. */
 const LABEL_PART = /^[^=,\p{Cc}]+$/u;
 
 export interface HealthOptions {
@@ -47,6 +49,7 @@ export interface WorkOptions extends HealthOptions {
   labels?: Readonly<Record<string, string>>;
 }
 
+/** The type of each option. */
 export const WORK: Table<WorkOptions> = {
   concurrency: 'number',
   slots: 'number',

@@ -10,6 +10,7 @@ export interface Queue {
   readonly drains: boolean;
   /** How many calls of the subscription may run at a time. */
   concurrency: number;
+  /** The queue's options, as last read from the broker. */
   settings: QueueSettings;
   /** The features of the broker. */
   features: Features;

@@ -1,7 +1,9 @@
+// The state that all parts of a worker share within one thread: whether it has stopped or failed, and its logger. The
+// application's thread has one such object, and the keeper, which is the thread for leases and acks, has another.
 import { setMaxListeners } from 'node:events';
 import type { Logger } from '../../base/logger.js';
 
-/** What the parts of a worker share within one thread, and a way to wait for a change in any of them. */
+/** A worker's stop and failure. It is also a condition variable: a part waits with `until`, and `notify` wakes it. */
 export class WorkerState {
   /** Aborted when the worker must take no more jobs. */
   readonly stopping = controller();
@@ -27,7 +29,10 @@ export class WorkerState {
     this.stop();
   }
 
-  /** Makes the failure of a background loop stop the worker. A stopping worker aborts its requests, which is none. */
+  /**
+   * Awaits a background loop, and fails the worker if it throws. An error after the stop is ignored, because a stopping
+   * worker aborts its own requests.
+   */
   async supervise(loop: Promise<unknown>): Promise<void> {
     try {
       await loop;
@@ -41,6 +46,7 @@ export class WorkerState {
     while (!condition()) await new Promise<void>((resolve) => this.#waiters.add({ condition, resolve }));
   }
 
+  /** Wakes the waiters whose condition now holds. */
   notify(): void {
     for (const waiter of this.#waiters) {
       if (!waiter.condition()) continue;

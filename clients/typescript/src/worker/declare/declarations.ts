@@ -1,5 +1,9 @@
-// Declares the App's queue options and schedules, at the start and for as long as the worker runs.
-// The broker decides which version counts while workers with different code are running.
+// Declares the App's queue options and schedules to the broker, at the start and for as long as the worker runs.
+// `Control` calls this in the application's thread, and timers.ts handles the schedules.
+//
+// During a deploy, workers declare different *versions* of the same options, and the broker applies the newest one that
+// a live worker has. A declaration counts for the *retention period* after it was last repeated.
+// docs/reference/declarations.md has the rules.
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { describe } from '../../base/errors.js';
@@ -11,20 +15,23 @@ import type { Declaration } from '../../protocol/queues.js';
 import type { Declarer } from '../../protocol/schedules.js';
 import { Timers } from './timers.js';
 
+/** How often the declarations are repeated within one retention period. */
 const DECLARATIONS_PER_RETENTION = 5;
-/** A guess. */
+/** How long a stopping worker tries to end its declarations. A guess. */
 const STOP_TIMEOUT_MS = 3000;
 
+/** Starts, repeats and ends the declarations of one worker. */
 export class Declarations {
   readonly #app: Internals;
   readonly #declarer: Declarer;
   readonly #features: () => Features;
   readonly #signal: AbortSignal;
   readonly #timers: Timers;
+  /** The declarations of the queues that the worker consumes. */
   readonly #queues: Declaration[] = [];
-  /** The last problem of each queue. */
+  /** The last problem with each queue's declaration, so that a lasting one is logged only once. */
   readonly #problems = new Map<string, string | undefined>();
-  /** The warnings in each queue's last response. */
+  /** The warnings in each queue's last response, so that only new ones are logged. */
   readonly #warnings = new Map<string, string[] | undefined>();
 
   constructor(app: Internals, features: () => Features, signal: AbortSignal) {
@@ -35,23 +42,29 @@ export class Declarations {
     this.#timers = new Timers(app, this.#declarer, features, signal);
   }
 
+  /** Declares a queue for the first time. If it has failure hooks, this also has the broker report its failures. */
   async startQueue(queue: string): Promise<void> {
     const { registry, producer } = this.#app;
     const request = { signal: this.#signal };
     const declaration = registry.declarationOf(queue);
     if (declaration) {
       this.#queues.push(declaration);
-      // The second call also decides whether the worker may run with the options as they are.
+      // If the broker cannot record the version, `applyOnce` applies the options directly. It also decides whether the
+      // worker may run with the options as they are.
       if (!(await this.#declare(declaration, true))) await producer.queues.applyOnce(declaration, request);
     }
     if (registry.hasHooks(queue)) await producer.queues.subscribe(queue, request);
   }
 
+  /** Declares and sets the App's schedules. `consumed` names the worker's queues. */
   startSchedules(consumed: readonly string[]): Promise<void> {
     return this.#timers.start(consumed);
   }
 
-  /** Removes what has left the code only after a whole retention period without a gap. */
+  /**
+   * Repeats the declarations until the worker stops. It also removes the schedules and options that no worker declares
+   * any more, but only after it has itself reached the broker for a whole retention period.
+   */
   async maintain(): Promise<void> {
     const { ownership, log } = this.#app;
     const intervalMs = ownership.retentionMs / DECLARATIONS_PER_RETENTION;
@@ -61,7 +74,7 @@ export class Declarations {
       await pause(intervalMs, this.#signal);
       this.#signal.throwIfAborted();
       await Promise.all(this.#queues.map((each) => this.#reportFailure(each.queue, this.#declare(each, false))));
-      // After a gap, the other workers may not have had their turn either.
+      // A gap starts that period again, because the other workers may not have been able to declare either.
       if (now() - declaredAt > 2 * intervalMs) unbrokenSince = now();
       declaredAt = now();
       try {
@@ -75,7 +88,10 @@ export class Declarations {
     }
   }
 
-  /** Lets an older version apply at once. Otherwise that waits for the retention period. */
+  /**
+   * Notifies the broker that this worker's declarations have ended, so that an older version can apply at once.
+   * Otherwise that version would wait for the retention period.
+   */
   async stop(): Promise<void> {
     if (!knowsLiveWorkers(this.#features())) return;
     const { producer, log } = this.#app;
@@ -94,7 +110,10 @@ export class Declarations {
     abandoned.abort();
   }
 
-  /** Returns false if the broker has no versions, or if the worker's role is too low. */
+  /**
+   * Sends a queue's declaration, and logs what is new in the response. Returns false if the broker has no versions, or
+   * if the token's role is too low for the first declaration.
+   */
   async #declare({ queue, defaults, options }: Declaration, isFirst: boolean): Promise<boolean> {
     const { producer, log } = this.#app;
     const fields = { queue, ...this.#declarer, defaults, options };
@@ -111,15 +130,17 @@ export class Declarations {
     return true;
   }
 
+  /** Removes this App's options from a queue that none of its workers declares any more. */
   async #withdraw(queue: string): Promise<void> {
     const { registry, producer, ownership, log } = this.#app;
-    if (registry.declarationOf(queue)?.options) return; // only the queue's workers are down
+    if (registry.declarationOf(queue)?.options) return; // still in the code; its workers are only down
     const path = `declarations/${encodeURIComponent(queue)}/${encodeURIComponent(ownership.owner!)}`;
     const request = { signal: this.#signal, deadline: now(), expect: objectWith('applied') };
     await producer.transport.request(path, { ...request, method: 'DELETE' });
     log.warn(`removed the options of queue ${queue}, which no worker declares`);
   }
 
+  /** Awaits a request for a queue, and logs its failure instead of throwing, unless the worker is stopping. */
   async #reportFailure(queue: string, request: Promise<unknown>): Promise<void> {
     try {
       await request;

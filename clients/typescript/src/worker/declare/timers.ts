@@ -1,4 +1,8 @@
-// Keeps the broker's recurring timers in step with the schedules of the code.
+// Keeps the broker's recurring timers in step with the App's schedules. `Declarations` calls this in the application's
+// thread.
+//
+// Each schedule is one timer. To *declare* the timers is to send their names and a hash of each, which is its
+// *version*. The broker's response says which of them the worker must *set*, by sending their whole content.
 import { createHash } from 'node:crypto';
 import { BrokerError, describe } from '../../base/errors.js';
 import { now } from '../../base/time.js';
@@ -8,23 +12,31 @@ import { objectWith } from '../../protocol/http/shapes.js';
 import type { RequestOptions } from '../../protocol/http/transport.js';
 import { KEY_PREFIX, toOperation, type Declarer, type Operation, type Timer } from '../../protocol/schedules.js';
 
+/** The broker's response to a declaration of timers. */
 interface Declared {
+  /** The declared timers that the worker must set. */
   missing: Timer[];
+  /** The App's timers that the broker has just removed, because no worker declares them. */
   removed?: Timer[];
+  /** The timers in the worker's queues that belong to no App. */
   unowned?: Timer[];
+  /** The declared timers of which another worker has a newer version. */
   waiting?: Timer[];
+  /** The queues that have options of the App which no worker declares. */
   staleQueues?: string[];
 }
 
+/** Declares and sets the timers of one worker. */
 export class Timers {
   readonly #app: Internals;
   readonly #declarer: Declarer;
   readonly #features: () => Features;
   readonly #signal: AbortSignal;
-  /** They are encoded once, because the application may change an object that it has passed. */
+  /** The App's schedules. They are encoded once, because the application may change an object that it has passed. */
   readonly #timers: Operation[];
-  /** A newer version of these counts. */
+  /** The timers that this worker must not set, because a newer version of them applies. */
   #waiting: Operation[] = [];
+  /** False if the broker is too old for declarations of timers. They are then only set. */
   #canDeclare = true;
 
   constructor(app: Internals, declarer: Declarer, features: () => Features, signal: AbortSignal) {
@@ -35,7 +47,10 @@ export class Timers {
     this.#timers = app.registry.schedules.map(toOperation);
   }
 
-  /** Logs the other schedules of `queues`. It also sets unchanged timers, which thus take the current encryption. */
+  /**
+   * Declares and sets the timers, and warns of the schedules in `queues` that have no owner and are not in the code. It
+   * also sets the unchanged timers, so that they take their queue's current encryption.
+   */
   async start(queues: readonly string[]): Promise<void> {
     const { registry, ownership, log } = this.#app;
     for (const { checked } of registry.schedules) await checked;
@@ -53,22 +68,28 @@ export class Timers {
     await this.#setAll(this.#timers.filter((timer) => !this.#waiting.includes(timer)));
   }
 
-  /** With `removes`, it returns the queues whose options no worker of the App declares. */
+  /**
+   * Declares the timers again, and sets the missing ones. With `removes`, the broker also removes those that no worker
+   * of the App declares, and the result names the queues whose options none declares.
+   */
   async repeat(removes: boolean): Promise<string[]> {
     const { owner, retentionMs } = this.#app.ownership;
     if (!this.#repeats()) return [];
     const removeAfterMs = removes && owner ? retentionMs : undefined;
-    // One attempt, because a removal must not be the first request after an outage.
+    // Make only one attempt. A resent request could be the first after an outage, and remove the timers of workers that
+    // have had no chance to declare them.
     const { missing, removed = [], staleQueues = [] } = await this.#declare({ removeAfterMs }, { deadline: now() });
     for (const timer of removed) this.#app.log.warn(`removed ${describeTimer(timer)}, which no worker declares`);
     await this.#setAll(missing.map((timer) => this.#find(timer)!));
     return staleQueues;
   }
 
+  /** Notifies the broker that this worker no longer declares its timers. */
   async stop(request: RequestOptions): Promise<void> {
     if (this.#repeats()) await this.#declare({ stopped: true }, request);
   }
 
+  /** Whether the declaration of timers must be repeated, and ended at the stop. */
   #repeats(): boolean {
     return this.#canDeclare && repeatsTimers(this.#features(), this.#declarer, this.#timers);
   }
@@ -77,6 +98,10 @@ export class Timers {
     return this.#timers.find((each) => each.queue === queue && each.timerKey === timerKey);
   }
 
+  /**
+   * Sends a declaration with the additional `fields`, and updates `#waiting`. `messageIds` identifies the timers that
+   * have just been set.
+   */
   async #declare(fields: object, options?: RequestOptions, messageIds?: Map<Operation, string>): Promise<Declared> {
     const { producer, log } = this.#app;
     const timers = this.#timers.map((timer) => ({
@@ -100,6 +125,7 @@ export class Timers {
     return declared;
   }
 
+  /** Sets these timers, and then confirms their versions to the broker with another declaration. */
   async #setAll(timers: Operation[]): Promise<void> {
     const messageIds = new Map<Operation, string>();
     for (const timer of timers) messageIds.set(timer, await this.#set(timer));
@@ -111,7 +137,7 @@ export class Timers {
     }
   }
 
-  /** Returns the timer's message id. An unchanged timer keeps its next occurrence. */
+  /** Sets one timer, and returns its message id. An unchanged timer keeps its next occurrence. */
   async #set(timer: Operation): Promise<string> {
     type Response = { results: [{ messageId: string }] };
     const { producer } = this.#app;

@@ -1,3 +1,9 @@
+// Decides when a worker with the option `drain` has finished. Its fetchers make their pops through this class, in the
+// application's thread.
+//
+// All queues must be empty at the same time, because a job of one queue may enqueue jobs in another until it ends. An
+// empty pop therefore counts only if no *pool*, which holds the jobs of one queue and consumer group, had a job when
+// that pop began.
 import { describe } from '../../base/errors.js';
 import { now } from '../../base/time.js';
 import { objectWith } from '../../protocol/http/shapes.js';
@@ -6,11 +12,14 @@ import { queuePath } from '../../protocol/queues.js';
 import type { Pool } from '../schedule/pool.js';
 import type { Shared } from '../schedule/shared.js';
 
-/** Finds the time when all queues are empty together. A job of one queue may enqueue jobs in another until it ends. */
+/** Follows the pops of all pools of one worker. */
 export class Drain {
   readonly #shared: Shared;
   readonly #pools: readonly Pool[];
-  /** The pools with an empty pop that began after the last job of any pool had ended. */
+  /**
+   * The pools that have had an empty pop which counts. Any pop with jobs replaces the set, so a pop that is still in
+   * flight then adds its pool to the old one.
+   */
   #empty = new Set<Pool>();
 
   constructor(shared: Shared, pools: readonly Pool[]) {
@@ -18,12 +27,15 @@ export class Drain {
     this.#pools = pools;
   }
 
-  /** This is final, because a fetcher that has seen it makes no further pop. */
+  /** Whether the worker has drained. This is final, because a fetcher that has seen it makes no further pop. */
   get finished(): boolean {
     return this.#empty.size === this.#pools.length;
   }
 
-  /** Makes a pop for `pool`. It returns `undefined` if there was no job, which counts only if it `mayWait`. */
+  /**
+   * Calls `pop` for `pool`, and returns its result, which is `undefined` if there was no job. Such a pop counts only if
+   * it has waited for jobs; `mayWait` is false for one that does not.
+   */
   async observe<Popped>(
     pool: Pool,
     pop: () => Promise<Popped | undefined>,
@@ -32,6 +44,7 @@ export class Drain {
     const empty = this.#empty;
     const { pauses, hasBacklog } = pool.scheduler;
     let idle = mayWait && !hasBacklog && this.#pools.every(isAtRest);
+    // The acks must be stored first, because one of them can make another job available.
     if (idle) await this.#shared.keeper.channel.call('flush');
     idle &&= !this.#pools.some(({ batches }) => batches.gate.expectsJobs());
     const popped = await pop();
@@ -41,7 +54,7 @@ export class Drain {
     return popped;
   }
 
-  /** Pops are also empty while jobs are held back. */
+  /** Warns of the due jobs that the drain has left. Pops are also empty while the broker holds jobs back. */
   async warnOfDueJobs(transport: Transport): Promise<void> {
     const { log, stopping } = this.#shared.state;
     const request = { expect: objectWith('pending'), deadline: now(), signal: stopping.signal };
@@ -50,7 +63,7 @@ export class Drain {
       try {
         const { pending, delayed = 0 } = await transport.request<{ pending: number; delayed?: number }>(path, request);
         const due = pending - delayed;
-        // A cumulative queue does not count the messages apart that wait for a retry.
+        // In a cumulative queue, `delayed` lacks the messages that wait for a retry, so a group's may not be due.
         const kind = group ? 'unfinished message' : 'due job';
         const jobs = `${due} ${kind}${due === 1 ? '' : 's'} in queue ${queue}${group ? ` for group ${group}` : ''}`;
         if (due > 0) log.warn(`the drain leaves ${jobs}; \`queenctl why\` shows the cause`);

@@ -1,4 +1,7 @@
-// Says where a group of only new messages begins if its worker has been slow to start.
+// Decides where a new consumer group begins if it wants only new messages. `Control` calls this before the first pop.
+//
+// The first pop creates the group, and the group skips all earlier messages. If the worker has been slow to start, the
+// group begins at the worker's start time instead, so that it gets the messages that were pushed meanwhile.
 import { BrokerError } from '../../base/errors.js';
 import { now } from '../../base/time.js';
 import type { Subscription } from '../../jobs/job.js';
@@ -6,13 +9,12 @@ import { objectWith } from '../../protocol/http/shapes.js';
 import type { Transport } from '../../protocol/http/transport.js';
 import type { Queue } from '../common/queue.js';
 
-/** Of the header Date. */
+/** The resolution of the HTTP header `Date`, from which the broker's time is read. */
 const RESOLUTION_MS = 1000;
 
 /**
- * Returns the parameters of the pop that creates such a group, if the pool has one. `startedAt` is a reading of `now`.
- * The local clock counts only as far as the broker's agrees. If it were ahead, the group would skip messages that are
- * yet to come.
+ * Returns the parameters of the pop that creates such a group, or `undefined` if the subscription needs none.
+ * `startedAt` is the worker's start, as a reading of `now`.
  */
 export async function firstStart(
   { subscription: { start, group }, settings }: Queue,
@@ -26,11 +28,13 @@ export async function firstStart(
   const date = await brokerTime(transport, signal);
   if (Number.isNaN(date)) return start;
   const most = now() - startedAt;
+  // Take the start time from the local clock, but keep it within the range that the broker's clock allows. If the local
+  // clock were ahead, the group would skip messages that are yet to come.
   const time = Math.min(Math.max(Date.now() - most, date - most), date + RESOLUTION_MS - least);
   return { subscriptionFrom: new Date(time).toISOString() };
 }
 
-/** Returns NaN if the broker does not say. */
+/** Returns the broker's time in milliseconds since 1970, or NaN if the broker does not report it. */
 async function brokerTime(transport: Transport, signal: AbortSignal): Promise<number> {
   try {
     const { headers } = await transport.exchange('capabilities', { signal, expect: objectWith('features') });

@@ -1,4 +1,8 @@
-// The side of a child process that runs one job at a time for its supervisor.
+// The program of a child process, for a worker with the option `processes`.
+//
+// The *supervisor* is the worker's own process, which pops and acknowledges the jobs (see supervisor.ts). A child runs
+// the application again, whose call of `work` then leads to `serveSupervisor`. It runs one call of a handler at a time,
+// and sends that job's steps and output through the supervisor.
 import { setImmediate } from 'node:timers/promises';
 import { Worker as Thread } from 'node:worker_threads';
 import { QueenError, report } from '../../base/errors.js';
@@ -13,20 +17,28 @@ import { STOP_SIGNALS } from '../common/signals.js';
 import { execute } from '../run/execution.js';
 import { ChildPipe } from './child-pipe.js';
 
-/** Holds the supervisor's process id. The parent's id would not do, because it changes when the supervisor dies. */
+/**
+ * The environment variable that marks a child, and holds its supervisor's process id. `process.ppid` would not do,
+ * because it changes when the supervisor dies.
+ */
 export const SUPERVISOR_VARIABLE = 'QUEEN_SUPERVISOR';
-/** The pipe to which a child writes before it ends itself for its use of memory. */
+/** The file descriptor on which a child reports that it is about to kill itself for exceeding its memory limit. */
 export const MEMORY_FD = 4;
 
-// The programs that a child starts must not inherit the variable, but every copy of the library needs its value.
+// The value moves from the environment to a global. The programs that a child starts must not inherit the variable, but
+// every copy of the library in this process needs it.
 const SUPERVISOR = Symbol.for('queen-broker.supervisor');
 const supervisorPid = ((globalThis as { [SUPERVISOR]?: number })[SUPERVISOR] ??= Number(
   process.env[SUPERVISOR_VARIABLE],
 ));
 delete process.env[SUPERVISOR_VARIABLE];
 
+/** What the supervisor can ask of a child. */
 export interface ChildApi {
-  /** A process that `isSpent` is over its memory limit or has had an uncaught error, and must not get another job. */
+  /**
+   * Runs a job or a batch. `isSpent` means that the process is over its memory limit or has had an uncaught error, and
+   * must not get another job.
+   */
   run(job: JobData, group: string): Promise<{ outcome: Outcome; isSpent: boolean; traceId?: string }>;
   askToStop(reason: Interruption): void;
   interrupt(interruption: Interruption): void;
@@ -34,15 +46,20 @@ export interface ChildApi {
   stop(): Promise<void>;
 }
 
+/** What a child can ask of its supervisor. */
 export interface SupervisorApi {
+  /** Reports that the start hooks have run, so that the child can take a job. */
   ready(): void;
-  /** The child has received its job. If it dies from now on, that job may be the cause. */
+  /** Reports that the child has received its job. If it dies from now on, that job may be the cause. */
   received(): void;
-  /** Makes a request for the child's current job. */
+  /** Makes a request for the steps, progress or output of the child's current job. */
   step(...request: StepRequest): Promise<StepResponse>;
 }
 
-/** A thread, because a handler may block the event loop while it allocates or after its supervisor has died. */
+/**
+ * The program of a thread that kills the child's process group if the supervisor has died, or if the memory limit is
+ * exceeded. It needs a thread, because a handler may block the event loop in either case.
+ */
 const WATCHDOG = `
 const { supervisor, maxBytes } = require('node:worker_threads').workerData;
 const end = () => process.kill(process.platform === 'win32' ? process.pid : -process.pid, 'SIGKILL');
@@ -56,17 +73,18 @@ setInterval(() => {
   end();
 }, 100);`;
 
+/** Whether a supervisor has started this process. */
 export function isChild(): boolean {
   return process.send !== undefined && supervisorPid > 0;
 }
 
-/** Never returns: the process exits when its supervisor says so. */
+/** Runs the start hooks, and then the supervisor's jobs. It never returns: the process exits when it is stopped. */
 export async function serveSupervisor(app: Internals, maxMemoryMb: number): Promise<never> {
   const { registry, producer, log } = app;
   const maxBytes = maxMemoryMb * 2 ** 20;
   const env = { ...process.env, NODE_OPTIONS: '' };
   new Thread(WATCHDOG, { eval: true, workerData: { supervisor: supervisorPid, maxBytes }, execArgv: [], env });
-  // A service manager may signal every process, but the supervisor decides when a job ends.
+  // Ignore the stop signals. A service manager may signal every process, but the supervisor decides when a job ends.
   for (const signal of STOP_SIGNALS) process.on(signal, () => undefined);
   const exit = (status: number) => process.stdout.write('', () => process.stderr.write('', () => process.exit(status)));
 
@@ -79,7 +97,8 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number): Prom
     await producer.close();
     exit(Number(hasCrashed));
   };
-  // A child delays its crash only between jobs. During a job, Node ends the process at once, so that the job fails.
+  // After an uncaught error between jobs, the child runs its stop hooks before it exits. During a job, this callback is
+  // not registered, so Node ends the process at once and the job fails.
   const crash = () => {
     hasCrashed = true;
     return api.stop();
@@ -88,7 +107,8 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number): Prom
     if (kind === 'line') pipe.addLine(text);
     else if (kind === 'value') supervisor.notify('step', kind, text);
     else {
-      // A loop that logs may also report its progress, which must not lift the bound on its lines.
+      // Waiting log lines must precede the request. Progress is exempt, because a loop that logs may also report
+      // progress, and a flush each time would lift the bound on its lines.
       if (kind !== 'progress') pipe.flush();
       return supervisor.call('step', kind, text);
     }

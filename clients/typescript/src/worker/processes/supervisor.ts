@@ -1,4 +1,8 @@
-// Runs handlers in child processes. A child runs this program again, up to its call of `app.work`.
+// Runs handlers in child processes, for a worker with the option `processes`.
+//
+// This is the *supervisor's* side, in the worker's own process, where pools use it as their `Runner`. Each child runs
+// this program again, up to its call of `app.work`, and then takes one call at a time (see child.ts). A child that
+// ignores an interruption is killed, and one that ends is replaced.
 import { fork, type ChildProcess } from 'node:child_process';
 import { describe, QueenError } from '../../base/errors.js';
 import { pause, within } from '../../base/time.js';
@@ -12,17 +16,21 @@ import type { Done } from '../run/execution.js';
 import type { Runner } from '../run/runner.js';
 import { MEMORY_FD, SUPERVISOR_VARIABLE, type ChildApi, type SupervisorApi } from './child.js';
 
-// These are guesses.
+/** The pause before a child is replaced, for each failed start in a row. A guess. */
 const RESTART_PAUSE_MS = 1000;
+/** This many failed starts in a row fail the worker. A guess. */
 const MAX_FAILED_STARTS = 10;
 
+/** One child process, and the channel to it. */
 class Child {
   readonly channel: Channel<ChildApi>;
-  /** Resolves with the cause, as a sentence's predicate. */
+  /** Resolves when the process has ended, with the cause as the end of a sentence, such as "exited with status 1". */
   readonly ended: Promise<string>;
+  /** The job that the child has been given. */
   job?: Attempt;
-  /** Whether it has ended a job, and has not received the next. */
+  /** Whether the child has ended a job, and has not confirmed the next. If it dies then, that job is not the cause. */
   isBetweenJobs = false;
+  /** The timer that kills the child if its interrupted handler does not return. */
   killTimer?: NodeJS.Timeout;
   readonly #process: ChildProcess;
 
@@ -30,7 +38,7 @@ class Child {
     const child = (this.#process = fork(process.argv[1]!, process.argv.slice(2), {
       env: { ...process.env, [SUPERVISOR_VARIABLE]: `${process.pid}` },
       stdio: ['ignore', 'inherit', 'inherit', 'ipc', 'pipe'],
-      // A process group of its own, so that the programs that a handler starts end with it.
+      // The child gets a process group of its own, so that the programs that a handler starts end with it.
       detached: process.platform !== 'win32',
     }));
     // A message is lost only if the child has died, which `ended` reports.
@@ -51,11 +59,15 @@ class Child {
     });
   }
 
-  /** A child ignores these signals only after it has loaded the application. The supervisor may get its own later. */
+  /**
+   * Whether SIGTERM or SIGINT has killed the child, which ignores them only once it has loaded the application. That is
+   * probably no error of the program, but a stop whose signal has yet to reach the supervisor.
+   */
   get endedByStopSignal(): boolean {
     return STOP_SIGNALS.some((each) => each === this.#process.signalCode);
   }
 
+  /** Kills the child, with the programs that it has started. */
   kill(): void {
     try {
       process.kill(-this.#process.pid!, 'SIGKILL');
@@ -64,6 +76,7 @@ class Child {
     }
   }
 
+  /** Lets the child run its stop hooks and exit, and kills it if that takes too long. */
   async stop(): Promise<void> {
     this.channel.notify('stop');
     if (!(await within(INTERRUPT_MS, this.ended))) this.kill();
@@ -71,6 +84,7 @@ class Child {
   }
 }
 
+/** Keeps a fixed number of children alive, and gives each call to an idle one. */
 export class Supervisor implements Runner {
   readonly kills = true;
   readonly #state: WorkerState;
@@ -79,6 +93,7 @@ export class Supervisor implements Runner {
   readonly #onFree: () => void;
   readonly #children = new Set<Child>();
   readonly #idle = new Set<Child>();
+  /** Whether `start` has returned. Until then, one failed start fails the worker, unless a stop signal caused it. */
   #started = false;
 
   /** `onFree` is called when a child can take a job. */
@@ -107,6 +122,7 @@ export class Supervisor implements Runner {
     void child.channel
       .call('run', job, group)
       .catch((error: unknown) => {
+        // The child has died. Its job fails, unless it had been interrupted or had not reached the child.
         const isReleased = job.interruption || child.isBetweenJobs;
         const outcome = isReleased ? RELEASED : failure(describe(error), 'Crash', policy, job.failures);
         return { outcome, isSpent: true, traceId: undefined };
@@ -116,7 +132,7 @@ export class Supervisor implements Runner {
         clearTimeout(child.killTimer);
         child.job = child.killTimer = undefined;
         child.isBetweenJobs = true;
-        // The other queues get their turn before this job's pool takes the child again.
+        // Offer the child before `done`, so that other queues get their turn before this job's pool takes it again.
         if (isSpent) void child.stop();
         else this.#offer(child);
         done(outcome);
@@ -145,6 +161,7 @@ export class Supervisor implements Runner {
     return [...this.#children].find((each) => each.job === job);
   }
 
+  /** Makes a child available for the next job, unless it has ended. */
   #offer(child: Child): void {
     if (!this.#children.has(child)) return;
     this.#idle.add(child);
@@ -152,6 +169,9 @@ export class Supervisor implements Runner {
     this.#state.notify();
   }
 
+  /**
+   * Starts a child, and replaces it whenever it ends, until the worker stops. Throws if children keep failing to start.
+   */
   async #keepOneChild(): Promise<void> {
     const state = this.#state;
     let failedStarts = 0;

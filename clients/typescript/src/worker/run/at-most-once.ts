@@ -1,27 +1,32 @@
-// Records a job's start in the broker, so that no later delivery starts it again.
+// Runs the job of a task with `atMostOnce`. It records the job's start in the broker, so that no later delivery starts
+// it again. `execute` calls this, in the process that runs the handler.
 //
-// The record is a step's `attempt`, because that kind can be overwritten, is safe to resend and is not among the
-// finished steps. Its value is the id of the message that has started, or null. The retry of a dead job is a new
-// message, so it runs. The Python library writes the same record.
+// The record is a step of the kind `attempt`, because that kind can be overwritten, is safe to resend and is not listed
+// among the finished steps. Its value is the id of the message that has started, or null. The retry of a dead job is a
+// new message, so it runs. The Python library writes the same record.
 import { lacksKey } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Attempt } from '../../jobs/attempt.js';
 import { RELEASED, UNDECRYPTABLE, type Outcome } from '../../jobs/outcome.js';
 import { members, START_RECORD, type StepResponse } from '../../protocol/steps.js';
 
-/** The delay is a guess. */
+/** The outcome of a job whose start cannot be recorded for now. The delay is a guess. */
 const LATER: Outcome = { status: 'postponed', delayMs: 5000 };
+/** The outcome of a job that has already started in an earlier delivery. */
 const INTERRUPTED: Outcome = {
   status: 'dlq',
   error: 'an earlier attempt was interrupted, and the task runs at most once',
   errorType: 'Interrupted',
 };
 
-/** Never rejects. */
+/**
+ * Records the job's start and calls `run`, unless the job has started before. Returns the outcome, and never rejects.
+ */
 export async function runAtMostOnce(job: Attempt, log: Logger, run: () => Promise<Outcome>): Promise<Outcome> {
   const write = (value: string | null, attempts: number) =>
     job.link('write', members({ op: 'save', kind: 'attempt', name: START_RECORD, value, attempts }));
 
+  // Each write of the record raises its `attempts` by one. A first delivery without steps has no record to read.
   let version = 0;
   if (job.jobId !== undefined && (job.hasSteps || job.attempt > 1)) {
     const listing = await job.link('read', job.dialect.listingPath);
@@ -35,11 +40,13 @@ export async function runAtMostOnce(job: Attempt, log: Logger, run: () => Promis
 
   const starts = !job.interruption;
   const outcome = starts ? await run() : RELEASED;
+  // Clear the record if the job may start again: it has not run, or its handler has postponed or suspended it.
   const asksToReturn = outcome.status === 'postponed' && outcome !== RELEASED;
   if (asksToReturn || !starts) await write(null, version + 2);
   return outcome;
 }
 
+/** Returns the outcome of a job whose record could not be read or written. */
 function notStarted(job: Attempt, log: Logger, response: StepResponse): Outcome {
   const { status, error } = response;
   if (lacksKey(response)) return UNDECRYPTABLE;

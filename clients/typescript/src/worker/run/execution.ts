@@ -1,4 +1,8 @@
-// Calls a handler through the middleware. A worker, its child processes and the test mode share this.
+// Calls a handler through the middleware, and turns the end of that call into an outcome.
+//
+// This runs wherever the handler does: in the worker's event loop, in a child process or in the test mode. Each call
+// passes through `execute`, `callIsolated`, `callLogged` if its log is stored, and `callHandler`. The test mode enters
+// at `callIsolated`.
 import { AsyncResource } from 'node:async_hooks';
 import type { Internals } from '../../client/internals.js';
 import type { Attempt } from '../../jobs/attempt.js';
@@ -15,20 +19,24 @@ import { completion, encodeEmitted, failureOf, outcomesOf } from './results.js';
 /** Receives a job's outcome, and the error that the handler threw in this process, if any. */
 export type Done = (outcome: Outcome, error?: unknown) => void;
 
-/** Runs a job that a broker has delivered. */
+/** Runs a job that a broker has delivered, in the asynchronous context that the start hooks have left. */
 export function execute(app: Internals, { context }: Started, job: Attempt, handler: Handler, done: Done): void {
   const call = (end: Done) => context.runInAsyncScope(callIsolated, undefined, app, job, handler, end);
   if (handler.atMostOnce) void runAtMostOnce(job, app.log, () => new Promise(call)).then(done);
   else call(done);
 }
 
-/** Calls a handler in a copy of the current context. Before Node 24, `enterWith` writes to the current resource. */
+/**
+ * Calls a handler in a copy of the current asynchronous context, so that its changes reach no other job. The copy is a
+ * new resource, because before Node 24, `AsyncLocalStorage.enterWith` writes to the current one.
+ */
 export function callIsolated(app: Internals, job: Attempt, handler: Handler, done: Done): void {
   const storesLog = app.storesLogs && job.jobId !== undefined && !job.batch && job.features.includes('output');
   const call = storesLog ? callLogged : callHandler;
   new AsyncResource('queen-broker.job').runInAsyncScope(call, undefined, app, job, handler, done);
 }
 
+/** Calls a handler while its log lines are stored with the job, and records there how the attempt has ended. */
 function callLogged(app: Internals, job: Attempt, handler: Handler, done: Done): void {
   const output = job[OUTPUT];
   const end: Done = (outcome, error) => {
@@ -62,11 +70,12 @@ function callHandler(
     job.batch
       ? { status: 'completed', each: outcomesOf(job.batch, handler, result) }
       : completion(job, handler, result);
+  // Whether the handler has returned a generator that no middleware has iterated. Only `run` sets this.
   let hasUnusedGenerator: boolean | undefined;
   const succeed = (result: unknown) => {
     if (hasUnusedGenerator ?? isGeneratorObject(result)) {
       if (isGeneratorFunction(handler.declared)) return fail(new TypeError(neverRan('the handler')));
-      // Any other handler may have done its work before it returned one.
+      // A handler that is not a generator function may have done its work before it returned one, so its job completes.
       warn(`a handler of queue ${job.queue} has returned a generator, which nothing runs`);
     }
     job.hasEnded = true;
@@ -75,7 +84,8 @@ function callHandler(
       .then(() => complete(result))
       .then(end, fail);
   };
-  // Middleware must not take a suspension for a failure.
+  // This is the function that the middleware wraps. It hides the error that suspends a job, because middleware must not
+  // take a suspension for a failure.
   const run = async () => {
     try {
       const result = await (workflow ? job.steps!.run(() => handler.run(job)) : handler.run(job));

@@ -1,4 +1,5 @@
-// Logs the jobs that fail, and those that cannot run.
+// Writes the worker's log entries for the jobs that fail, and for those that cannot run. `Endings` calls this in the
+// application's thread.
 import type { Logger } from '../../base/logger.js';
 import { now } from '../../base/time.js';
 import type { Attempt } from '../../jobs/attempt.js';
@@ -6,10 +7,13 @@ import { failedTaskOf } from '../../jobs/notices.js';
 import { COMPLETED, type Outcome } from '../../jobs/outcome.js';
 import { UNKNOWN_TASK } from '../common/delivery.js';
 
+/** How long the warning about an unknown task is not repeated. */
 const UNKNOWN_TASK_WARNING_MS = 60_000;
 
+/** Logs the failures of one queue and consumer group. */
 export class FailureLog {
   readonly #log: Logger;
+  /** The unknown tasks that have had their warning since `#unknownTasksSince`. */
   readonly #unknownTasks = new Set<string | undefined>();
   #unknownTasksSince = 0;
 
@@ -17,6 +21,7 @@ export class FailureLog {
     this.#log = log;
   }
 
+  /** Logs a failed call, and says if its batch is split or its job becomes a dead letter. */
   failed(job: Attempt, { status, error }: Outcome): void {
     const failed = `${job.toString()} failed in attempt ${job.attempt}${job.traceId ? ` (trace ${job.traceId})` : ''}`;
     if (job.batch && job.batch.length > 1) this.#log.warn(`${failed} and is split: ${error}`);
@@ -24,7 +29,7 @@ export class FailureLog {
     else this.#log.warn(`${failed}: ${error}`);
   }
 
-  /** For a job that has an outcome without running. */
+  /** Logs why a job has ended without running. `COMPLETED` means that a failure notice has been dropped. */
   refused(job: Attempt, outcome: Outcome): void {
     if (outcome.errorType === UNKNOWN_TASK) this.#unknownTask(job);
     else if (outcome === COMPLETED) this.#log.warn(`dropped ${job.toString()}: no worker has known its task for a day`);

@@ -1,4 +1,5 @@
-// Logs the start and end of each job. Arguments and results stay out, because they may be secret.
+// Logs the start and end of each job, for the option `logJobs`. The pools call this in the application's thread.
+// Arguments and results stay out, because they may be secret.
 import { defaultLogger, type Logger } from '../../base/logger.js';
 import type { Attempt } from '../../jobs/attempt.js';
 import type { Outcome } from '../../jobs/outcome.js';
@@ -7,7 +8,7 @@ export class JobLog {
   readonly #write: (line: string) => void;
 
   constructor(log: Logger) {
-    // The default logger drops `info`, and its lines do not show their level.
+    // The default logger drops `info`, so it gets these lines as warnings. Its output does not show the level.
     this.#write = (line) => (log === defaultLogger ? log.warn(line) : log.info(line));
   }
 
@@ -20,6 +21,7 @@ export class JobLog {
   }
 }
 
+/** Returns the words for an outcome in a log line, such as "was postponed". A job's stored log uses them too. */
 export function endingOf({ status, wait, delayMs }: Outcome): string {
   if (status !== 'postponed') return status === 'completed' ? status : 'failed';
   if (wait) return wait.op === 'continue' ? 'continued' : 'began to wait';

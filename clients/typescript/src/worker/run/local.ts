@@ -1,4 +1,5 @@
-// The runner of a worker without child processes.
+// The runner of a worker without child processes. It calls the handlers in the application's own thread, so it can ask
+// a handler to stop, but cannot end one that ignores that.
 import { within } from '../../base/time.js';
 import type { Internals } from '../../client/internals.js';
 import { INTERRUPT_MS } from '../../jobs/attempt.js';
@@ -18,7 +19,7 @@ export function localRunner(app: Internals): Runner {
     askToStop: (job, reason) => job.askToStop(reason),
     interrupt: (job, interruption) => job.interrupt(interruption),
     async stop() {
-      // A start hook may still be opening what a stop hook closes.
+      // Wait for the start hooks first, because one may still be opening what a stop hook closes.
       await within(INTERRUPT_MS, Promise.allSettled([starting]));
       await started?.stop();
     },

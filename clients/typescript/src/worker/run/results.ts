@@ -1,11 +1,15 @@
-// The outcome of a job whose handler has returned or thrown, with the messages that it has emitted.
+// Turns what a handler has returned or thrown into the outcome of its job, together with the messages of `job.emit`.
+// execution.ts calls this, in the process that runs the handler.
 import { randomUUID } from 'node:crypto';
 import type { Producer } from '../../client/producer.js';
 import type { Attempt } from '../../jobs/attempt.js';
 import type { Handler } from '../../jobs/job.js';
 import { COMPLETED, completedWith, outcomeOf, RELEASED, withSavedError, type Outcome } from '../../jobs/outcome.js';
 
-/** Passes the emitted messages of a job or a batch through the middleware, each once. */
+/**
+ * Passes the emitted messages of a job or a batch through the producer's middleware, and keeps the JSON of each. A
+ * repeated call handles only the messages that are new.
+ */
 export async function encodeEmitted(producer: Producer, call: Attempt): Promise<void> {
   for (const job of call.batch ?? [call]) {
     if (!job.emitted || job.failure) continue;
@@ -15,14 +19,14 @@ export async function encodeEmitted(producer: Producer, call: Attempt): Promise<
       const id = randomUUID();
       const options = { id, ...emitted.options };
       const message = await producer.prepareEmitted(emitted.queue, JSON.parse(emitted.payload), options, source);
-      // A duplicate would keep the job from completing.
+      // The id must stay random. With a duplicate, the broker would reject the transaction that completes the job.
       if (message.id !== id) throw new TypeError('middleware cannot give an id to an emitted message');
       emitted.item = message.json;
     }
   }
 }
 
-/** Must follow `encodeEmitted`. */
+/** Returns the outcome of a job whose handler has returned `result`. Call `encodeEmitted` first. */
 export function completion(job: Attempt, { storesResult }: Handler, result: unknown): Outcome {
   const keepsResult = (storesResult && job.jobId !== undefined) || job.isInvoked;
   const outcome = keepsResult ? completedWith(result) : COMPLETED;
@@ -30,12 +34,16 @@ export function completion(job: Attempt, { storesResult }: Handler, result: unkn
   return { ...outcome, emits: job.emitted.map(({ item }) => item).join(',') };
 }
 
+/** Returns the outcome of a job whose handler has thrown. The child of a `job.invoke` also saves the error. */
 export function failureOf(job: Attempt, handler: Handler, error: unknown): Outcome {
   const outcome = outcomeOf(error, handler, job.failures);
   return job.isInvoked ? withSavedError(outcome, error) : outcome;
 }
 
-/** Throws unless a tracked task has returned nothing, or a result for each job. */
+/**
+ * Returns the outcome of each job of a batch whose handler has returned. In an ordered partition, the jobs behind one
+ * that does not complete are released. Throws unless a tracked task has returned nothing, or a result for each job.
+ */
 export function outcomesOf(jobs: readonly Attempt[], handler: Handler, returned: unknown): Outcome[] {
   const isList = Array.isArray(returned) && returned.length === jobs.filter((job) => !job.isLeftOut).length;
   const isInvalid = !isList && returned != null && handler.storesResult;

@@ -1,4 +1,8 @@
-// Finds the handler of a job, or the outcome that the job gets without running.
+// Turns a popped message into a job, and finds its handler or the outcome that it gets without running.
+//
+// A pool calls `admit` just before a job would start, and so does the test mode. A job does not run if it cannot be
+// decrypted, is not a valid task, has an unknown task or has expired. A *notice* is the message with which the broker
+// reports a failed job to the failure hooks.
 import { describe } from '../../base/errors.js';
 import { Attempt, type JobData, type PoppedMessage } from '../../jobs/attempt.js';
 import type { Subscription } from '../../jobs/job.js';
@@ -12,12 +16,14 @@ import type { StepLink } from '../../protocol/steps.js';
 import { UNKNOWN_TASK, type Admission } from '../common/delivery.js';
 import { expiryOf } from '../common/expiry.js';
 
+/** The bounds of the delay for which the job of an unknown task is postponed. */
 const UNKNOWN_DELAY_MS = { min: 5000, max: 300_000 };
 /** How long the notice of an unknown task waits for a worker that has the task. */
 const UNKNOWN_NOTICE_MS = 24 * 3600 * 1000;
 
 const NO_HEADERS = Object.freeze({});
 
+/** Names of tasks. */
 type Tasks = ReadonlySet<string | undefined>;
 
 /** What a worker knows beyond the message. */
@@ -29,6 +35,7 @@ interface Circumstances {
   readonly hookless?: Tasks;
 }
 
+/** Returns a message's job, with its handler if it may run, and otherwise with its outcome. */
 export function admit(
   subscription: Subscription,
   message: PoppedMessage,
@@ -41,11 +48,16 @@ export function admit(
   const job = new Attempt(toJobData(match, settings, features), link);
   if (message.undecryptable) return { job, outcome: UNDECRYPTABLE };
   if (!handler) return { job, outcome: refusal ?? unknownTask(subscription, message) };
+  // A deadline applies only to a job's first start.
   const mayExpire = job.failures === 0 && !message.hasSteps && !message.interrupted && !hasStarted;
   const expiry = mayExpire ? expiryOf(message, envelope, handler.policy.expiresMs) : undefined;
   return expiry ? { job, outcome: expiry } : { job, handler };
 }
 
+/**
+ * Finds the task of a message and its handler, if this worker has one. `envelope` is the payload if that is a task's,
+ * and `refusal` is the outcome for a payload that should be one and is not.
+ */
 function findHandler(subscription: Subscription, message: PoppedMessage, settings: QueueSettings, hookless?: Tasks) {
   const { data } = message;
   const { hasRetryDelay = false } = settings;
@@ -56,6 +68,7 @@ function findHandler(subscription: Subscription, message: PoppedMessage, setting
   } catch (error) {
     refusal = { status: 'dlq', error: describe(error), errorType: 'InvalidPayload' };
   }
+  // The notice of an unknown task gets no handler for now, because a newer worker may have a hook for that task.
   const waitsForTask =
     subscription.lacksTaskOf?.(data) && ageOf(message) <= UNKNOWN_NOTICE_MS && !hookless?.has(failedTaskOf(data));
   const handler = waitsForTask ? undefined : subscription.handlerOf(task, data, hasRetryDelay);
@@ -63,6 +76,7 @@ function findHandler(subscription: Subscription, message: PoppedMessage, setting
   return { subscription, message, task, handler, envelope, hasRetryDelay, refusal };
 }
 
+/** Returns the fields of the job that the handler sees, including its retry counts. */
 function toJobData(match: ReturnType<typeof findHandler>, settings: QueueSettings, features: Features): JobData {
   const { subscription, message, task, handler, envelope, hasRetryDelay } = match;
   const retries = handler?.policy.retries;
@@ -101,7 +115,10 @@ function ageOf({ createdAt }: PoppedMessage): number {
   return Date.now() - Date.parse(createdAt);
 }
 
-/** The delay is the job's age, so it doubles each time without a counter. */
+/**
+ * Returns the outcome of a job whose task this worker does not know. The job is postponed for a newer worker, and the
+ * delay is its age, which doubles each time without a counter. A notice is dropped after a day.
+ */
 function unknownTask({ noticesOf }: Subscription, message: PoppedMessage): Outcome {
   const ageMs = ageOf(message);
   if (noticesOf !== undefined && ageMs > UNKNOWN_NOTICE_MS) return COMPLETED;

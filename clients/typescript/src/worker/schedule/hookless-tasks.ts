@@ -1,4 +1,9 @@
-// Finds the tasks of other programs whose failure notices only this App's hooks will handle.
+// Finds the tasks of other programs for which no worker has a failure hook.
+//
+// A *notice* is the message with which the broker reports a failed job to the hooks. The notice of an unknown task
+// normally waits, because a newer worker may have a hook for it. For the tasks found here that wait is pointless, so
+// admission lets the App's own hooks run at once. The fetcher of the notices updates the list, in the application's
+// thread.
 import { describe } from '../../base/errors.js';
 import { now } from '../../base/time.js';
 import type { Subscription } from '../../jobs/job.js';
@@ -9,9 +14,10 @@ import { listWorkers } from '../../protocol/workers.js';
 import type { Sequence } from '../common/delivery.js';
 import type { WorkerState } from '../common/state.js';
 
-/** Less than a notice is postponed for. */
+/** How long the list stays valid. A notice is postponed for longer, so it gets a newer list when it returns. */
 const MAX_AGE_MS = 4000;
 
+/** An entry in the broker's list of workers. */
 interface Report {
   readonly id: string;
   readonly state: string;
@@ -20,9 +26,8 @@ interface Report {
 }
 
 /**
- * The tasks that a live worker runs, and that no reader of the notices knows.
- * A reader counts while the broker lists it, because one that has stopped may be restarting.
- * The notice of any other unknown task waits, because a newer worker may have a hook for it.
+ * Keeps the names of the tasks that a live worker runs, and that no reader of the notices knows. A reader counts for as
+ * long as the broker lists it, because one that has stopped may be restarting.
  */
 export class HooklessTasks {
   readonly #transport: Transport;
@@ -41,7 +46,7 @@ export class HooklessTasks {
     return this.#names;
   }
 
-  /** Lists the workers if the App's hooks would otherwise wait with one of these notices. */
+  /** Reads the list again if it is out of date, and one of these notices would otherwise have to wait. */
   async updateFor(sequences: readonly Sequence[]): Promise<void> {
     const subscription = this.#subscription;
     const { queue, noticesOf, hasAppHooks } = subscription;
@@ -50,7 +55,8 @@ export class HooklessTasks {
     if (!sequences.flat().some(({ message }) => subscription.lacksTaskOf?.(message.data))) return;
     this.#names = new Set();
     try {
-      // In this order, a worker that has just started cannot be only in the first list.
+      // List the readers of the notices last. A worker that starts between the two requests could otherwise seem to run
+      // its tasks without reading their notices.
       this.#names = hookless(await this.#list(noticesOf), await this.#list(queue));
     } catch (error) {
       const failure = `cannot list the workers of queue ${noticesOf}, so the failure notices of their tasks wait`;
@@ -65,10 +71,12 @@ export class HooklessTasks {
   }
 }
 
+/** Returns the tasks of the live `runners` of a queue that none of the `readers` of its notices knows. */
 function hookless(runners: readonly Report[], readers: readonly Report[]): Set<string> {
   const readerIds = new Set(readers.map(({ id }) => id));
   const live = runners.filter(({ state }) => state === 'live');
   const ofReaders = [...runners, ...readers].filter(({ id }) => readerIds.has(id)).flatMap(({ queues }) => queues);
+  // A reader may have a hook for any task if its list is cut off, or if its library does not report hooks.
   const mayKnowAny =
     ofReaders.some(({ moreTasks }) => moreTasks) || readers.some((each) => !reportsHooks(each.library));
   if (mayKnowAny) return new Set();

@@ -1,3 +1,4 @@
+// The parts that exist once in a worker. `Worker` creates them, and passes them on as one object.
 import type { WorkerState } from '../common/state.js';
 import type { KeeperClient } from '../keeper/client.js';
 import type { JobLog } from '../run/job-log.js';
