@@ -4,7 +4,7 @@
 // decrypted, is not a valid task, has an unknown task or has expired. A *notice* is the message with which the broker
 // reports a failed job to the failure hooks.
 import { describe } from '../../base/errors.js';
-import { Attempt, type JobData, type PoppedMessage } from '../../jobs/attempt.js';
+import { Attempt, type PoppedMessage } from '../../jobs/attempt.js';
 import type { Subscription } from '../../jobs/job.js';
 import { failedTaskOf, type Notice } from '../../jobs/notices.js';
 import { COMPLETED, UNDECRYPTABLE, type Outcome } from '../../jobs/outcome.js';
@@ -44,14 +44,13 @@ export function admit(
   { features = ALL_FEATURES, hasStarted, hookless }: Circumstances = {},
 ): Admission {
   const match = findHandler(subscription, message, settings, hookless);
-  const { handler, envelope, refusal } = match;
-  const job = new Attempt(toJobData(match, settings, features), link);
+  const job = createJob(match, settings, features, link);
   if (message.undecryptable) return { job, outcome: UNDECRYPTABLE };
-  if (!handler) return { job, outcome: refusal ?? unknownTask(subscription, message) };
+  if (!match.handler) return { job, outcome: match.refusal ?? unknownTask(subscription, message) };
   // A deadline applies only to a job's first start.
   const mayExpire = job.failures === 0 && !message.hasSteps && !message.interrupted && !hasStarted;
-  const expiry = mayExpire ? expiryOf(message, envelope, handler.policy.expiresMs) : undefined;
-  return expiry ? { job, outcome: expiry } : { job, handler };
+  const expiry = mayExpire ? expiryOf(message, match.envelope, match.handler.policy.expiresMs) : undefined;
+  return expiry ? { job, outcome: expiry } : { job, handler: match.handler };
 }
 
 /**
@@ -76,8 +75,8 @@ function findHandler(subscription: Subscription, message: PoppedMessage, setting
   return { subscription, message, task, handler, envelope, hasRetryDelay, refusal };
 }
 
-/** Returns the fields of the job that the handler sees, including its retry counts. */
-function toJobData(match: ReturnType<typeof findHandler>, settings: QueueSettings, features: Features): JobData {
+/** Creates the job that the handler sees, including its retry counts. */
+function createJob(match: ReturnType<typeof findHandler>, settings: QueueSettings, features: Features, link: StepLink) {
   const { subscription, message, task, handler, envelope, hasRetryDelay } = match;
   const retries = handler?.policy.retries;
   const attempt = message.deliveryAttempt;
@@ -85,7 +84,7 @@ function toJobData(match: ReturnType<typeof findHandler>, settings: QueueSetting
   // A lease that a batch has lost does not count against the retries of its jobs.
   const used = handler?.policy.batch ? failures + 1 : attempt;
   const outOfDeliveries = retries === undefined && settings.maxDeliveries > 0 && used >= settings.maxDeliveries;
-  return {
+  const data = {
     id: message.originalTransactionId ?? message.transactionId,
     origin: originOf(message),
     jobId: message.jobId,
@@ -109,6 +108,7 @@ function toJobData(match: ReturnType<typeof findHandler>, settings: QueueSetting
     isWorkflow: handler?.workflow !== undefined,
     finishesSteps: handler?.workflow !== undefined && !handler.policy.interruptible,
   };
+  return new Attempt(data, link);
 }
 
 function ageOf({ createdAt }: PoppedMessage): number {
