@@ -150,7 +150,9 @@ class Pool:
 
     def _end(self, call: Call, outcome: Outcome) -> None:
         self.slots.remove(call)
-        self.scheduler.continue_after(call, self.endings.end(call, outcome))
+        outcome = self.endings.end(call, outcome)
+        if call.plan or call.rest:
+            self.scheduler.continue_after(call, outcome)
 
     def _end_abandoned(self, call: Call) -> None:
         self.slots.keep_stuck(call)

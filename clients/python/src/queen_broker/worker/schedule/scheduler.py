@@ -144,7 +144,7 @@ class Scheduler:
             if call.held:
                 call.plan.release()
             self.continue_batch(call.plan)
-        elif call.rest:
+        else:
             self._continue_sequence(call.rest, outcome["status"] == "completed" and not call.held)
 
     def continue_batch(self, plan: Plan) -> None:
