@@ -8,10 +8,10 @@ from ..base.durations import Duration, seconds
 from ..base.options import checked_constructor
 
 MAX_SIZE = 10_000  # the broker's limit on the messages of one pop
-_MAX_WAIT = 3600
+_MAX_WAIT = 3600  # seconds
 
 
-@checked_constructor
+@checked_constructor  # checks the names and types of the arguments
 @dataclass(frozen=True)
 class Batch:
     """The handler receives a list of up to `size` jobs.
@@ -27,6 +27,6 @@ class Batch:
     def __post_init__(self) -> None:
         if not (isinstance(self.size, int) and 1 <= self.size <= MAX_SIZE):
             raise ValueError(f"the size of a batch must be from 1 to {MAX_SIZE}, not {self.size!r}")
-        if not self.max_bytes >= 1:
+        if not self.max_bytes >= 1:  # unlike `< 1`, this also rejects NaN
             raise ValueError(f"max_bytes must be positive, not {self.max_bytes}")
-        seconds("wait", self.wait, _MAX_WAIT)
+        seconds("wait", self.wait, _MAX_WAIT)  # raises if the duration is invalid or too long

@@ -44,6 +44,7 @@ async def call_hook(hook: Callable[[], Any]) -> object:
         result = await asyncio.to_thread(lambda: context.run(_call_plain, hook))
         _START_LOCALE.set(context[_START_LOCALE])
     with _keeping_locale():
+        # A plain hook may have returned a coroutine too, as an async one behind a decorator does.
         return await result if inspect.isawaitable(result) else result
 
 
@@ -57,6 +58,7 @@ def own_locale(_job: object = None) -> AbstractContextManager[None]:
     at its exit. It accepts a job so that it can serve as a hook around a handler.
     """
     _unshare_locals()
+    # If no start hook has run, the variable is unset, and the active locale stays.
     return _using(_START_LOCALE.get(_active()))
 
 
@@ -142,8 +144,8 @@ def _activate(locale: _Locale | None) -> None:
     translation, timezone = _django_modules()
     translation.deactivate()
     timezone.deactivate()
-    if locale and (default := _active()):
-        if locale.language is None:
+    if locale and (default := _active()):  # the defaults are active now
+        if locale.language is None:  # Django's value when translations are switched off
             translation.deactivate_all()
         elif locale.language != default.language:
             translation.activate(locale.language)

@@ -21,6 +21,7 @@ def is_unfinished(value: object) -> bool:
     A decorator or middleware may have exhausted the generator, in which case its code has run.
     """
     if isinstance(value, GeneratorType):
+        # A generator loses its frame when it ends. One from `types.coroutine` is awaited instead.
         return value.gi_frame is not None and not inspect.isawaitable(value)
     return isinstance(value, AsyncGeneratorType) and value.ag_frame is not None
 

@@ -42,14 +42,18 @@ class HandlerOptions:
     """The handler's own retry limit. With None, the queue's limit applies."""
     backoff: Backoff | None = None
     expires: float | None = None
+    """How long a job may wait for its start."""
     group: str | None = None
     """The consumer group of a consumer."""
     is_workflow: bool = False
     interruptible: bool = False
+    """Whether a cancellation interrupts a workflow's running steps, instead of letting them end."""
     saves_failures: bool = True
+    """Whether a step's failure that the handler has caught is saved, so that replays repeat it."""
     is_hook: bool = False
     """Whether this is the handler that `notices.route` builds to call failure hooks."""
     at_most_once: bool = False
+    """Whether a job that has started never runs again, even after a crash."""
     mistakes: Mistakes | None = None
     """Receives the warnings about the application's use of the library."""
     decode: Callable[[Any], Any] = dict
@@ -63,10 +67,11 @@ class HandlerOptions:
     guesses_races: bool = True
     """Whether `steps.race_guessing` applies to the handler's jobs."""
     resume_priority: int = 0
+    """The least priority of a job that continues after a wait, and of its children."""
     function: object = None
     """The application's function, which `run` calls."""
     check_args: Callable[[dict[str, object]], object] = dict
-    """Raises if an enqueue of the task would reject these arguments."""
+    """Raises if an enqueue of the task would reject these arguments. The default accepts all."""
 
     def __post_init__(self) -> None:
         check_priority(self.resume_priority)
@@ -78,6 +83,7 @@ class HandlerOptions:
         if not self.timeout > 0:
             raise ValueError(f"timeout must be positive, not {self.timeout}")
         check_retries(self.retries, self.backoff)
+        # `stores_result` is true exactly for a tracked task.
         if self.at_most_once and (self.retries or not self.stores_result):
             raise ValueError("a task with at_most_once must be tracked, and cannot have retries")
         for kind in (*self.retry_on, *self.no_retry_on):
@@ -96,10 +102,12 @@ class HandlerOptions:
     def may_retry(self, error: BaseException) -> bool:
         """Whether `retry_on` and `no_retry_on` allow a retry after this error.
 
-        `Retry` and `ArgumentError` are always retried. An exception group is retried if `retry_on`
-        covers its own class, or the class of every member.
+        An exception group is retried if `retry_on` covers its own class, or the class of every
+        member, as `leaves` lists them.
         """
-        retried = (*self.retry_on, StepOverrunError)
+        retried = (*self.retry_on, StepOverrunError)  # a step's timeout need not be listed
+        # Two errors are retried whatever the options say. `Retry` asks for it, and the arguments
+        # behind an `ArgumentError` may suit a worker with another version of the task.
         return isinstance(error, (Retry, ArgumentError)) or not self.forbids_retry(error) and (
             isinstance(error, retried) or all(isinstance(each, retried) for each in leaves(error)))
 

@@ -36,8 +36,8 @@ def _warning_subclass(base: type) -> type:
 def _warn_and_return_true() -> bool:
     """Logs the warning once per process.
 
-    The result is true even if the event is not set, because programs write `stop = stop or
-    Event()`.
+    The result is true even if the event is not set, as for any Event. Otherwise, code such as
+    `stop = stop or Event()` would replace the job's event with one that nothing sets.
     """
     log.warning("job.interrupted is an Event, which is always true; to see whether the job must "
                 "stop, call job.interrupted.is_set()")

@@ -62,7 +62,7 @@ class ReceivedMessage(NamedTuple):
     value: Any
 
 
-@checked
+@checked  # reports invalid keyword arguments of the methods to `_mistakes`
 @dataclass(eq=False)
 class Job:
     """One delivery of a message.
@@ -118,7 +118,9 @@ class Job:
     # These two have a factory so that the constructor sets them. A plain default would stay in the
     # class, and adding the attribute to an instance later is slow.
     _is_in_batch: bool = field(default_factory=bool, init=False, repr=False)
+    """Whether this is one of the jobs in another's `batch`."""
     _has_ended: bool = field(default_factory=bool, init=False, repr=False)
+    """Whether the call of the handler is over, so that `emit` and `fail` would have no effect."""
 
     @cached_property
     def args(self) -> Any:
@@ -168,10 +170,11 @@ class Job:
         if self.batch or self._has_ended:
             raise RuntimeError("call emit on a job that the handler has received, before it ends")
         self._require_no_steps()
+        # Until the first call, `_emitted` is only the class's default, so `vars` does not have it.
         emitted = vars(self).setdefault("_emitted", [])
         if len(emitted) >= MAX_EMITTED:
             raise ValueError(f"a job can emit at most {MAX_EMITTED} messages")
-        # The handler may change the payload afterwards.
+        # Copy the payload through JSON, because the handler may change it afterwards.
         emitted.append(NewJob(queue, json.loads(to_json(payload)), headers=dict(headers or {}),
                               partition=self.partition if partition is None else partition))
 
@@ -193,7 +196,7 @@ class Job:
         steps, so it would lose the messages that those have emitted.
         """
         is_workflow = self._attempt and self._attempt.handler.is_workflow
-        if is_workflow or self._steps and self._steps.branches.reached:
+        if is_workflow or self._steps and self._steps.branches.reached:  # a task has called a step
             raise StepError("a job with steps cannot emit; push the message in a step, with an id")
 
     def _time_in_payload(self, name: str) -> float | None:
@@ -343,9 +346,12 @@ class Job:
     def race(self, name: str, branches: Mapping[str, Callable[[], object]]) -> Winner:
         """Returns the name and value of the first function to return, or raises the first error.
 
-        The others take no further message and start no further step. A child that one of them has
-        invoked with `cancel_on_timeout` is stopped first. If it completes instead, its branch
-        runs the steps that follow. It wins if it then ends, and loses at its next wait or child.
+        The other branches take no further message and start no further step. If one of them has
+        invoked a child with `cancel_on_timeout`, that child is stopped before the race ends.
+
+        The child may complete before it can be stopped, as a payment might. Its branch then runs
+        the steps that follow, so that it can record the result. That branch wins if it ends after
+        those steps, and loses if it reaches another wait or child.
         """
         return blocking(self.race_async(name, branches))
 
@@ -399,7 +405,7 @@ class Job:
     ) -> Signal:
         if isinstance(signals, str):
             raise StepError(f"the signals of {name} must be a list of names, not a string")
-        entry = await self._tracked().wait(name, list(signals), timeout, False)
+        entry = await self._tracked().wait(name, list(signals), timeout, is_sleep=False)
         return Signal(entry.get("signal") or name, entry["value"])
 
     def receive(
@@ -423,14 +429,14 @@ class Job:
         blocking(self.sleep_async(name, duration))
 
     async def sleep_async(self, name: str, duration: Duration) -> None:
-        await self._tracked().wait(name, [name], duration, True)
+        await self._tracked().wait(name, signals=[name], until=duration, is_sleep=True)
 
     def sleep_until(self, name: str, time: Time) -> None:
         """Like `sleep`, until a time with a zone. A time in the past means now."""
         blocking(self.sleep_until_async(name, time))
 
     async def sleep_until_async(self, name: str, time: Time) -> None:
-        await self._tracked().wait(name, [name], time, True)
+        await self._tracked().wait(name, signals=[name], until=time, is_sleep=True)
 
     def _tracked(self) -> Steps:
         """Returns the job's steps, and creates them if needed. Raises if it cannot have any."""
@@ -440,6 +446,7 @@ class Job:
             raise StepError("only a tracked job can have steps; declare its task with app.workflow")
         if steps := self._steps:
             return steps
+        # If two threads get here at once, `setdefault` gives both the same object.
         first: Steps = vars(self).setdefault("_used_steps", Steps(self, self._attempt))
         self._attempt.on_change = first.replay.changed
         return first
@@ -454,21 +461,24 @@ class Job:
         self.last_attempt = handler.retries is not None and failures >= handler.retries
         if handler.retries is None or not takes_retry_limit(settings.is_current):
             self.last_attempt |= (failures >= settings.retry_limit
-                                  or 0 < settings.max_deliveries <= deliveries)
+                                  or 0 < settings.max_deliveries <= deliveries)  # 0 is no limit
 
     def _stop(self, reason: Interruption) -> None:
         """Asks the job to stop, without interrupting a step that is running.
 
-        A workflow then starts no further top-level step. If none of its operations is open, it is
-        interrupted at once, except at a shutdown. Any other job only gets `stopping`. Any thread
-        may call this.
+        A workflow then starts no further top-level step. Any other job only gets `stopping`. Any
+        thread may call this.
         """
+        # A cancellation replaces an earlier reason, such as a shutdown, after which the handler
+        # could still go on.
         if self.stopping is None or reason == "cancelled":
             self.stopping = reason
         for job in self.batch:
             job._stop(reason)
-        if self._attempt and self._attempt.handler.rules.finishes_steps:
+        if self._attempt and self._attempt.handler.rules.finishes_steps:  # a workflow
             self._attempt.enter("stopping")
+            # Without an open step or wait, nothing can be cut off, so the workflow is interrupted
+            # at once. At a shutdown, it runs on until it completes or reaches its next step.
             if reason != "shutdown" and not (self._steps and self._steps.replay.operations):
                 self._interrupt(reason)
 
@@ -523,7 +533,7 @@ def _step_options(retries: int, backoff: Backoff, timeout: Duration | None) -> S
     if not retries and timeout is None:
         return _NO_OPTIONS
     check_retries(retries, backoff)
-    if not (length := limit("timeout", timeout)):
+    if not (length := limit("timeout", timeout)):  # `limit` gives infinity for None
         raise ValueError("the timeout of a step must be positive")
     return StepOptions(retries, backoff, length if length < math.inf else None)
 
@@ -531,6 +541,7 @@ def _step_options(retries: int, backoff: Backoff, timeout: Duration | None) -> S
 def time_in(envelope: Any, name: str) -> float | None:
     """Reads a time in milliseconds from a task's payload. Returns seconds, or None if invalid."""
     value = envelope.get(name)
+    # `isinstance` would accept a boolean. The bound is the year 5138, which `datetime` can hold.
     return value / 1000 if type(value) in (int, float) and 0 <= value < 10**14 else None
 
 

@@ -55,7 +55,12 @@ def _with_result(function: Hook) -> Hook:
 
 
 class _Resumed:
-    """A proxy that resumes a hook's generator with the job's result. contextlib would send None."""
+    """A proxy that resumes a hook's generator with the job's result. contextlib would send None.
+
+    contextlib calls `next` twice: before the handler, and after it. A generator that has not
+    started accepts only None, and at the first call `job.result` is still None. A NewJob, which a
+    hook around enqueueing gets, has no `result` at all.
+    """
 
     def __init__(self, generator: Any, job: object) -> None:
         self._generator = generator
@@ -68,6 +73,7 @@ class _Resumed:
         return self._generator.asend(getattr(self._job, "result", None))
 
     def __getattr__(self, name: str) -> Any:
+        """Passes on the other methods that contextlib calls, such as `throw`."""
         return getattr(self._generator, name)
 
 
@@ -101,6 +107,7 @@ class RunHooks:
     hooks: Sequence[Hook]
     encode: Encode
     stores_logs: bool
+    """Whether the lines that a handler logs are stored with its job."""
     scope: Callable[[Job], AbstractContextManager[object]] = nullcontext
     """A context that surrounds both the hooks and the logging of a failure. An error tracker turns
     that log record into an event, which needs the job's tags.
@@ -114,6 +121,8 @@ def run_hooks(declared: Sequence[Hook], encode: Encode, stores_logs: bool = Fals
     """
     hooks: list[Hook] = [tracing.process_span] if tracing.available() else []
     if (django := sys.modules.get("django.conf")) and django.settings.configured:
+        # Each job gets its own language and time zone, and database connections that still work.
+        # The module for connections is imported only here, because it needs Django.
         hooks += [own_locale, import_module("..django.connections", __package__).CheckedConnections]
     hooks += declared
     if stores_logs:

@@ -30,7 +30,7 @@ log = logging.getLogger(__name__)
 
 SUFFIX = "$failures"
 """Appended to a queue's name, it gives the name of the queue that holds its notices."""
-NO_HOOK = Handler(lambda _: None, False, DEFAULT_TIMEOUT)
+NO_HOOK = Handler(lambda _: None, is_async=False, timeout=DEFAULT_TIMEOUT)
 """The handler for a notice to which no hook applies. It does nothing."""
 
 # A failing hook is retried for about four hours. The TypeScript library has the same values.
@@ -77,7 +77,9 @@ class FailedJob:
     superseded: bool = False
     """Whether the job has been retried, or a newer job with its `job_id` may have started."""
     _origin: str | None = field(default=None, repr=False)
+    """The broker's id of the job's first message, from which idempotency keys are derived."""
     _resets: Resets = field(default=Resets(), repr=False)
+    """How often the job was restarted and each step forgotten. Both change idempotency keys."""
     children: Mapping[str, InvokedChild] = field(default_factory=dict, repr=False)
     """The children of `Job.invoke`, by step name. For a hook that compensates, all have stopped."""
 
@@ -92,8 +94,10 @@ class FailedJob:
             return None
         lines = self.error.split("\n")
         if "Traceback (" in self.error:  # the error comes last, after its causes
+            # This matches "shop.Declined: no funds", also after the "  | " of an exception group.
             named = re.compile(rf"[ |]*(\S+\.)?{re.escape(self.error_type or '')}(: |$)")
             lines = list(filter(named.match, reversed(lines))) or lines[-1:]
+        # Remove the class, such as "shop.Declined: " or Node's "TypeError [ERR_INVALID_URL]: ".
         return re.sub(r"^[ |]*[\w.<>]+( \[\w+\])?(: |$)", "", lines[0])
 
 
@@ -110,8 +114,8 @@ def route(
 ) -> Handler:
     """Returns a handler that calls the failure hooks for one notice: the task's, then the App's.
 
-    Raises UnknownTask if this program does not know the task, and either has no hook to run or may
-    leave the notice to another worker.
+    Raises UnknownTask to leave the notice to another worker. During a deploy, for example, only the
+    new code may have the task and its hook.
 
     of_app: The hooks that apply to every task of the App.
     may_wait: Whether the App's hooks wait for a worker that knows the task, because the task may
@@ -120,7 +124,8 @@ def route(
     name = failed_task(notice)
     task = None if name is None else tasks.get(name)
     hooks = [*(task.on_failure if task else ()), *of_app]
-    if (may_wait or not hooks) and not task and name is not None:
+    is_unknown_task = not task and name is not None
+    if is_unknown_task and (may_wait or not hooks):
         raise UnknownTask(name)
     if not hooks or not isinstance(notice, dict):
         return NO_HOOK
@@ -132,8 +137,9 @@ def route(
         """
         status = await _start(job, any(each.compensates for each in hooks), is_async)
         listing = await _read(job, compat.steps_query(job._settings.features), is_async)
-        failed = replace(_to_job(notice, name, task, listing, status != "saved"),
+        failed = replace(_to_job(notice, name, task, listing, superseded=status != "saved"),
                          children=await _read_children(job, listing, is_async))
+        # A hook must not undo the steps of a retried job, which goes on from those steps.
         due = [each.function for each in hooks if not (each.compensates and status == "retried")]
         later = [hook for hook in due if inspect.iscoroutinefunction(hook)]
         results = [hook(failed) for hook in due if hook not in later]
@@ -141,7 +147,8 @@ def route(
             log.warning("a failure hook has returned a generator, which nothing runs")
 
         async def finish() -> None:
-            for result in filter(inspect.isawaitable, results):  # of a plain decorator
+            # An async hook behind a plain decorator looks plain, but has returned a coroutine.
+            for result in filter(inspect.isawaitable, results):
                 await result
             for hook in later:
                 await hook(failed)
@@ -150,6 +157,8 @@ def route(
             return await finish()
         return finish() if later or any(map(inspect.isawaitable, results)) else None
 
+    # Two settings belong to the App, which is not known here: the object that reports misuses of
+    # the library, and the option `guess_races`. They are read from its tasks, which carry copies.
     return Handler(lambda job: call(job) if is_async else complete(call(job)), is_async,
                    DEFAULT_TIMEOUT, retries=_RETRIES, backoff=_BACKOFF, is_hook=True,
                    mistakes=task.mistakes if task else None,
@@ -163,12 +172,14 @@ async def _start(job: Job, compensates: bool, is_async: bool) -> str:
     otherwise "saved". Raises Postpone if the hooks cannot start yet.
     """
     job_id = job.payload.get("jobId")
+    # An old broker does not record the start of hooks, and is asked only if one compensates.
     is_recorded = compensates or compat.records_hooks(job._settings.features)
     if not (job_id and job._attempt and is_recorded):
         return "saved"
     write = to_json({"op": "hook", "name": job_id, "compensates": compensates})
     response = await result_of(job._attempt.link(job, "write", write), is_async)
     if (status := response["status"]) == "again":
+        # The older the notice is, the less often it asks again.
         age = time() - job.enqueued_at.timestamp()
         raise Postpone(min(max(age / 4, _PAUSES[0]), _PAUSES[1]))
     if status not in ("saved", "superseded", "retried"):
@@ -195,8 +206,10 @@ async def _read(job: Job, query: str, is_async: bool) -> Any:
     if not (job.payload.get("uid") and job._attempt):
         return {}
     listing = await result_of(job._attempt.link(job, "notice", query), is_async)
-    if lacks_key(listing):
-        job._tracked().journal.wait_for_key()
+    if lacks_key(listing):  # the broker cannot decrypt the steps
+        job._tracked().journal.wait_for_key()  # raises, and the notice is delivered again later
+    # A successful response always has `children`, even one that lists steps. If the failed job has
+    # been removed (`notFound`), the hooks run without its steps.
     if "children" not in listing and not listing.get("notFound"):
         raise QueenError(f"cannot read the job's steps: {listing.get('error', listing['status'])}")
     return listing
@@ -206,8 +219,10 @@ def _to_job(
     notice: Any, name: str | None, task: Handler | None, listing: Any, superseded: bool
 ) -> FailedJob:
     """Builds the FailedJob from a notice and the broker's listing of the job's steps."""
+    # Leave out the steps without a value, and those that `Job.race` saves about its late branches.
     steps = {each["name"]: each["value"] for each in listing.get("steps", ())
              if each["kind"] not in (*FAILURES, "unstorable") and not is_late_record(each["name"])}
+    # These are the producer's and the broker's id of the job's first message, before any replay.
     chosen_id, origin = first_ids(notice)
     args = {} if name is None else notice["data"]["args"]
     with suppress(ArgumentError, ValidationError):

@@ -46,6 +46,7 @@ class Output:
         self._job = job
         self._attempt = attempt
         self._bytes = 0
+        """The size of the job's written values, including those of earlier attempts."""
         self._bytes_of: dict[str | None, int] = {}  # the bytes that each step has written
         self._started_at: dict[str | None, float] = {}
         """When each step has started. The key None stands for the attempt."""
@@ -69,6 +70,8 @@ class Output:
                 raise StepError("the values of a job can hold at most 16 MiB")
             self._bytes += size
             self._bytes_of[step] = self._bytes_of.get(step, 0) + size
+        # The link is the attempt's way to the broker. A "value" is the step and the value, as two
+        # lines of JSON.
         self._attempt.link(self._job, "value", f"{to_json(step)}\n{text}")
 
     def log(self, level: str, text: str) -> None:
@@ -78,7 +81,9 @@ class Output:
         are dropped.
         """
         steps = self._job._steps
-        if not (steps and steps.journal.ahead and not steps.replay.enclosing()):
+        # `ahead` has the steps that are yet to be replayed. `enclosing` is the caller's step.
+        is_repeated = steps and steps.journal.ahead and not steps.replay.enclosing()
+        if not is_repeated:
             self._open_log()
             self._add(level, text, self._step())
 
@@ -91,12 +96,13 @@ class Output:
     def start_attempt(self) -> None:
         """Begins to store the log. Lines are held back only in a job's first attempt."""
         self.stores_log = True
+        # When an operator retries a dead job (`_is_replay`), `attempt` begins at 1 again.
         if self._job.attempt > 1 or self._job._is_replay:
             self._open_log()
-        self._start("attempt", None)
+        self._start("attempt", step=None)
 
     def end_attempt(self, ending: str) -> None:
-        self._end("attempt", None, ending)
+        self._end("attempt", step=None, ending=ending)
         self.stores_log = False
 
     def start_step(self, name: str) -> None:
@@ -106,7 +112,7 @@ class Output:
         if name in self._bytes_of:
             with _counting:
                 self._bytes -= self._bytes_of.pop(name)
-            self._attempt.link(self._job, "value", f"{to_json(name)}\n")
+            self._attempt.link(self._job, "value", f"{to_json(name)}\n")  # no value means "discard"
         if self.stores_log:
             self._start("step", name)
 
@@ -147,7 +153,7 @@ class Output:
         """Returns the name of the innermost step in whose function the caller runs, if any."""
         steps = self._job._steps
         step = steps.replay.enclosing() if steps else None
-        while step and step.sort != "step":
+        while step and step.sort != "step":  # skip the function that lists a fan-out's children
             step = step.parent
         return step.name if step else None
 

@@ -21,6 +21,7 @@ from .handler_options import DeclaredHook
 from .job import Handler, Job, task_name
 from .middleware import Encode, Hook, RunHooks, run_hooks
 
+# Matches a field that begins like "CRON_TZ=", "TZ=", "Europe/Rome", "UTC" or "GMT", but not "*/5".
 _TIME_ZONE = re.compile(r"(CRON_)?TZ=|[A-Za-z]+/[A-Za-z]|UTC|GMT")
 
 
@@ -55,7 +56,7 @@ class Schedule:
             "op": "schedule",
             "queue": self.queue,
             "timerKey": timer_key,
-            "txn": self.name,
+            "txn": self.name,  # each job's id is this name, "@" and its due time
             "payload": base64.b64encode(self.payload.encode()).decode(),
             "cron": self.cron,
             "timezone": self.timezone,
@@ -65,6 +66,7 @@ class Schedule:
             "partition": self.partition,
             "headers": self.headers,
             "taskName": self.task,
+            # This gives each job a new job id, so it is left out if the schedule has a fixed one.
             "track": self.track and not self.job_id or None,
         }
         return {key: value for key, value in timer.items() if value is not None}
@@ -114,10 +116,12 @@ class Subscription:
         return any(hook.compensates for hook in (*self.on_failure, *of_tasks))
 
     def route(self, payload: object, may_wait: bool = False) -> Handler:
-        """Returns the handler for a message's payload. `may_wait` is passed to `notices.route`.
+        """Returns the handler for a message's payload.
 
         Raises UnknownTask for a task without a handler, and PermanentError if the payload is not a
         task.
+
+        may_wait: Whether the notice of an unknown task may be left to a worker that knows the task.
         """
         if self.consumer:
             return self.consumer
@@ -140,7 +144,9 @@ class Registry:
 
     name: str | None
     mistakes: Mistakes
+    """Warns of misuses of the library. In strict mode, its `report` raises instead."""
     encode: Encode
+    """Turns a job that a handler has emitted into a message."""
     stores_logs: bool = False
     queues: dict[str, Declaration] = field(default_factory=dict)
     task_queues: dict[str, Subscription] = field(default_factory=dict)
@@ -183,15 +189,18 @@ class Registry:
         local = self.task_queues.get(queue)
         tasks = {name: each for name, each in self.remote_tasks.get(queue, ()) if each.on_failure}
         tasks |= local.handlers if local else {}
+        # The App's own hooks apply only to the queues whose tasks this program runs.
         of_app = self.on_failure if local else []
         if not of_app and not any(each.on_failure for each in tasks.values()):
             return None
-        return Subscription(queue + notices.SUFFIX, None, None, tasks, queue, of_app)
+        return Subscription(queue + notices.SUFFIX, handlers=tasks, source=queue, on_failure=of_app)
 
     def may_have_hook(self, job: Job, handler: Handler) -> bool:
         """Whether a failure hook may follow the job, in this program or in another."""
+        # The App's hooks apply to every task, but not to a consumer, whose `task` is None.
         if handler.on_failure or handler.task and self.on_failure:
             return True
+        # If the broker sends notices that this program does not read, another has asked for them.
         return job._settings.has_notices and self.notices(job.queue) is None
 
     def queue(self, name: str) -> Declaration:
@@ -270,6 +279,7 @@ class Registry:
 
     def warn_of_unused(self) -> None:
         """Warns of declarations that have no effect. A worker calls this when it starts."""
+        # A subscription to notices counts for its `source`, the queue of the failed jobs.
         consumed = {each.source or each.queue for each in self.subscriptions}
         for name, each in self.queues.items():
             if each.concurrency is not None and name not in consumed:

@@ -38,7 +38,8 @@ class _Takers:
     def note(self, handler: logging.Handler, version: logging.LogRecord) -> None:
         """Records that a handler has taken a version of the record.
 
-        Other records are ignored, such as the earlier ones that a `MemoryHandler` flushes.
+        Other records are ignored, such as the earlier ones that a `MemoryHandler` flushes. A filter
+        may have copied the record, so it is recognized by its time and line.
         """
         if (version.created, version.lineno) == (self._record.created, self._record.lineno):
             self._taken[id(self.delegating or handler)] = version
@@ -73,7 +74,8 @@ def capture_logs() -> None:
     """Patches `logging`, once per process, so that records also reach the current job's log."""
     original: Any = getattr(logging.Logger, "callHandlers", None)
     original_handle = logging.Handler.handle
-    if not (takes(original, 2) and takes(original_handle, 2)):
+    # A later Python may change these methods, so check that each still accepts (self, record).
+    if not (takes(original, arguments=2) and takes(original_handle, arguments=2)):
         return warn_of_change("logging's callHandlers or handle",
                               "what handlers log is not stored")
 
@@ -122,6 +124,7 @@ def _watch_delegation(kind: Any) -> None:
         finally:
             takers.delegating = None
 
+    # Any other class inherits the patched method, or is a NullHandler, which takes nothing.
     if original not in (logging.Handler.handle, logging.NullHandler.handle):
         kind.handle = handle
 

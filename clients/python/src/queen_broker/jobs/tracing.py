@@ -64,7 +64,7 @@ def send_span(job: NewJob) -> Iterator[None]:
     with _span("send", _api().trace.SpanKind.PRODUCER, job):
         carrier: dict[str, object] = {}
         _api().propagate.inject(carrier)
-        job.headers = {**carrier, **job.headers}
+        job.headers = {**carrier, **job.headers}  # a header that the caller has set wins
         yield
 
 
@@ -103,14 +103,17 @@ def _step_span(job: TracedJob, step: Operation) -> Iterator[None]:
     has_parent = api.trace.get_current_span().get_span_context().is_valid
     with api.tracer.start_as_current_span(
         _name("step", job.task, step.name),
-        None if has_parent else vars(job)["_trace"],
+        context=None if has_parent else vars(job)["_trace"],  # None means the current context
         attributes={"queen.task.name": job.task or "", "queen.step.name": step.name},
+        # OpenTelemetry would mark every exception as a failure, even a `Postpone`.
         record_exception=False, set_status_on_exception=False,
     ) as span:
         try:
             yield
         except Exception as error:
+            # `decisive` looks inside an exception group.
             if not job.interruption and not isinstance(decisive(error), Postpone):
+                # If the step has timed out, its error is only the reaction to that timeout.
                 cause = step.timeout_error or error
                 _mark(span, type(cause).__qualname__, describe(cause))
                 span.record_exception(error)
@@ -156,6 +159,7 @@ def _span(operation: str, kind: object, job: TracedJob | NewJob, batch_size: int
         try:
             yield
         except BaseException as error:
+            # A NewJob, which is being enqueued, has no `interruption`.
             if (interruption := getattr(job, "interruption", None)) == "timeout":
                 _mark(span, "timeout", "the job timed out")
             elif not interruption and not isinstance(decisive(error), Postpone):

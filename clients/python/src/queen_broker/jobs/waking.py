@@ -29,12 +29,14 @@ class Arguments:
     def of(self, job: Job) -> dict[str, Any]:
         """Returns the keyword arguments for the task's function. Raises ValidationError."""
         given = job.payload["args"]
-        if not job.has_steps:
+        if not job.has_steps:  # the job has saved nothing that depends on an earlier conversion
             return self._signature.arguments(given)
+        # The second conversion gets a copy, in case a validator changes `given` during the first.
         copy = deepcopy(given) if self._comparisons > 0 else None
         try:
             arguments = self._signature.arguments(given)
         except ValidationError as error:
+            # `_raised` has the class names of the errors that the validators have raised.
             cause = f" ({', '.join(dict.fromkeys(error._raised))})" if error._raised else ""
             raise ValidationError(
                 f"{error}{cause}; the arguments are converted again whenever the job wakes, so "

@@ -46,6 +46,7 @@ class Branches:
         self._job = job
         self._journal = journal
         self._keeps = rules.keeps_failures
+        """True for a workflow, whose saved failures are final. A task can forget a failure."""
 
     def reset_inner(self, outer: Operation) -> None:
         """Forgets the operations that a step's function has reached, so that a retry of that step
@@ -76,6 +77,7 @@ class Branches:
         """
         for operation in self.failed[:failures]:
             following = operation.is_saved and operation.entry["value"].get("next")
+            # Only failures outside all steps are checked. `parent` is the enclosing step.
             has_deviated = following and following not in self.reached and not operation.parent
             if has_deviated:
                 text = (f"the failure of step {operation.name} led to {following} in an earlier "
@@ -94,10 +96,13 @@ class Branches:
         For a task, it also deletes the saved failures that have caused `error`, so that a retry
         runs those steps again.
         """
-        direct = set(map(id, causes(error, False) if self._keeps else wrapped(error)))
+        # These are the errors behind `error`. `wrapped` also searches its arguments and attributes.
+        direct = set(map(id, causes(error, implicit=False) if self._keeps else wrapped(error)))
         failed = [each for each in self.failed if id(each.error) in direct]
         invoked = [name for name, each in self.child_errors.items() if id(each) in direct]
+        # A retry would get the same error from a dead child, or from a workflow's saved failure.
         self.is_final = bool(invoked) or self._keeps and any(each.is_saved for each in failed)
+        # `forgets` has the names to report, in order, each with whether to delete its failure.
         forgets = {} if self._keeps else dict.fromkeys(self._to_repeat(error, failed), True)
         kept = [name for name, each in self.reached.items()
                 if each.is_saved and each.entry["kind"] in FAILURES and name not in forgets]
@@ -106,13 +111,15 @@ class Branches:
                            "a retry runs every failed step again)")
         # The job's status shows the name that is reported last.
         last: list[str | None] = [*(each.name for each in failed), *invoked] or [self.ended_at]
-        # If a step has failed after an owned child did, report that step last. It may be a fallback
-        # that has had its effect, and the broker would allow a retry of a child that is named last.
+        # Suppose that an owned child fails to charge a card, and the fallback step "wallet" fails
+        # too, perhaps after it has paid. "wallet" must be reported last. If the child were, the
+        # broker would allow its retry, and the customer could pay twice.
         latest = self.failed[-1:]
         if invoked and self.given_up.get(invoked[-1], latest) != latest:
             last += [each.name for each in latest if not each.is_saved]
+        # A `Postpone` is not a failure, so it names no failed step.
         for name in () if isinstance(decisive(error), Postpone) else filter(None, last):
-            forgets[name] = forgets.pop(name, False)
+            forgets[name] = forgets.pop(name, False)  # adds the name, or moves it to the end
         for name, forget in forgets.items():
             await self.report(name, forget)
 
@@ -123,6 +130,7 @@ class Branches:
         for each in causes(error, implicit=True):
             for step in self.failed if isinstance(each, AttributeError) else ():
                 name = getattr(each, "name", "")
+                # An AttributeError has the object in `obj`, and the missing attribute in `name`.
                 if getattr(each, "obj", None) is step.error and step.entry and (
                         name in step.entry["value"].get("dropped", ())):
                     each.args = (advice_on_dropped(name),)
@@ -135,6 +143,7 @@ class Branches:
     def warn_of_unreached(self) -> None:
         """Warns of saved top-level operations that the job has ended without reaching."""
         records = {**self._journal.pending, **self._journal.unreached}
+        # No handler reaches `START_RECORD`, which the worker saves for a job with `at_most_once`.
         if names := [name for name, each in records.items() if name != START_RECORD
                      and name not in self.reached and not each.get("parent")]:
             log.warning("%s has ended without reaching its saved steps %s; has the code changed?",
@@ -143,13 +152,15 @@ class Branches:
     def _to_repeat(self, error: BaseException, failed: list[Operation]) -> list[str]:
         """Returns the names of the steps that a task's retry must run again.
 
-        These are the saved failures behind `error`. If there are any, or an asyncio timeout has
-        caused the error, the steps that the handler has cancelled are included.
+        `failed` has the steps whose error `error` is or wraps.
         """
+        # Without such a step, the handler may have raised a new error in a step's `except` block.
         saved = ([each for each in failed if each.is_saved] if failed
                  else self.saved_causes(error, implicit=True))
         has_timed_out = not failed and any(
-            isinstance(each, asyncio.TimeoutError) for each in causes(error, True))
+            isinstance(each, asyncio.TimeoutError) for each in causes(error, implicit=True))
+        # A step is "abandoned" if the handler has cancelled it, as a TaskGroup does after a failure
+        # and `asyncio.wait_for` after its timeout. Unless it is forgotten too, it never runs again.
         abandoned = [each for each in self.reached.values() if (saved or has_timed_out)
                      and each.entry and each.entry["kind"] == "abandoned"]
         return [each.name for each in (*saved, *abandoned)]

@@ -82,6 +82,7 @@ def to_error(name: str, child: ChildOutcome) -> BaseException | None:
     """
     if child.state == "completed":
         return None
+    # The stored form of an exception lists its `classes`; see `failures.to_failure`.
     if isinstance(child.result, dict) and "classes" in child.result:
         return rebuild(child.result)
     text = f"the child {child.job_id} of step {name} is {child.state}"
@@ -97,15 +98,18 @@ async def create(
     If an earlier attempt has stored a complete list for this step, the broker keeps that one.
 
     join: The step's name and the options of its wait, which every request repeats.
-    source: The parent's queue, if that is encrypted.
+    source: The parent's queue, if that is encrypted, and otherwise None.
     priority: The least priority that a child gets.
     """
     name, calls = join["name"], list(given)
     if not all(isinstance(each, Call) for each in calls):
         raise StepError("a child must be the result of a task's method call")
-    # A list with an id starts only when it is complete. In the older form, without an id, each
-    # request starts its children at once, and the response says how far an earlier attempt got.
-    as_list = journal.dialect.stores("join") and name not in journal.older_lists
+    # The requests have two forms. With a list id, no child starts until the last request has
+    # arrived. Without one, each request starts its children at once, and the response says how far
+    # an earlier attempt got. An old broker, which stores no joins, has only the second form. A
+    # list that an earlier attempt began in that form must keep it, as some children have started.
+    has_begun_without_id = name in journal.older_lists
+    as_list = journal.dialect.stores("join") and not has_begun_without_id
     list_id = str(uuid.uuid4()) if as_list else None
 
     async def send(first: int, items: list[str]) -> int:
@@ -113,6 +117,7 @@ async def create(
         index at which to continue.
         """
         fields = {"list": list_id, "last": first + len(items) == len(calls)} if list_id else {}
+        # The items are JSON already, so they are appended in place of the closing brace.
         head = to_json(join | {"first": first} | fields)[:-1]
         request = journal.send("create", f'{head},"items":[{",".join(items)}]}}')
         try:
@@ -121,14 +126,17 @@ async def create(
             if not request.result().get("tooLarge") or not (half := len(items) // 2):
                 raise
             return max(await send(first, items[:half]), await send(first + half, items[half:]))
+        # No more is sent if an earlier attempt's list is complete, or if the parent is cancelled.
         is_over = response.get("status") in ("exists", "cancelled")
         return len(calls) if is_over else int(response["created"])
 
+    # An empty list needs one request too, so that the broker stores its join.
     created = await send(0, []) if list_id and not calls else 0
+    allows_async_hooks = bool(running_loop())  # `encode` runs the hooks around enqueueing
     while created < len(calls):
         items, size = [], 0
         for call in calls[created:created + _MAX_CHILDREN]:
-            message = await call.encode(bool(running_loop()), source, call.is_invoked, priority)
+            message = await call.encode(allows_async_hooks, source, call.is_invoked, priority)
             items.append(message.json)
             if (size := size + message.size) > _MAX_BYTES:
                 break

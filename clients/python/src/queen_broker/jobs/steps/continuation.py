@@ -37,7 +37,7 @@ async def continue_with(
         raise StepError("only a workflow can continue; declare its task with app.workflow")
     if replay.enclosing() or replay.races():
         await fail("a workflow cannot continue inside a step or a race")
-    if "entities" not in job._settings.features:
+    if "entities" not in job._settings.features:  # this feature of the broker has continuations too
         await fail(too_old_for("continue_with"))
     try:
         handler.check_args(args)
@@ -47,14 +47,17 @@ async def continue_with(
 
     def to_halt() -> Halt:
         """Returns how the attempt ends. `Replay` calls it once all other steps have finished."""
-        # An earlier attempt may have handled a message that this one has not replayed. The new
-        # arguments would lack its effect, and releasing it would make the next run handle it twice.
+        # A deploy may shorten a loop, so that this attempt does not reach a saved receive. If no
+        # attempt has seen its message, that becomes unread again for the next run. A message that
+        # was handled must not, or it would be handled twice. But the new arguments lack its effect,
+        # so the job fails.
         unseen = journal.takes.unseen(reached)
         for name, entry in journal.unreached.items():
             if entry["kind"] == "message" and name not in unseen:
                 return Halt("failed", StepError(
                     f"the job would continue without the message that {name} has received in an "
                     "earlier attempt; restore the code that reaches it, and retry the job"))
+        # Like a suspension, this request takes the place of the job's ack.
         return Halt("suspended", suspension=(CONTINUE, {"op": "continue", "value": payload}))
 
     await replay.end_run(to_halt)

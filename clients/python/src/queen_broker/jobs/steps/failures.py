@@ -20,6 +20,7 @@ _MAX_DROPPED = 50  # how many names of dropped attributes are listed; a guess
 # else is saved, because headers, URLs and bodies can hold credentials.
 _RESPONSE_ATTRIBUTES = ("status_code", "status", "reason", "reason_phrase", "ok")
 _RESPONSE_KEYS = {"Error": ("Code", "Message"), "ResponseMetadata": ("HTTPStatusCode", "RequestId")}
+# Its two groups turn "https://user:secret@host/path?token=1" into "https://host/path".
 _URL = re.compile(r"(https?://)(?:[^\s/?]*@)?([^\s?'\"]*)(?:\?[^\s'\"]*)?")
 
 
@@ -52,13 +53,16 @@ def advice_on_dropped(name: str) -> str:
 def to_failure(error: BaseException) -> dict[str, Any]:
     """Returns the JSON form of an error. Its `dropped` names the attributes that it lacks."""
     classes = [each for each in type(error).__mro__ if issubclass(each, BaseException)]
-    # A slot such as OSError.filename changes the message once it is set, even to None.
+    # Built-in errors keep attributes such as OSError.filename in slots, which `vars` omits. A slot
+    # with None is not saved, because setting it in the copy, even to None, changes the message.
     slots = {name: value for each in classes for name, slot in vars(each).items()
              if inspect.ismemberdescriptor(slot) and not name.startswith("__")
              and (value := getattr(error, name, None)) is not None}
     values = {**slots, **vars(error)}
+    # `_scalars` drops None along with all that it cannot store, so None is added again.
     attributes = _scalars(values) | {name: None for name in values if values[name] is None}
     details = {} if "response" in attributes else _to_details(values.get("response"))
+    # An error with `details` comes from an HTTP request, so its text may have a URL.
     to_text = _without_credentials if details else _scalar
     return {
         "classes": [each.__name__ for each in classes],
@@ -114,6 +118,7 @@ def rebuild(failure: dict[str, Any]) -> BaseException:
         names = [*(name for name in names if name != "Error"), "Exception"]
     errors = [rebuild(each) for each in failure.get("errors", ())]
     loaded = list(dict.fromkeys(_subclasses(BaseException)))
+    # `names` begins with the error's own class, and goes on with its bases.
     for name, module in zip(names, failure.get("modules") or [None] * len(names)):
         named = [each for each in loaded if each.__name__ == name]
         # The class may have moved to another module. Several may match, because a class that is
@@ -123,6 +128,8 @@ def rebuild(failure: dict[str, Any]) -> BaseException:
             if len(bases) == 1 and name == names[0]:
                 if str(error := _create(bases[0], failure, errors)) == message:
                     return error
+        # Derive from all matches, so that an `except` for any of them catches the copy. Without a
+        # match, `bases[-1]` raises, and the loop tries the next base.
         with suppress(Exception):
             return _create(type(names[0], (bases[-1], *bases[:-1]), {
                 "__module__": module, "__str__": lambda _: message, "_rebuilt": True,
@@ -132,6 +139,8 @@ def rebuild(failure: dict[str, Any]) -> BaseException:
 
 def _create(kind: Any, failure: dict[str, Any], errors: list[BaseException]) -> BaseException:
     """Creates an instance of `kind` with the saved state. `errors` are the members of a group."""
+    # The application's `__new__` and `__init__` may need arguments that were not saved. Of the
+    # built-in classes, only an exception group needs any: its message and its members.
     builtin = next(each for each in kind.__mro__ if each.__module__ == "builtins")
     error: BaseException = builtin.__new__(kind, *([failure["attributes"]["message"], errors]
                                                    if errors else []))
@@ -139,7 +148,7 @@ def _create(kind: Any, failure: dict[str, Any], errors: list[BaseException]) -> 
     details = {name: _from_details(each) for name, each in failure.get("details", {}).items()}
     for name, value in (failure["attributes"] | details).items():
         with suppress(AttributeError):
-            object.__setattr__(error, name, value)
+            object.__setattr__(error, name, value)  # this also works for a frozen dataclass
     return error
 
 
@@ -158,6 +167,6 @@ def _scalars(values: dict[str, Any]) -> dict[str, object]:
 def _scalar(value: object) -> object:
     """Returns a string or a finite number in a form that can be stored, and otherwise None."""
     if isinstance(value, str):
-        return value[:_MAX_TEXT].encode(errors="replace").decode()
+        return value[:_MAX_TEXT].encode(errors="replace").decode()  # without lone surrogates
     is_number = isinstance(value, int) or (isinstance(value, float) and math.isfinite(value))
     return value if is_number else None

@@ -63,26 +63,30 @@ class Functions:
     ) -> Any:
         """Calls the function once. Returns its value, or sets `step.error` and returns None.
 
-        will_retry: Whether the step has a retry left. A failure then waits for the inner steps that
-            still run, as it does after a timeout.
+        will_retry: Whether the step has a retry left. If the function then fails, this first waits
+            for the inner steps that still run, so that the retry does not run beside them.
         """
         step.error = step.timeout_error = step.inner = value = None
         step.move("running")
         timer = None if timeout is None else _Timer(self, step, timeout)
         token = ENCLOSING.set(step)
         ending = "was cut off"
+        # Only a step appears in the job's log, and not the function of a fan-out.
         if output := step.sort == "step" and self._job._output:
             output.start_step(step.name)
         try:
             try:
                 with step_span(self._job, step):
                     value = function()
+                    # A step of a plain handler has no asyncio `task`, and cannot await. A fan-out
+                    # always passes a coroutine of the library, which then blocks instead.
                     if (step.task or step.sort == "fan-out") and inspect.isawaitable(value):
                         value = await (self._await_apart(step, value, timer)
                                        if self._runs_apart(step) else value)
                     elif step.sort == "step":
                         _check_that_it_ran(step, function, value)
             except Exception as error:
+                # After a timeout, the step fails with that, whatever its function has raised.
                 step.error = step.timeout_error or error
                 if step.error is not error:
                     step.error.__cause__ = error
@@ -111,7 +115,8 @@ class Functions:
         have caught that exception, but its outcome must not be saved.
         """
         if step.inner:
-            self._journal.drop_failures_in(step)
+            self._journal.drop_failures_in(step)  # the step's own outcome replaces them
+            # The loser of a race is "stopped" too, but that does not end the attempt.
             if any(each.state == "stopped" and not each.has_lost for each in step.inner):
                 self.cut_off(step)
                 raise Unwind(f"the attempt ends in step {step.name}")
@@ -139,19 +144,24 @@ class Functions:
         """Waits for the inner steps that a failed function has left running, because no retry or
         fallback may run beside them.
 
-        The inner failures that have caused `error` are not saved, and after a timeout none is. Any
-        other stays, because a parallel part of the function may have caught it and may go on.
+        The inner failures that have caused `error` are discarded, so that a retry runs those steps
+        again. After a timeout, all are discarded. Any other failure stays, because a parallel part
+        of the function may have caught it and may go on.
         """
         chain = set(map(id, causes(error, implicit=True)))
         fatal = {each.name for each in step.inner or () if id(each.error) in chain}
-        self._journal.drop_failures_in(step, None if step.timeout_error else fatal)
+        self._journal.drop_failures_in(step, only=None if step.timeout_error else fatal)
         await self._replay.join(step)
 
     def _runs_apart(self, step: Operation) -> bool:
         """Whether an async function needs an asyncio task of its own.
 
-        It does if a timeout or a failing sibling may cancel it. Otherwise it is awaited directly,
-        because a task is expensive.
+        A task is expensive, so only these functions get one:
+
+        - The step, or one around it, has a timeout, and therefore an event `interrupted`. The
+          timeout must cancel the function without cancelling the handler.
+        - A workflow has called the step outside the handler's own task, as in a TaskGroup. If a
+          sibling fails and cancels the caller, the function must be able to go on.
         """
         return step.task is not None and step.sort == "step" and bool(
             step.interrupted is not None or self.interrupted() is not None
@@ -170,13 +180,16 @@ class Functions:
                 await asyncio.wait([function])
             except asyncio.CancelledError:
                 is_cancelled = True
-                if step.overrun and not self._job.interruption:
+                if step.overrun and not self._job.interruption:  # an enclosing step has timed out
                     _cancel_after_threads(function)
                 elif self._may_detach():
                     replay.detached[step] = function
                     raise Detached from None
                 elif not function.cancel():
+                    # The function has just ended, so the step keeps its outcome. The caller's next
+                    # operation raises the cancellation instead.
                     replay.cancelled_late.add(step.task)
+        # If the caller was not cancelled, only the step's own timeout has cancelled the function.
         if function.cancelled() and step.timeout_error and not is_cancelled:
             raise step.timeout_error
         try:
@@ -185,8 +198,8 @@ class Functions:
             del function  # its error would form a cycle with this frame
 
     def _may_detach(self) -> bool:
-        """Whether a cancelled step's function may go on, because another operation's outcome has
-        caused the cancellation in a workflow.
+        """Whether a cancelled step's function may go on. It may in a workflow, if the handler has
+        cancelled the step while `reacting_to` another operation's outcome, and not after a timer.
 
         A TaskGroup cancels the siblings of a failed step. If the handler then fails, the siblings
         must finish, or its retry would repeat them.
@@ -229,7 +242,7 @@ class _Timer:
         """Schedules an action in the running event loop or, without one, in a thread."""
         def run() -> None:
             with self._lock:
-                if self._pending:
+                if self._pending:  # `cancel_after` may have taken the lock first
                     action()
 
         if loop := running_loop():

@@ -1,7 +1,7 @@
 """Declares what the files of this package use of a job and of its output.
 
 `Job` and `Output` import the steps, so the steps cannot import those classes. They depend on these
-protocols instead. The classes themselves document the members.
+protocols instead. The classes themselves have the details of each member.
 """
 from typing import Any, Protocol
 
@@ -15,11 +15,13 @@ from ..tracing import TracedJob
 class StepOutput(Protocol):
     """The methods through which the steps report to `output.Output`."""
 
-    def resume(self, listing: Any) -> None: ...
+    def resume(self, listing: Any) -> None:
+        """Continues the output of earlier attempts, from the broker's listing of the steps."""
 
     def start_step(self, name: str) -> None: ...
 
-    def end_step(self, name: str, ending: str) -> None: ...
+    def end_step(self, name: str, ending: str) -> None:
+        """Logs the end of a step. `ending` is a verb, such as "completed" or "failed"."""
 
 
 class StepJob(TracedJob, Protocol):
@@ -28,19 +30,26 @@ class StepJob(TracedJob, Protocol):
     payload: Any
     last_attempt: bool
     stopping: Interruption | None
+    """Why the job has been asked to stop, by `_stop` or `_interrupt`."""
     _settings: QueueSettings
     _resets: Resets
+    """How often the job has been restarted, and how often a retry has forgotten each step."""
 
     @property
-    def _encrypted_queue(self) -> str | None: ...
+    def _encrypted_queue(self) -> str | None:
+        """The name of the job's queue, if that is encrypted."""
 
     @property
-    def _output(self) -> StepOutput | None: ...
+    def _output(self) -> StepOutput | None:
+        """The job's log and written values, or None until `_with_output` has created them."""
 
     def _with_output(self) -> StepOutput: ...
 
-    def _count(self, handler: HandlerOptions, failures: int, deliveries: int) -> None: ...
+    def _count(self, handler: HandlerOptions, failures: int, deliveries: int) -> None:
+        """Works out `last_attempt` from the failures and deliveries that the job has had."""
 
-    def _stop(self, reason: Interruption) -> None: ...
+    def _stop(self, reason: Interruption) -> None:
+        """Asks the job to stop. A workflow finishes its running steps, and starts no other."""
 
-    def _interrupt(self, interruption: Interruption) -> None: ...
+    def _interrupt(self, interruption: Interruption) -> None:
+        """Interrupts the handler at once. Unlike `_stop`, it also interrupts the running steps."""

@@ -2,8 +2,8 @@
 
 The broker lists two kinds of records. An *entry* is the outcome of a finished operation, with its
 `name`, `kind`, `value` and `seq`, which numbers the entries in the order of their saves. A
-*pending* record is an unfinished wait, or a step between two of its retries. docs/api/steps.md has
-the formats.
+*pending* record is an unfinished wait, or a step between two of its retries. The formats are in
+docs/reference/http/steps.md.
 
 `Steps` creates one `Journal` for each attempt. Its requests go through the attempt's `Link`, which
 the worker or the test mode provides.
@@ -59,6 +59,7 @@ class Journal:
         self.signals: set[str] = set()
         """The names of the signals that the job had received when the attempt began."""
         self.takes = Takes()
+        """Tracks the signals and messages that waits have taken, but the handler has not seen."""
         self.has_mail = False
         """Whether the job has reached a receive, or has had unread messages. If so, the worker
         checks for unread messages after the job has completed.
@@ -66,8 +67,9 @@ class Journal:
         self.names: set[str] = set()
         """The names of all stored or reached operations, which count towards `MAX_NAMES`."""
         self.older_lists: set[str] = set()
-        """The fan-outs that began with the older form of request, and must go on with it. In that
-        form, children start before their list is complete.
+        """The fan-outs that have children, but no record of a wait for them. They began with the
+        older form of request, in which children start before their list is complete, and must go on
+        with that form.
         """
         self.unsaved: list[Any] = []
         """The entries of the failed and cancelled steps that the handler has seen. They are saved
@@ -81,8 +83,10 @@ class Journal:
         self._attempt = attempt
         self._handler = attempt.handler
         self._cut_off: set[str] = set()
+        """The names of the steps that `record_cut_off` has reported."""
         self._cutting_off = threading.RLock()
         self._mailboxes: dict[object, Mailbox] = {}
+        """For each event loop, the object that passes responses to it from the worker's thread."""
         self._seen = self._highest = 0
         """The highest `seq` whose outcome the handler has received. `_highest` is the highest
         known.
@@ -90,19 +94,24 @@ class Journal:
 
     @property
     def may_suspend(self) -> bool:
-        """Whether the job can suspend for the back-off of a step, instead of keeping its worker."""
+        """Whether the job can suspend for the back-off of a step, instead of keeping its worker.
+
+        The broker must store the step's failed tries, as a record of the kind "attempt". A job of
+        an ordered queue can never suspend.
+        """
         return self.dialect.stores("attempt") and not self._job._settings.ordered
 
     async def load(self) -> None:
         """Reads the job's records from the broker. The worker calls this before the handler."""
         listing = await self.request("read", self.dialect.listing_path)
         self._job._resets = Resets.of(listing)
-        if listing.get("holderCancelled"):
+        if listing.get("holderCancelled"):  # the listing may be that of a newer job with this id
             self._interrupt("cancelled")
         self.dialect.learn(listing)
         self.has_mail = bool(listing.get("messages"))
         if "outputBytes" in listing:
             self._job._with_output().resume(listing)
+        # Every saved entry has the key `seq`, even if an old broker lists no number.
         self.unreached = {each["name"]: {"seq": None, **each} for each in listing["steps"]}
         for each in () if self._handler.saves_failures else listing["steps"]:
             if each["kind"] in FAILURES:  # saved before the task had `save_failures=False`
@@ -120,6 +129,8 @@ class Journal:
         self.unreached_in_races = {name: races for name, each in records.items()
                                    if (races := labels_in(each.get("parent")))}
         if self._handler.rules.resumes:
+            # A record inside a step is left out, because a replay skips a saved step's function.
+            # An `invoke` in a race stays, because its `parent` names that race and not a step.
             self.ahead = {name for name, each in records.items()
                           if not each.get("parent") or name in self.unreached_in_races}
 
@@ -139,6 +150,8 @@ class Journal:
 
     def may_finish(self, wait: Any) -> bool:
         """Whether a wait may have finished already, so that a poll could spare a suspension."""
+        # In order: an earlier attempt began the wait; its timeout is 0; its time may be past; a
+        # message may be stored; the child to stop may have ended; one of its signals has arrived.
         return (wait["name"] in self.pending or wait.get("timeoutMs") == 0 or "until" in wait
                 or "topics" in wait or "stop" in wait
                 or not self.signals.isdisjoint(wait.get("signals", ())))
@@ -159,7 +172,7 @@ class Journal:
         if entry["kind"] not in FAILURES:
             self._seen = max(self._seen, entry.get("seq") or 0)
         elif "seq" not in entry and self.dialect.stores("failure") and self._handler.saves_failures:
-            entry["value"]["after"] = self._seen
+            entry["value"]["after"] = self._seen  # see `position`
             self.unsaved.append(entry)
 
     def drop_failures_in(self, step: Operation, only: set[str] | None = None) -> None:
@@ -202,7 +215,7 @@ class Journal:
         response = await self.response(request)
         self._highest = max(self._highest, response.get("seq") or 0)
         if self._handler.rules.resumes:  # the save has renewed the job's retries
-            self._job._count(self._handler, 0, 1)
+            self._job._count(self._handler, failures=0, deliveries=1)
         return {"seq": None, **response} if "value" in response else {  # an earlier write has won
             "kind": kind, "seq": response.get("seq"), "value": json.loads(value)}
 
@@ -215,16 +228,18 @@ class Journal:
         entries, self.unsaved = self.unsaved, []
         requests = []
         for entry in entries:
-            value, entry["seq"] = entry["value"], None
+            value, entry["seq"] = entry["value"], None  # the key marks the entry as saved
+            # `following` may be the stop of a child whose `invoke` a deploy has removed. No replay
+            # reaches that name, so it must not become `next`.
             if entry.get("parent") == following.get("parent") and (
-                    following["name"] not in self.unreached_in_races):  # no replay reaches that
+                    following["name"] not in self.unreached_in_races):
                 value["next"] = following["name"]
             fields = {key: each for key, each in entry.items() if key not in ("value", "seq")}
             requests.append(self.send_save(to_json(value), **fields))
         try:
             for request in requests:
-                await self.saved(request, "failure", "null")
-        finally:
+                await self.saved(request, kind="failure", value="null")  # the result is not used
+        finally:  # after an error, the remaining requests must still leave `self.requests`
             for request in requests:
                 request.add_done_callback(self._answered)
 
@@ -287,6 +302,8 @@ class Journal:
         if lacks_key(response):
             self.wait_for_key()
         status = response.get("status")
+        # A cancelled workflow only stops, so that its running steps can finish and be saved. A task
+        # is interrupted at once, and so is a workflow that is declared as `interruptible`.
         if status == "cancelled" and self._handler.rules.finishes_steps:
             self._job._stop("cancelled")
         elif status in ("lost", "unavailable", "cancelled"):
@@ -298,7 +315,9 @@ class Journal:
         return response
 
     def wait_for_key(self) -> NoReturn:
-        """Ends the attempt, because the broker lacks the key to decrypt the job's values."""
+        """Ends the attempt and raises Unwind, because the broker lacks the key to decrypt the job's
+        values. The job then waits in the broker, and not here.
+        """
         self._attempt.halt(Halt("undecryptable"))
         raise Unwind(f"{self._job} waits for a decryption key")
 

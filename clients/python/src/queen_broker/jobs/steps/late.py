@@ -22,9 +22,13 @@ class Late(TypedDict):
     turns: list[str]
     """The names of the late branches, and then that of the branch that has ended first."""
     losers: list[str]
-    """The late branches that cannot win, because another has a completed child and they do not."""
+    """The late branches that cannot win. They have only a signal or a message, and another branch
+    has a completed child, such as a payment, which counts for more.
+    """
     waits: list[str]
-    """The names of the waits that the first branch has reached after its last step or child."""
+    """The names of the waits with which the first branch has ended, after its last step or child.
+    It sees their outcomes only in its own turn, so that they can be released if it loses.
+    """
     stopped: list[str]
     """The names of the invokes whose children the race has stopped. The broker lists those as
     timeouts, which the branches must not see.
@@ -48,6 +52,7 @@ class Turns:
         self._waits = set(late["waits"])
         self._decide = decide
         self._ended: set[Branch] = set()
+        # No branch may start anything, or see these outcomes, until `_begin` gives it the turn.
         for branch in branches.values():
             branch.is_known_loser |= branch not in self._order
             branch.withheld = {*late["stopped"], *late["waits"]}
@@ -68,15 +73,17 @@ class Turns:
     def _begin(self) -> None:
         """Begins the current turn or, if its branch has ended, lets that branch win or pass."""
         branch = self._order[0]
+        # A known loser is ruled out by a saved winner. One of `_losers` wins only if it is the last
+        # in the order, because no other branch is then left to win.
         must_lose = branch.is_known_loser or branch in self._losers and len(self._order) > 1
         if branch in self._ended and must_lose:
             return self._pass()
         if branch in self._ended:
             branch.free()
             return self._decide(branch)
-        branch.on_stuck = self._pass
+        branch.on_stuck = self._pass  # `Replay` calls it once the branch can start nothing more
         branch.withheld -= self._waits
-        if len(self._order) == 1:
+        if len(self._order) == 1:  # the last branch is the winner, so it may also wait
             branch.may_start = SORTS
         elif not branch.is_known_loser:
             branch.may_start = ("step",)

@@ -34,8 +34,10 @@ def is_abandoned(operation: Operation) -> bool:
 
 
 def is_due_to_start(operation: Operation, now: float) -> bool:
-    """Whether the operation is queued, or its back-off is over. The timeout of an enclosing step
-    also ends a back-off.
+    """Whether the operation is queued, or is a resting step whose back-off is over.
+
+    The timeout of an enclosing step (`overrun`) also ends a back-off, so that the resting step can
+    raise that timeout at once.
     """
     return operation.state == "queued" or operation.state == "resting" and bool(
         operation.due <= now or operation.overrun)
@@ -43,6 +45,7 @@ def is_due_to_start(operation: Operation, now: float) -> bool:
 
 def is_stuck(operation: Operation) -> bool:
     """Whether the operation can go on only when its race passes a turn or ends."""
+    # A branch that is saved as a loser starts nothing. It only gets the outcomes that are "ready".
     return operation.state == "deferred" or (
         operation.will_lose and operation.state in PAUSED and operation.state != "ready")
 
@@ -60,5 +63,6 @@ def resume(operation: Operation, state: State) -> None:
     operation.move(state)
     if operation.resume and not operation.resume.done():
         operation.resume.set_result(None)
-    if state == "stopped" and operation.task:  # asyncio would log an exception that nobody reads
+    # A stopped operation raises in its task. Read that exception, or asyncio logs it as unread.
+    if state == "stopped" and operation.task:
         operation.task.add_done_callback(lambda task: task.cancelled() or task.exception())

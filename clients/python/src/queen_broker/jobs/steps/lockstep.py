@@ -60,7 +60,7 @@ class Lockstep:
         """
         turn = threading.Semaphore(0)
         self._waiting[turn] = condition
-        self._idle.release()
+        self._idle.release()  # `run` may now choose the next thread
         if not self._is_abandoned:
             turn.acquire()
 
@@ -73,7 +73,7 @@ class Lockstep:
             if turn := next((each for each, is_due in self._waiting.items() if is_due()), None):
                 del self._waiting[turn]
                 turn.release()
-                self._idle.acquire()
+                self._idle.acquire()  # blocks until that thread waits again or ends
             else:
                 await when_all_wait()
 

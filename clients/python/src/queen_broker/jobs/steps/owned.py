@@ -7,6 +7,9 @@ child is its *join*.
 The broker stops the child by itself if the child fails or times out, and when the job ends. Only
 the library knows that an `invoke` has lost a race, that a deploy has removed it from one, or that
 the handler has cancelled it. `Steps` and `Races` call this file for those cases.
+
+A join's `entry` is its outcome, once it has one. Its `will_lose` is true if an earlier attempt has
+saved that its branch loses a race. That attempt has stopped the join's child already.
 """
 import asyncio
 import logging
@@ -65,19 +68,24 @@ class OwnedChildren:
         """
         if self.joins:
             await self._stop_cancelled()
+        # Only a new operation counts. One with a known name repeats what earlier code has done.
         if self._journal.unreached_in_races and name not in self._journal.names:
             await self._stop_removed([*self.ended_races, *(self._replay.races() if owns else ())])
 
     async def _stop_removed(self, races: list[str]) -> None:
         """Stops the children that these races own, if the handler has not reached their `invoke`.
 
-        A deploy has then removed that `invoke`. If its child has completed, the attempt fails.
+        A deploy has then removed that `invoke`. For example, it has renamed "card" to "pay", and
+        the child of "card" must stop before that of "pay" starts. If the old child has completed,
+        the attempt fails.
 
-        The caller passes an open race only before another owned child starts. An ordinary new step
-        is too early, because the `invoke` may still follow. So is an error of the race, unless the
-        handler goes on from it, because a retry may reach the `invoke`.
+        `races` has those that have ended and, if another owned child is about to start, those
+        around the caller. A new step in an open race stops nothing, because the `invoke` may still
+        follow. An error of a race stops nothing until the handler goes on from it, because a retry
+        may reach the `invoke`.
         """
-        journal, replay, labels = self._journal, self._replay, set(map(label, races))
+        journal, replay, labels = self._journal, self._replay, set(map(label, races))  # as stored
+        # Stopping a child is a wait, and a workflow cannot wait inside a step.
         may_wait = self._attempt.handler.rules.waits_in_steps or not replay.enclosing()
         if self._attempt.ended or not may_wait:
             return
@@ -88,7 +96,7 @@ class OwnedChildren:
             await replay.start(turn)  # returns when the other branches have been replayed
         finally:
             replay.close(turn)
-        joins = self._unreached(labels)
+        joins = self._unreached(labels)  # those branches may have reached some of the joins
         if names := ", ".join(each.name for each in await self._stop_all(joins)):
             await replay.halt_at(turn.name, Halt("failed", StepError(
                 f"a race no longer reaches the invoke {names}, whose child has completed; restore "
@@ -106,6 +114,7 @@ class OwnedChildren:
             return
         if any(each.resume and each.resume.cancelled() for each in self.joins.values()):
             await asyncio.sleep(0)  # lets the cancellation arrive
+        # A join that is no longer open, and has no outcome from the broker, was cancelled.
         for join in await self._stop_all([each for each in self.joins.values() if not (
                 each in replay.operations or each.will_lose or _has_failed(each))]):
             if not join.has_lost:
@@ -118,7 +127,8 @@ class OwnedChildren:
         Only the joins whose child may still run, or has completed, are included.
         """
         entries = self._journal.unreached
-        joins = [Operation(name, "fan-out", None, None, 0, 0, None, entry=entries.get(name))
+        joins = [Operation(name, "fan-out", parent=None, task=None, number=0, turn=0, branch=None,
+                           entry=entries.get(name))
                  for name, races in self._journal.unreached_in_races.items() if labels & {*races}]
         return [each for each in joins if not each.entry or _has_completed(each.entry)]
 
@@ -133,6 +143,7 @@ class OwnedChildren:
     async def _stop(self, join: Operation) -> Any:
         """Stops one child, waits for its end, and returns the join's entry in replay order."""
         replay = self._replay
+        # The join itself may have been cancelled or stopped, so a new operation does the waiting.
         stop = replay.open(join.name, "fan-out")
         try:
             await replay.wait_for_function(join)  # the join may still be creating the child

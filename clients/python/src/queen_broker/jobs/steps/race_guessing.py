@@ -42,23 +42,25 @@ class RaceGuesser:
     def eligible(
         self, waits: list[Operation], operations: list[Operation], turn: int
     ) -> list[Operation]:
-        """Returns the waits that the broker may finish now.
+        """Returns those of `waits` that the broker may finish now.
 
-        A receive has lost if its task was awaited, and no longer is. If only losers are left, the
-        handler must be waiting for them in some other way.
-
-        A race is not visible through nested tasks. Any other receive may therefore have lost once
-        the handler has had another completion. It then takes no message while a step is
-        unfinished, because the next receive may follow that step. If later receives have had its
-        topics, it also takes none while the handler has a later wait.
+        operations: All open operations, including the waits.
+        turn: The current turn. An operation's own `turn` is the one in which it was called.
         """
         has_work = any(each.state != "waiting" for each in operations)
+        # If only losers are left, the handler must be waiting for them in some other way.
         awaited = [each for each in waits if not self._has_lost(each)] or waits
         latest = max((each.turn for each in awaited), default=0)
 
         def may_finish(wait: Operation) -> bool:
+            # A receive cannot have lost if nothing has finished since its call. One inside a step
+            # (its `parent`) or in a branch of `Job.race` is not guessed at.
             if wait.sort != "receive" or wait.turn == turn or wait.parent or wait.branch:
                 return True
+            # This receive may have lost unnoticed, as inside a losing `gather`. It takes no message
+            # while a step is unfinished, because the receive that should get the message may follow
+            # that step. It also takes none if the handler has moved on, as a loop does: newer
+            # receives have asked for all its topics, and a newer wait is open.
             is_replaced = all(self._turns[topic] > wait.turn for topic in wait.wait["topics"])
             return not has_work and not (is_replaced and latest > wait.turn)
 
@@ -69,4 +71,5 @@ class RaceGuesser:
         return chosen
 
     def _has_lost(self, wait: Operation) -> bool:
+        """Whether the wait's task was awaited and no longer is, as after `asyncio.wait` returns."""
         return self._was_awaited.get(wait, False) and not is_awaited(wait.task)

@@ -18,6 +18,7 @@ def label(race: str) -> str:
 
     A name of up to 45 printable ASCII characters is its own label. Any other is hashed.
     """
+    # The class is printable ASCII, from the space to `~`, without the `>` between `=` and `?`.
     if re.fullmatch(r"[ -=?-~]{1,45}", text := str(race)):
         return text
     return sha256(text.encode(errors="replace")).hexdigest()[:16]
@@ -32,11 +33,15 @@ def late_record(race: str, times_forgotten: int) -> str:
 
 
 def is_late_record(name: str) -> bool:
+    """Whether `late_record` has built this name, such as "$late pay" or "$late2 pay"."""
     return bool(re.match(rf"{re.escape(_LATE)}\d* ", name))
 
 
 def to_parent(races: Iterable[str]) -> str:
-    """Returns the `parent` to store for an owned `invoke` in these races, the outermost first."""
+    """Returns the `parent` to store for an owned `invoke` in these races, the outermost first.
+
+    An example is "$race order > pay".
+    """
     return _RACE + " > ".join([label(each) for each in races][:_MAX_DEPTH])
 
 

@@ -60,11 +60,14 @@ class Races:
                 isinstance(key, str) and callable(each) for key, each in functions.items())):
             raise StepError(f"the race {name} needs a dictionary of names and functions")
         journal = self._journal
-        saved = journal.unreached.get(name, {}).get("value")
+        # `unreached` has what earlier attempts have saved, and this one has yet to replay.
+        saved = journal.unreached.get(name, {}).get("value")  # the winner's name
         if saved not in (None, *functions):
             raise StepError(f"the race {name} no longer has its saved winner {saved}")
         record = late_record(name, journal.times_forgotten(name))
         outer = self._replay.branch_in(self._replay.enclosing())
+        # This race saves up to two steps of its own. The branches around it must not mistake those
+        # for steps that have handled a signal or a message.
         for branch in outer.with_outer() if outer else ():
             branch.inner_records |= {name, record}
         late: Late | None = journal.unreached.get(record, {}).get("value")
@@ -72,18 +75,21 @@ class Races:
             self._reach(record)
         race = Race(self._replay, self._attempt, name, functions, saved, late)
         await race.run()
+        # The "first" branch is the one that had ended when the others were found to be late.
         first_has_won = late is not None and race.winner == late["turns"][-1]
         if saved is None and race.goes_on:
             stopped = await self._owned.stop_losers(race.losers)
             self._owned.ended_races.add(name)
-            if late and not first_has_won:  # the branch that has ended first has lost after all
+            if late and not first_has_won:
+                # The first branch has lost after all, so another wait may take its signal.
                 for wait in late["waits"]:
                     await journal.release(wait)
             elif not late and (late := race.find_late(stopped, journal.dialect.releases_waits)):
                 await self._save(record, late)
-                await self._replay.run_again(record)
-        # An error saves no winner, so that its step can be retried. A late race that the first
-        # branch has won must save one, or a library of 0.5.0 would continue the late branch.
+                await self._replay.run_again(record)  # never returns; the replay has the turns
+        # If the winner has raised, `result` raises before a winner is saved, so that the failed
+        # step can be retried. But a late race that the first branch has won always saves its
+        # winner. Without one, a library of 0.5.0 would continue the late branch.
         if not (first_has_won and race.goes_on):
             race.result()
         await self._save(name, race.winner)
@@ -99,7 +105,8 @@ class Race:
         """`saved` is the saved winner and `late` the saved record of late branches, if any."""
         step = replay.enclosing()
         self.branches = {
-            each: Branch(attempt, name, step, replay.branch_in(step), saved not in (None, each))
+            each: Branch(attempt, name, step, outer=replay.branch_in(step),
+                         is_known_loser=saved not in (None, each))
             for each in functions}
         self._replay = replay
         self._functions = functions
@@ -148,6 +155,9 @@ class Race:
         completed = [name for name, each in self.branches.items() if each.has_completed_child]
         takers = [name for name, each in self.branches.items()
                   if each.has_unused_take and name not in (first, *completed)]
+        # A completed child, such as a payment, counts for more than a signal or a message. If the
+        # first branch has one itself, the other branches with one are not late. The takers always
+        # get a turn to handle their messages, but cannot win over a completed child.
         if not (late := takers if first in completed else takers + completed):
             return None
         return {"turns": [*late, first], "losers": takers if completed else [],
@@ -176,7 +186,7 @@ class Race:
         lockstep = outer or Lockstep(self._replay, Line())
         for name in self.branches:
             lockstep.start(partial(complete, self._run_branch(name)))
-        if outer:
+        if outer:  # the outermost race runs all threads, so this one only waits
             return outer.wait_until(self._decided.is_set)
         try:
             await lockstep.run(lambda: self._replay.decide_or_sleep(lockstep.line))
@@ -195,9 +205,9 @@ class Race:
             outcome = Winner(name, await value if is_async else value)
         except BaseException as error:
             outcome = error
-        if self._outcome is not None:
+        if self._outcome is not None:  # another branch has won meanwhile
             return
-        if self._turns:
+        if self._turns:  # the race is late
             self._endings[branch] = outcome
             self._turns.end(branch)
         elif not branch.is_known_loser:

@@ -138,22 +138,24 @@ class Replay:
     async def start(self, operation: Operation) -> None:
         """Returns when the operation may begin new work, after all outcomes that are due."""
         journal = self._journal
+        # Saved outcomes go first, and a failure that the handler has caught is saved first.
         if journal.unreached or journal.unsaved or not self._is_alone():
             await self.pause(operation, "blocked" if self.stops.must_stop(operation) else "queued")
-        journal.ahead.clear()
+        journal.ahead.clear()  # new work begins, so the replay is over
 
     async def wait(self, operation: Operation) -> None:
         """Returns when the broker has finished the wait. Raises if the job suspends instead."""
+        # With a `due` of 0, the wait is polled before the job suspends.
         operation.due = 0 if self._journal.may_finish(operation.wait) else monotonic()
         await self.pause(operation, "waiting")
 
     async def finish(self, operation: Operation) -> None:
-        """Returns when the handler may see the operation's outcome.
-
-        A lone operation skips the pause if no other code of the handler can be about to run.
-        """
+        """Returns when the handler may see the operation's outcome."""
         task = operation.task
         is_next = operation.state == "active" and self._is_alone() and not is_abandoned(operation)
+        # A lone operation skips the pause, unless other code of the handler may be about to reach
+        # an earlier outcome. That is ruled out for a blocking caller, for the handler's own task
+        # once nothing is left to replay, and if the loop has no callback of this attempt ready.
         if is_next and (not task or (task is self._attempt.task and not self._journal.unreached)
                         or not has_ready_callback(task.get_loop(), ATTEMPT, self._attempt)):
             self._deliver(operation)
@@ -181,13 +183,13 @@ class Replay:
             line.deferred.append(operation)
         elif not operation.will_lose:  # a known loser stays paused until its race ends
             line.paused.append(operation)
-        if lockstep:
+        if lockstep:  # a branch of a plain handler's race lets the other branches' threads run
             lockstep.wait_until(lambda: operation.state not in PAUSED)
         elif operation.task and operation.state in PAUSED:
             operation.resume = operation.task.get_loop().create_future()
             self.changed()
             await operation.resume
-        while operation.state in PAUSED:
+        while operation.state in PAUSED:  # any other blocking caller makes the decisions itself
             await self.decide_or_sleep(line)
         if operation.state == "stopped":
             if operation.task and operation.has_lost:  # Unwind would cancel a TaskGroup's steps
@@ -245,7 +247,7 @@ class Replay:
 
     async def run_again(self, step: str) -> NoReturn:
         """Ends the attempt with a wait for a saved step, so the broker releases the job at once."""
-        write = self._journal.dialect.suspension([{"name": step}], None, 0)
+        write = self._journal.dialect.suspension([{"name": step}], pause=None, priority=0)
         await self.halt_at(step, Halt("suspended", suspension=(step, write)))
 
     async def halt_at(self, name: str, halt: Halt) -> NoReturn:
@@ -368,8 +370,7 @@ class Replay:
                 resume(operation, "stopped")
 
     async def _decide(self, line: Line) -> float:
-        """Makes one decision, and returns the seconds to wait before the next, unless woken
-        earlier.
+        """Makes one decision, and returns the longest time to wait before the next, in seconds.
 
         It does the first of these that is possible: moves a late race on, delivers an outcome,
         starts operations, polls or waits, and ends the attempt.
@@ -385,6 +386,7 @@ class Replay:
             return math.inf if line.deferred else 0
         live = [each for each in line.paused if not self.stops.must_stop(each)]
         try:
+            # After `continue_with`, the parallel steps finish first, and the waits are ignored.
             if any(each.state == "continuing" for each in live):
                 live = [each for each in live if each.state not in ("waiting", "continuing")]
                 if not live and self._is_busy():
@@ -416,8 +418,7 @@ class Replay:
         for branch in sorted(turns, key=lambda each: -len([*each.with_outer()])):
             if branch.on_stuck and all(
                     is_stuck(each) for each in list(self.operations) if branch in each.branches):
-                # What the handler cancels when the race ends must not count as cancelled by a
-                # timer.
+                # If the race now ends and the handler cancels something, no timer is the cause.
                 self.reacting_to = line.deferred[0] if line.task else None
                 branch.on_stuck()
                 return True
@@ -468,6 +469,7 @@ class Replay:
         starting = [each for each in live
                     if not self.stops.is_held_back(each) and is_due_to_start(each, now)]
         if any(each.branch for each in starting):
+            # In a race, new work lets a stored signal of another branch go first; see `rivals`.
             rivals = self._journal.dialect.pollable([each for each in live if each.sort in WAITS])
             rivals += [each for each in starting if each.sort == "step"]
             if self._is_busy():
@@ -491,11 +493,12 @@ class Replay:
         waits = sorted((each for each in live if each.state == "waiting"), key=lambda it: it.number)
         if self.guesser:
             waits = self.guesser.eligible(waits, list(self.operations), self._turn)
-        polled: list[Operation] = journal.dialect.pollable(waits)
+        polled: list[Operation] = journal.dialect.pollable(waits)  # none with an old broker
         rest = min((each.due - now for each in live if each.state == "resting"
                     and not self.stops.is_held_back(each)), default=math.inf)
-        # A task's blocking wait does not stay for a running step, because it may be inside that
-        # step. A thread that lacks the step's context would not show that.
+        # The job normally stays on its worker while a step runs. It does not for the blocking wait
+        # of a job that is not a workflow. That wait may be in a thread that the step has started,
+        # where it has no `parent`, and the step and the wait would then wait for each other.
         may_stay = line.task or attempt.phase == "stopping" or any(
             not self._suspends_in_steps(each) for each in live)
         stays = bool(may_stay) and self._is_busy()
@@ -531,13 +534,13 @@ class Replay:
         return bool(entries)
 
     def _end(self, line: Line, live: list[Operation], waits: list[Operation]) -> None:
-        """Closes the attempt and stops its paused operations, because nothing more can happen in
-        it.
+        """Closes the attempt and stops its paused operations, because nothing more can happen.
 
         Unless the attempt has another reason to end, this suspends or postpones the job.
         """
         attempt, job = self._attempt, self._job
         handler_runs = not (attempt.ended or attempt.phase == "closed" or job.interruption)
+        # A workflow that was asked to stop is interrupted, unless it can suspend at its waits.
         if attempt.phase == "stopping" and job.stopping and (
                 not live or any(map(self.stops.is_held_back, live))):
             job._interrupt(job.stopping)
@@ -556,15 +559,15 @@ class Replay:
         line.paused = []
 
     def _to_halt(self, live: list[Operation], waits: list[Operation]) -> Halt:
-        """Returns how the job leaves its worker: postponed, or suspended until a wait or delay
-        ends.
-        """
+        """Returns how the job leaves its worker: postponed, or suspended for a wait or a delay."""
+        # The operations that are not waits are steps in a back-off or after a `Postpone`.
         timed = sorted((each for each in live if not each.wait), key=lambda each: each.due)
         errors = [each.error for each in timed if each.state == "postponed" and each.error]
         # `Throttled` holds back the job's key or queue, which an ack can do but a suspension
         # cannot. The job is therefore postponed, and its waits are checked again after the hold.
         if throttled := [each for each in errors if isinstance(decisive(each), Throttled)]:
             return Halt("postponed", throttled[-1])
+        # Without a wait or a back-off beside the postponed steps, the job needs no suspension.
         if errors and (len(errors) == len(live) or not self._journal.may_suspend):
             return Halt("postponed", errors[0])
         delay = max(timed[0].due - monotonic(), 0) if timed else None

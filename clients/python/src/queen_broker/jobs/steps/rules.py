@@ -12,7 +12,9 @@ class Rules(NamedTuple):
     waits_in_steps: bool
     """Whether a step's function may wait. The job then suspends, and the function runs again."""
     catches_halts: bool
-    """Whether a wait, a `Postpone` and a misuse reach the handler as errors that it can catch."""
+    """Whether the handler can catch the exception that ends its attempt early: that of a wait, of a
+    `Postpone`, of a misuse or of a failed save.
+    """
     finishes_steps: bool
     """Whether a running step finishes and is saved if the job must stop or the handler ends."""
     keeps_failures: bool

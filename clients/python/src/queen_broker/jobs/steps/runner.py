@@ -49,19 +49,23 @@ class StepRunner:
         """Records that an operation was cancelled, by the end of the attempt or by the handler.
 
         If the handler has cancelled it, as `asyncio.wait_for` does, later attempts must take the
-        same course. The operation then gets an entry of the kind "abandoned". A wait that is
-        cancelled in reaction to another outcome needs none, because a replay repeats that outcome.
+        same course. The operation then gets an entry of the kind "abandoned".
         """
         if self._job.interruption:
-            self._branches.ended_at = operation.name
+            self._branches.ended_at = operation.name  # after a timeout, this is the failed step
             self._attempt.enter("closed")
         is_wait = (operation.sort in ("wait", "receive") or operation.wait
                    or operation.name in self._owned.joins)
+        # A wait needs no entry if the handler has cancelled it in reaction to another outcome. A
+        # replay delivers that outcome again, and the handler then cancels the wait again.
         has_lost_race = is_wait and self._replay.reacting_to
         has_outcome = operation.is_saved or operation.state == "saving"
+        # The handler is not the cause if `Job.race` has withdrawn the branch (`has_lost`), the
+        # attempt is ending (`must_stop`), or an enclosing step has timed out (`overrun`).
         if operation.has_lost or self._replay.stops.must_stop(operation):
             operation.stop()
         elif not (has_outcome or has_lost_race or operation.overrun):
+            # The time tells a replay how long the handler may take to cancel the operation again.
             elapsed = math.ceil((monotonic() - self._attempt.began_at) * 1000)
             operation.entry = {
                 **operation.names, "kind": "abandoned", "value": {"elapsedMs": elapsed}}
@@ -70,9 +74,10 @@ class StepRunner:
     async def start(self, operation: Operation) -> None:
         """Returns when the operation may begin new work.
 
-        Halts the attempt instead if a saved failure has led to another operation than it did
-        before.
+        Halts the attempt instead if the replay deviates. For example, the saved failure of "card"
+        led to the step "wallet" in an earlier attempt, but the handler now skips "wallet".
         """
+        # Count before the pause. The handler may not have reacted yet to a later failure.
         failures = len(self._branches.failed)
         await self._replay.start(operation)
         if failures and (error := self._branches.deviation(failures)):
@@ -88,7 +93,7 @@ class StepRunner:
         """
         record = self._journal.pending.get(step.name, {})
         attempts = record.get("attempts") or 0
-        rest = record.get("remainingMs") if attempts else None
+        rest = record.get("remainingMs") if attempts else None  # the back-off before the next try
         await self.start(step)
         for branch in step.branches:
             branch.start_step(step)
@@ -96,19 +101,21 @@ class StepRunner:
             if rest is not None:
                 step.due = monotonic() + rest / 1000
                 await self._replay.pause(step, "resting")
-            if overrun := step.overrun:
+            if overrun := step.overrun:  # an enclosing step has timed out
                 raise overrun
             started_at = monotonic()
             try:
                 value = await self._functions.call(
-                    step, function, options.timeout, attempts < options.retries)
-            except Detached:
+                    step, function, options.timeout, will_retry=attempts < options.retries)
+            except Detached:  # the handler has cancelled the step, but its function goes on
                 self._detach(step, started_at)
                 raise
             if not (error := step.error):
                 return await self.save(step, value, started_at)
             await self.check_failure(step, error)
-            if isinstance(postponed := decisive(error), Postpone):  # only inside another step
+            # `decisive` looks inside an exception group. A `Postpone` gets here only inside another
+            # step, where it acts as a back-off that uses no retry.
+            if isinstance(postponed := decisive(error), Postpone):
                 rest = postponed.delay * 1000
             elif (attempts := attempts + 1) <= options.retries and self._may_retry(error):
                 log.warning("step %s of %s failed in attempt %d: %s", step.name, self._job,
@@ -121,10 +128,10 @@ class StepRunner:
     async def check_failure(self, operation: Operation, error: BaseException) -> None:
         """Returns if the function's error is the operation's own, and otherwise raises.
 
-        It is not its own if the job is interrupted, an enclosing step has timed out, or the error
-        is a `Postpone` that ends the attempt. A workflow's `Postpone` inside another step does
-        return, and the caller waits out its delay.
+        An error that comes from the job's interruption, or from the timeout of an enclosing step,
+        must not be saved as this operation's failure. Nor must a `Postpone`.
         """
+        # `catches_halts` is true for a task. A workflow gets Unwind, which is not an Exception.
         if self._job.interruption:
             raise error if self._rules.catches_halts else Unwind()
         if operation.overrun:
@@ -132,13 +139,18 @@ class StepRunner:
         if isinstance(postponed := decisive(error), Postpone):
             if self._rules.catches_halts:
                 raise error
-            # Postponing the job would run an enclosing step's function again.
+            # Outside all steps, the pause ends the attempt. Inside one, that would run the
+            # enclosing function again, so this returns, and the caller waits out the delay.
             if operation.parent not in self._replay.operations:
                 operation.due = monotonic() + postponed.delay
                 await self._replay.pause(operation, "postponed")
 
     def _may_retry(self, error: BaseException) -> bool:
-        """Whether a step's retries apply to this error. A saved inner failure would recur."""
+        """Whether a step's retries apply to this error.
+
+        They do not if a saved failure of an inner step has caused it, because every retry would
+        replay that failure.
+        """
         return not (is_permanent(decisive(error)) or self._attempt.handler.forbids_retry(error)
                     or self._branches.saved_causes(error))
 
@@ -179,8 +191,9 @@ class StepRunner:
                 operation, journal.saved, request, "step", text)
         except QueenError as error:
             operation.move("active")
-            if isinstance(error, StepError):
+            if isinstance(error, StepError):  # the broker has rejected the value
                 await self._save_unstorable(operation, str(error), started_at)
+            # The request has failed. A failure hook must still learn that the step may have run.
             journal.record_cut_off(operation)
             await self.halt(operation, error)
         operation.move("active")
@@ -190,8 +203,8 @@ class StepRunner:
 
         It first records that the step has run, so that a retry does not repeat its effect.
         """
-        cause = cause[:500].encode(errors="replace").decode()
-        is_recorded = self._journal.dialect.stores("unstorable")
+        cause = cause[:500].encode(errors="replace").decode()  # within the broker's 4 KiB
+        is_recorded = self._journal.dialect.stores("unstorable")  # false with an old broker
         error = unstorable_error(step.name, cause, is_recorded)
         self._attempt.halt(Halt("failed", error))
         if is_recorded:
@@ -239,7 +252,7 @@ class StepRunner:
         operation.error = error
         self._branches.failed.append(operation)
         if not self._rules.catches_halts or isinstance(error, Postpone):
-            await self._replay.pause(operation, "blocked")
+            await self._replay.pause(operation, "blocked")  # raises when the attempt has closed
         raise error
 
 

@@ -120,8 +120,9 @@ class Attempt:
     task: asyncio.Task[Any] | None = None
     """The asyncio task of an async handler."""
     hooks_task: object = False
-    """The asyncio task in which middleware may still use steps after the handler has ended. It is
-    None without an event loop, and False until then, so that it matches no operation's task.
+    """The asyncio task in which middleware may still use steps after the handler has ended, or None
+    if the middleware has no event loop. While the handler runs, it is False. None would not do,
+    because that is also the `task` of every blocking operation.
     """
 
     @property
@@ -175,6 +176,10 @@ class Branch:
 
     `races` decides the winner. `rivals` and `late` read what the branch has received and done, so
     that the end of the race loses no signal, message or completed child.
+
+    A *take* is a signal or message that one of the branch's waits has received. A race is *late* if
+    a loser has an unused take or a completed child. Its branches then run in turns, and the
+    operations of a branch are *deferred* until its turn.
     """
 
     attempt: Attempt
@@ -215,7 +220,7 @@ class Branch:
 
         A new step uses a taken signal or message only when it starts, which `start_step` notes.
         """
-        self.has_completed_child &= operation.sort == "step"
+        self.has_completed_child &= operation.sort == "step"  # any other sort clears the flag
         if operation.sort != "step" or not is_new:
             self._use_take(operation)
         is_wait = operation.sort in ("wait", "receive")
@@ -226,11 +231,12 @@ class Branch:
         self._use_take(step)
 
     def _use_take(self, operation: "Operation") -> None:
+        """Clears `has_unused_take`, unless the operation only saves the result of an inner race."""
         self.has_unused_take &= operation.name in self.inner_records
 
     def defers(self, operation: "Operation") -> bool:
         """Whether a late race keeps the branch from going on with this operation."""
-        if operation.entry:
+        if operation.entry:  # it has finished, so only its outcome can be held back
             return operation.name in self.withheld
         return operation.sort not in self.may_start
 
@@ -272,12 +278,13 @@ class Operation:
     wait: Any = None
     """The JSON object that describes the wait to the broker, once the operation waits."""
     due: float = 0
-    """A monotonic time, whose meaning depends on the operation.
+    """A monotonic time, whose meaning depends on the operation:
 
-    For a resting or postponed step, it is the end of the delay. For a step that an earlier attempt
-    has abandoned, it is when the handler must have cancelled it again. For a wait, it is the next
-    poll beside a running step. A wait with 0 may have finished, and is polled before the job
-    suspends.
+    - For a resting or postponed step, it is the end of the delay.
+    - For a step that the handler has cancelled in an earlier attempt, it is the time by which the
+      handler must cancel it again.
+    - For a wait, it is the time of the next poll, in case a running step keeps the job on its
+      worker. 0 means that the wait may have finished, and is polled before the job suspends.
     """
     inner: "list[Operation] | None" = None
     """The operations that the latest call of this step's function has reached."""
@@ -286,10 +293,10 @@ class Operation:
     timeout_error: Exception | None = None
     """The error with which the step fails, once its timeout has passed."""
     owns: bool = False
-    """Whether this is an `invoke` that owns its child; see `owned`."""
+    """Whether this is an `invoke` whose child must stop if the job goes on without it."""
     has_checked_rivals: bool = False
-    """Whether a poll since it was queued has found no wait finished. It then no longer yields to
-    the waits of its race's other branches; see `rivals`.
+    """Whether a poll has shown that no wait in another branch of its race has finished. Until then,
+    a queued step or fan-out does not start, so that a stored stop signal wins; see `rivals`.
     """
 
     @property

@@ -7,6 +7,10 @@ every attempt sees the same order.
 
 Each operation is one coroutine for both plain and async handlers. Outside an event loop it blocks
 instead of suspending, so `blocking` can run it to its end.
+
+Each public operation begins with `stop_before`, which stops any owned child that the handler has
+left behind. `defer` pauses an operation only in a late race, until its branch has the turn. The
+flags of `_rules` say how a workflow differs from a task; see `rules`.
 """
 import asyncio
 import inspect
@@ -98,20 +102,24 @@ class Steps:
         """
         self._raised = error
         job, attempt, branches = self._job, self._attempt, self.branches
-        # A task may catch the error of a halt and return, unless it has tried another step.
+        # A halt, such as a failed save, normally decides how the attempt ends. But a task may catch
+        # its error and return, unless it has tried another step since, which closes the attempt.
         catches = self._rules.catches_halts
         halt = attempt.halted if error or not catches or attempt.phase == "closed" else None
         await self._drain(error)
         if not catches and attempt.halted and isinstance(attempt.halted.error, StepError):
             halt = attempt.halted  # a step that was still running has halted the attempt
-        if attempt.suspension and attempt.suspension[0] == CONTINUE:
-            await self._release_unseen(TAKEN)
+        if attempt.suspension and attempt.suspension[0] == CONTINUE:  # after `continue_with`
+            await self._release_unseen(TAKEN)  # the next run gets both signals and messages
         if attempt.lacks_key or attempt.suspension:
             return None
         if job.interruption:
             if job.interruption == "timeout" and branches.ended_at:
-                await branches.report(branches.ended_at)
+                await branches.report(branches.ended_at)  # the step that the timeout has hit
+            # A closed attempt has left steps undone, so the job must not complete, even if its
+            # handler has returned.
             return error or (Unwind() if attempt.phase == "closed" else None)
+        # `deviation` is an error if the replay has skipped the fallback of a saved failure.
         error = (halt.error if halt else None) or error or branches.deviation()
         if error:
             branches.explain(error)
@@ -147,23 +155,23 @@ class Steps:
         await self._owned.stop_before(name)
         with self._operation(name, "wait") as operation:
             await self._wait(operation, signals, until, {"sleep": True} if is_sleep else {})
-            return await self._result(operation, None if is_sleep else (
+            return await self._result(operation, timeout=None if is_sleep else (
                 f"the signal {' or '.join(signals)} has not arrived in time"))
 
     async def receive(self, name: str, topics: list[str], timeout: Duration) -> Any:
         """Waits for a message of one of the topics, and returns the wait's entry."""
-        self.journal.has_mail = True
+        self.journal.has_mail = True  # the worker then checks for unread messages at the job's end
         await self._owned.stop_before(name)
         with self._operation(name, "receive") as operation:
             if guesser := self.replay.guesser:
                 guesser.add(operation, topics)
-            await self._wait(operation, topics, timeout, {})
+            await self._wait(operation, topics, timeout, fields={})
             return await self._result(
                 operation, f"no message of the topic {' or '.join(topics)} has arrived in time")
 
     async def race(self, name: str, branches: Mapping[str, Callable[[], object]]) -> Winner:
         def save(step: str, value: object) -> Any:
-            return self.step(step, lambda: value, StepOptions(), None)
+            return self.step(step, lambda: value, StepOptions(), returns=None)
 
         def reach(step: str) -> None:
             with self._operation(step, "step"):
@@ -178,13 +186,13 @@ class Steps:
             call = replace(call, is_invoked=True)
         if timeout.cancels and self.journal.dialect.owns_children(self._attempt.handler.warn):
             timeout = timeout._replace(owns=True)
-        outcomes, _ = await (await self.children(name, [call], timeout))._page(-1)
+        outcomes, _ = await (await self.children(name, [call], timeout))._page(after=-1)
         if len(outcomes) != 1:
             raise StepError(f"{name} invokes one child now, but is saved as a fan-out")
         if error := children.to_error(name, outcomes[0]):
             self.branches.child_errors[name] = error
             self.branches.ended_at = name
-            if timeout.owns:
+            if timeout.owns:  # note the latest failed step, to see whether another fails later
                 self.branches.given_up[name] = self.branches.failed[-1:]
             raise error
         return call.decode(outcomes[0].result)
@@ -199,7 +207,7 @@ class Steps:
                 self._owned.joins[name] = operation
             if not is_stored:
                 await self._create(operation, calls, timeout)
-            elif not operation.entry:
+            elif not operation.entry:  # an earlier attempt has created the children
                 await self._start_wait(operation)
             if not operation.entry:
                 await self._await(operation, {**operation.names, "join": True})
@@ -223,6 +231,7 @@ class Steps:
             text = f'{{"op":"progress","value":{to_stored(value)}}}'
         except Exception as error:
             raise StepError(f"the value of progress cannot be stored: {describe(error)}") from None
+        # `ahead` has the saved operations that the workflow has yet to replay.
         await self._request("write" if wait else "progress", None if self.journal.ahead else text)
 
     async def _release_unseen(self, kinds: tuple[str, ...]) -> None:
@@ -275,6 +284,8 @@ class Steps:
         if error:
             running = {each.name for each in operations}
             journal.unsaved = [each for each in journal.unsaved if each.get("parent") in running]
+        # The handler has returned, but a step that it has called may not start, as after SIGTERM.
+        # The job must then be interrupted, or it would complete without that step.
         owes_steps = not error and any(
             each.state == "queued" and replay.stops.is_held_back(each) for each in operations)
         try:
@@ -303,10 +314,12 @@ class Steps:
         try:
             if (task := operation.task) in replay.cancelled_late:
                 replay.cancelled_late.remove(task)
+                # `Task.cancelling` says whether the cancellation is still requested. Python 3.10
+                # lacks it, and `bool()` then gives False.
                 if getattr(task, "cancelling", bool)():
                     raise asyncio.CancelledError
             yield operation
-        except Detached:
+        except Detached:  # the step's function goes on, but its caller sees a plain cancellation
             raise asyncio.CancelledError from None
         except (asyncio.CancelledError, Unwind):
             self._runner.note_cancellation(operation)
@@ -319,7 +332,7 @@ class Steps:
     def _reach(self, name: str, sort: Sort) -> Operation:
         """Validates a call of the handler, and returns its new operation with any saved entry."""
         journal, branches = self.journal, self.branches
-        if self._rules.resumes:
+        if self._rules.resumes:  # a workflow raises if the broker is too old for it
             journal.dialect.require_workflows()
         if self._job.interruption:
             self._attempt.enter("closed")
@@ -339,10 +352,13 @@ class Steps:
         if parent := operation.parent:
             parent.inner = parent.inner or []
             parent.inner.append(operation)
+        # The handler has cancelled this operation in an earlier attempt, and gets about as long to
+        # cancel it again.
         if entry and entry["kind"] == "abandoned":
             operation.due = monotonic() + entry["value"]["elapsedMs"] / 1000 + _MARGIN
         for branch in operation.branches:
             branch.reach(operation, is_new=not entry and name not in journal.pending)
+        # The handler has gone on to new work, so an earlier timeout is not where the job fails.
         if sort in ("step", "fan-out") and not self._attempt.ended:
             branches.ended_at = None
         return operation
@@ -354,6 +370,7 @@ class Steps:
         # An empty fan-out is saved as a plain step by older libraries, and with older brokers.
         if sort == "fan-out" and entry["value"] == _NO_CHILDREN:
             return
+        # An old broker does not tell steps from signals, so `kind_of` gives None for its entries.
         if sort == "fan-out" or self.journal.dialect.kind_of(entry):
             raise StepError(f"{name} is a {sort} now, but is saved as a {entry['kind']}")
 
@@ -379,6 +396,7 @@ class Steps:
         journal = self.journal
         with self._checking(operation):
             head = {"name": operation.name} | journal.dialect.join_timeout(*timeout)
+        # The join stores its races, so that the child is found if a deploy removes this `invoke`.
         if timeout.owns and operation.branch:
             head["parent"] = to_parent(self.replay.races())
 
@@ -397,7 +415,9 @@ class Steps:
         count = await self.functions.call(operation, create)
         if error := operation.error:
             await self._runner.check_failure(operation, error)
-            if type(error) is QueenError:  # the request failed, but the list may be stored
+            # A plain QueenError means that the request has failed, but the list may be stored. The
+            # handler must not go on to a fallback while those children run.
+            if type(error) is QueenError:
                 await self._runner.halt(operation, error)
             self._runner.fail(operation, error, started_at)
         elif not count and journal.dialect.stores("join"):
@@ -442,12 +462,15 @@ class Steps:
             timeout is an ordinary result.
         """
         entry, replay = operation.entry, self.replay
+        # A replay will return a saved outcome, so a timer such as that of `asyncio.wait_for` must
+        # not hide it now. An abandoned step has no outcome, and waits for just that cancellation.
         if operation.is_saved and entry["kind"] != "abandoned":
             await replay.despite_timers(operation, replay.finish, operation)
         else:
             await replay.finish(operation)
         if operation.name in self._owned.joins:
             self._owned.finish(operation, entry)
+        # A race must know whether the branch now holds a signal or message; see `states.Branch`.
         for branch in operation.branches if operation.sort != "step" else ():
             branch.has_taken = branch.has_unused_take = entry["kind"] in TAKEN
         if entry["kind"] == "failure":
@@ -459,5 +482,5 @@ class Steps:
             raise StepTimeoutError(timeout)
         if operation.parent:  # a retry of the enclosing step needs the entry unchanged
             return deepcopy(entry)
-        operation.entry = None
+        operation.entry = None  # the operation outlives this call, and would keep the value alive
         return entry

@@ -20,11 +20,14 @@ class Takes:
         self._undelivered: dict[str, Any] = {}
         """The entries that have taken something and that the handler has not received, by name."""
         self._worked_until = 0
-        """The highest `seq` of the work that had finished before this attempt."""
+        """The highest `seq` of the work that had finished before this attempt. The broker numbers
+        all finished steps and waits of a job with `seq`, in the order in which they have finished.
+        """
         self._unfinished_work: list[str] = []
         """The names of the work that earlier attempts have begun, but not finished."""
 
     def load(self, entries: list[Any], pending: Iterable[Any]) -> None:
+        """Starts from the finished and the unfinished records of earlier attempts."""
         self.add(entries)
         self._worked_until = max(
             (each.get("seq") or 0 for each in entries if each["kind"] not in _WAITS), default=0)
@@ -34,15 +37,18 @@ class Takes:
         self._undelivered |= {each["name"]: each for each in entries if each["kind"] in TAKEN}
 
     def deliver(self, name: str | None) -> None:
+        """Notes that the handler has received the outcome of this operation."""
         self._undelivered.pop(name or "", None)
 
     def unseen(self, reached: Container[str]) -> dict[str, str]:
         """Returns the kind of each take that no attempt has seen, by the name of its wait.
 
-        `reached` has the operations that the handler has called in this attempt. For a wait that is
-        not among them, an earlier attempt may have seen the outcome. That is assumed if work has
-        finished after the wait, or if unfinished work has not been reached either.
+        `reached` has the operations that the handler has called in this attempt.
         """
+        # The take of a wait that is reached but undelivered is unseen, as after a lost race. If the
+        # wait is not reached, older code may have handled its message, which must not be handled
+        # twice. That take counts as unseen only if no work can have followed it: none has finished
+        # after the wait, and the handler has reached all unfinished work.
         has_left_work = any(name not in reached for name in self._unfinished_work)
         return {name: each["kind"] for name, each in self._undelivered.items() if name in reached
                 or not has_left_work and (each.get("seq") or 0) > self._worked_until}

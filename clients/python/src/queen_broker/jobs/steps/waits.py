@@ -1,7 +1,7 @@
 """Validates the arguments of a wait, a sleep or a receive, and converts them for the broker.
 
 `Steps` keeps the result in `Operation.wait`. It becomes one of the `waits` in the requests that
-poll for it or suspend the job; see docs/api/steps.md.
+poll for it or suspend the job; see docs/reference/http/steps.md.
 """
 from datetime import datetime
 from typing import Any
@@ -29,8 +29,8 @@ def to_wait(
     for each in sources:
         check_name(f"the name of a {noun}", each)
     wait: dict[str, Any] = {**operation.names, f"{noun}s": sources}
-    journal.dialect.check_wait(wait)
-    if isinstance(until, str) and is_time(until):
+    journal.dialect.check_wait(wait)  # raises if the broker is too old for this sort of wait
+    if isinstance(until, str) and is_time(until):  # a string can also be a duration, such as "1d"
         until = to_time("the time of a sleep", until)
     if isinstance(until, datetime):
         if until.utcoffset() is None:
