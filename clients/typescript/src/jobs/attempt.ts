@@ -133,7 +133,10 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   /** The features of the broker that has delivered the job. */
   readonly features: Features;
   readonly isWorkflow: boolean;
-  /** Whether running steps have the grace period after a cancellation or a lost lease. */
+  /**
+   * Whether running steps have the worker's grace period to finish after a cancellation or a lost lease. That is so in
+   * a workflow without the option `interruptible`.
+   */
   readonly finishesSteps: boolean;
   /** Whether the queue runs the jobs of each partition in order. */
   readonly isOrdered: boolean;
@@ -141,6 +144,7 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   readonly isEncrypted?: boolean;
   /** Whether the queue sets a retry delay. */
   readonly hasRetryDelay: boolean;
+  // `declare` creates no property, so an attempt has each of the next five fields only once it is assigned.
   /** The jobs of the batch. Only the call of a batch has this field. */
   declare batch?: readonly Attempt[];
   /** The task's arguments after their conversion. Only a job in a batch has this field. */
@@ -162,19 +166,23 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   stopping?: Interruption;
   /** Why the attempt's signal was aborted. Unlike `stopping`, it means that running code should end at once. */
   interruption?: Interruption;
-  /** The error text for a step whose function has not stopped after its timeout. The attempt then times out with it. */
+  /**
+   * The error text for a step whose function is still running some seconds after its timeout. The worker then ends the
+   * whole attempt as timed out, and reports this text.
+   */
   overrun?: string;
   /** The OpenTelemetry trace of this attempt, for the log. */
   traceId?: string;
   readonly #link: StepLink;
   #log!: Logger;
   #handler!: Handler;
-  /** Logs the warnings of steps/race-guessing.ts. It is missing if the App does not guess the losers of races. */
+  /** Logs the warnings about guessed races (steps/race-guessing.ts). It is missing with `guessRaces: false`. */
   #warnOfGuess?: Warn;
   /** The call of the batch to which this job belongs. */
   #call?: Attempt;
   /**
-   * How often the job was restarted, and each of its steps forgotten. These counts are part of the idempotency keys.
+   * How often the job was restarted, and how often an operator has made it forget each step. These counts are part of
+   * the idempotency keys, so that a step whose effect should happen again gets a new key.
    */
   #resets?: Resets;
   #steps?: Steps;
@@ -220,7 +228,8 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   }
 
   /**
-   * The attempt's steps. A task without stored steps gets them only when its handler first uses one of their methods.
+   * The attempt's steps. `prepare` creates them for a workflow, and for a job with stored steps. Any other job gets
+   * them only when its handler first calls a method such as `step`.
    */
   get steps(): Steps | undefined {
     return this.#steps;
@@ -270,9 +279,11 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
 
   emit(queue: string, payload: unknown, given: EmitOptions = {}): void {
     const call = this.#call ?? this;
+    // A message is pushed with the ack of one job, so the call of a batch, which middleware gets, cannot emit.
     if (this.batch || call.hasEnded)
       throw new Error('call emit on a job that the handler has received, before it ends');
     this.requireNoSteps();
+    // With `reject`, a mistake in the options throws instead of logging a warning.
     const { partition = this.partition, headers } = checkOptions('emit', given, EMIT, reject);
     if ((this.emitted ??= []).length >= MAX_EMITTED)
       throw new RangeError(`a job can emit at most ${MAX_EMITTED} messages`);
@@ -282,6 +293,7 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   }
 
   write(value: unknown): void {
+    // A job in a batch has `#call`, and the call of a batch has `batch`.
     if (this.#call ?? this.batch) throw new StepError('a batch handler cannot write');
     if (this.jobId === undefined) throw new StepError('only a tracked job can write; give its task track: true');
     this[OUTPUT].write(value);
@@ -315,14 +327,19 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
    * stops a job that is cancelled or has lost its lease, and resets `failures` when a step has renewed the retries.
    */
   async link(...request: StepRequest): Promise<StepResponse> {
+    // A request is a kind and a text. The kind `overrun` goes only to the worker, and asks it to end the attempt.
     if (request[0] === 'overrun') this.overrun ??= request[1];
     const response = await this.#link(...request);
-    // A broker without the encryption key responds with `lost`, to stop older libraries. The lease is still valid.
+    // A broker without the encryption key responds with `lost`, to stop older libraries. The lease is still valid, so
+    // the handler must not be interrupted below.
     if (lacksKey(response)) return response;
     const { status, restarts, forgotten } = response;
+    // The listing of the job's steps has these counts.
     if (forgotten) this.#resets = { restarts, forgotten };
     if (status === 'lost') this.interrupt('lease_lost');
     if (status === 'cancelled') this.withdraw(status);
+    // A workflow ends the text of a save with `RENEW`, and the broker then gives the job all its retries back. `exists`
+    // means that an earlier request has saved the same step.
     const renewsRetries = (status === 'saved' || status === 'exists') && request[1].endsWith(RENEW);
     if (renewsRetries) {
       this.failures = 0;
@@ -405,6 +422,7 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   askToStop(reason: Interruption): void {
     if (!this.stopping || reason === 'cancelled') this.stopping = reason;
     for (const job of this.batch ?? []) job.stopping = this.stopping;
+    // In the phase `stopping`, the scheduler of the steps starts only those inside running steps.
     if (this.isWorkflow) this.#steps?.replay.enter('stopping');
   }
 

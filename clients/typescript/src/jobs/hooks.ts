@@ -24,7 +24,7 @@ export interface FailedJob<Args = Record<string, unknown>> {
   readonly failedStep?: string;
   /** The values of its finished steps and waits, by name. */
   readonly steps: Readonly<Record<string, unknown>>;
-  /** The steps that may have had their effect: they were cut off, or their value is unstorable. */
+  /** The steps that may have had their effect: they were interrupted, or their value could not be stored. */
   readonly uncertain: readonly string[];
   /** The waits that have timed out. Their value in `steps` is null. */
   readonly timedOut: readonly string[];
@@ -57,7 +57,10 @@ export type EndedJobHook<Args = Record<string, unknown>> = (failed: EndedJob<Arg
 
 /** The options of `onFailure`. */
 export interface HookOptions {
-  /** The hook undoes steps of a tracked job. Once it has started, a retry needs `restart` or `force`. */
+  /**
+   * The hook undoes steps of a tracked job. Once the hook has started, a retry of the job needs `restart` or `force`,
+   * because it would skip the undone steps as saved.
+   */
   compensates?: boolean;
 }
 

@@ -21,6 +21,7 @@ export class Interrupted extends Error {
   }
 }
 
+// A minifier renames classes. This restores the class's name, under which its errors are stored and reported.
 fixNames({ Interrupted });
 
 /** One delivery of a message. */
@@ -35,7 +36,7 @@ export interface Job<Payload = unknown> extends JobSteps {
   readonly partition: string;
   /**
    * The position of the message in its partition, from 0. `Group.seekPartition` takes it. Every job that a handler
-   * receives has one.
+   * receives has one. It is optional only for programs that construct a `Job` themselves.
    */
   readonly offset?: number;
   readonly payload: Payload;
@@ -51,8 +52,9 @@ export interface Job<Payload = unknown> extends JobSteps {
   /** Aborted with an {@link Interrupted} when the handler should stop. In a step with a timeout, it is that step's. */
   readonly signal: AbortSignal;
   /**
-   * Why the job has been asked to stop. A workflow then starts no further top-level step, and its running steps have
-   * the grace period before `signal` aborts, unless it is `interruptible`.
+   * Why the job has been asked to stop. A workflow then starts no further top-level step. Its running steps have the
+   * worker's grace period before `signal` aborts. With the option `interruptible`, a cancellation or a lost lease
+   * aborts it at once.
    */
   readonly stopping?: Interruption;
   /**
@@ -77,10 +79,13 @@ export interface RunningJob<Payload = unknown> extends Job<Payload> {
   /** Pushes a message in the transaction that completes this job, or not at all. */
   emit(queue: string, payload: unknown, options?: EmitOptions): void;
   /**
-   * Returns the name and value of the first function to resolve, or rejects with the first error. The others take no
-   * further message and start no further step. A child that one of them has invoked with `cancelOnTimeout` is stopped
-   * first. If it completes instead, its branch runs the steps that follow. It wins if it then ends, and loses at its
-   * next wait or child.
+   * Runs each function as a branch. Returns the name and value of the first to resolve, or rejects with the first
+   * error. The other branches take no further message and start no further step.
+   *
+   * If another branch has invoked a child with `cancelOnTimeout`, that child is stopped before the race ends. The child
+   * may complete before the stop reaches it, and its result, such as a payment, must not be lost. Its branch then runs
+   * the steps that follow. That branch wins after all if it returns or throws, and loses if it reaches a wait or
+   * another child.
    */
   race<Branches extends RaceBranches>(name: string, branches: Branches): Promise<Winner<Branches>>;
 }
@@ -89,7 +94,8 @@ export interface RunningJob<Payload = unknown> extends Job<Payload> {
 export interface JobWithOutput<Payload = unknown> extends RunningJob<Payload> {
   /**
    * Appends a JSON value for `JobHandle.output`. The worker stores it in the background.
-   * @throws StepError for a value over 64 KiB, past 16 MiB in all, in an untracked job, and in a workflow outside its steps
+   * @throws StepError for a value over 64 KiB, past 16 MiB in all, in an untracked job, and in a workflow outside its
+   * steps
    */
   write(value: unknown): void;
 }
@@ -124,7 +130,7 @@ export interface Batch {
   maxBytes?: number;
 }
 
-/** The options of a batch after validation, with their defaults. */
+/** The options of a batch after validation, with their defaults. `Checked` makes each duration a number of ms. */
 export type BatchLimits = Readonly<Required<Checked<Batch>>>;
 
 /** The largest batch. It equals the broker's limit for the messages of one pop. */
@@ -209,15 +215,16 @@ export interface Subscription {
   readonly queue: string;
   /** The consumer group, if it is a named one. */
   readonly group?: string;
-  /** The parameters of a pop that say where a new group begins. */
+  /** The parameters of a pop that say where a new group begins, such as `{ subscriptionMode: 'new' }`. */
   readonly start?: Readonly<Record<string, string>>;
   readonly handlers?: readonly Handler[];
   readonly hasBatches?: boolean;
   readonly hasWorkflows?: boolean;
   readonly hasAtMostOnce?: boolean;
   /**
-   * The names and aliases of the tasks that the worker runs from this queue. With `noticesOf`, they are instead those
-   * of the tasks that another program runs, and for which this one has failure hooks.
+   * The task names and aliases that the worker lists for this queue in its report to the broker.
+   * - For a queue of jobs, these are the tasks that the worker runs.
+   * - For a queue of notices, these are the tasks that another program runs, and for which this one has failure hooks.
    */
   readonly tasks?: readonly string[];
   /** Maps each alias of a task to its current name. */
@@ -228,18 +235,25 @@ export interface Subscription {
   readonly hasAppHooks?: boolean;
   /** For a queue of notices: whether any of its hooks has the option `compensates`. */
   readonly compensates?: boolean;
-  /** Whether a notice concerns a task that this program does not know, and whose hooks it may therefore lack. */
+  /**
+   * Whether a notice concerns a task that this program does not know. Such a notice may have to wait for another
+   * worker, because during a deploy only the new code may have that task and its hooks.
+   */
   lacksTaskOf?(notice: unknown): boolean;
-  /** Returns the name of a payload's task. Throws if the payload is not a task and the queue has no fallback. */
+  /**
+   * Returns the name of a payload's task. Throws if the payload is not a task and the queue has no fallback, which is a
+   * handler for the messages that no task handles.
+   */
   taskOf?(payload: unknown): string | undefined;
   /**
    * Returns the handler of a message, or `undefined` for an unknown task. `hasRetryDelay` says whether the queue sets a
-   * retry delay, because a consumer otherwise uses a default back-off.
+   * delay for retries. If it sets none, a consumer returns a handler with a default back-off.
    */
   handlerOf(task: string | undefined, payload: unknown, hasRetryDelay?: boolean): Handler | undefined;
 }
 
-// These tables give `checkOptions` the type of each option.
+// These tables give `checkOptions` the type of each option. `ms` is a duration, and `other` is a type that it does not
+// check.
 export const HANDLER: Table<HandlerOptions> = {
   timeoutMs: 'ms',
   retries: 'number',

@@ -31,13 +31,13 @@ export class Chain<Subject, Result> {
     return this.#list.length === 0 && !this.#builtIn();
   }
 
-  /** Calls `step` through the middleware. Without any, it calls `step` directly and creates no promise. */
-  call(subject: Subject, step: (subject: Subject) => Result | Promise<Result>): Result | Promise<Result> {
+  /** Calls `action` through the middleware. Without any, it calls `action` directly and creates no promise. */
+  call(subject: Subject, action: (subject: Subject) => Result | Promise<Result>): Result | Promise<Result> {
     const builtIn = this.#builtIn();
-    if (!builtIn && this.#list.length === 0) return step(subject);
+    if (!builtIn && this.#list.length === 0) return action(subject);
     const list = builtIn ? [builtIn, ...this.#list] : this.#list;
     const from = async (index: number): Promise<Result> =>
-      index < list.length ? list[index]!(subject, () => from(index + 1)) : step(subject);
+      index < list.length ? list[index]!(subject, () => from(index + 1)) : action(subject);
     return from(0);
   }
 }

@@ -50,28 +50,37 @@ export function failedTaskOf(notice: unknown): string | undefined {
 function messageOf({ error, errorType }: Notice): string | undefined {
   if (error == null) return undefined;
   const lines = error.split('\n');
+  // Whether a line begins with the error's class. For `CardDeclined`, the line `shop.CardDeclined: no funds` does.
   const isNamed = (line: string) => line.split(': ')[0]!.split(/[ .]/).at(-1) === errorType;
-  // In a traceback from Python, the error comes last.
+  // In a traceback from Python, the error comes last, and in a JavaScript stack first. The expression matches
+  // `Traceback (most recent call last):`, and also `  + Exception Group Traceback (…`.
   const line = /^[ +\w]*Traceback \(/m.test(error) ? (lines.filter(isNamed).at(-1) ?? lines.at(-1)) : lines[0];
+  // Remove the class, as in `TypeError: `, `Error [ERR_CODE]: ` or, in an exception group, `  | shop.CardDeclined: `.
   return line!.replace(/^[ |]*[\w.<>]+( \[\w+\])?(: |$)/, '');
 }
 
-/** Rethrows the error of a read. If the broker lacks the encryption key, the notice is postponed instead of failing. */
+/**
+ * Rethrows the error of a read. If the broker lacks the encryption key, this throws `WaitsForKey` instead, which
+ * postpones the notice without using a retry.
+ */
 function waitForKey(error: unknown): never {
   throw lacksKey(error) ? new WaitsForKey() : error;
 }
 
 /**
- * Reports to the broker that a tracked job's hooks are about to run, so that a retry and a hook that compensates
- * exclude each other. Returns `retried` if the job has been retried, `superseded` if a newer job has its id, and
- * otherwise `saved`. Throws `Postpone` if the hooks must wait.
+ * Reports to the broker that a tracked job's hooks are about to run. A hook that `compensates` undoes the job's steps,
+ * so the broker lets either that hook or a retry of the job start, but not both. Returns `retried` if the job has been
+ * retried, `superseded` if a newer job has its id, and otherwise `saved`. Throws `Postpone` if the hooks must wait.
  */
 async function startHooks(job: Attempt, compensates: boolean): Promise<'saved' | 'superseded' | 'retried'> {
   const notice = job.payload as Notice;
   const { jobId } = notice;
+  // An older broker, for which `recordsHooks` is false, would reject the report, so it is skipped. A hook that
+  // compensates must not run without it, and fails instead.
   if (!jobId || !(compensates || recordsHooks(notice))) return 'saved';
   const { status, error } = await job.link('write', members({ op: 'hook', name: jobId, compensates }));
   if (status === 'saved' || status === 'superseded' || status === 'retried') return status;
+  // `again` means that the hooks must wait. The pause is a quarter of the notice's age, so it grows during a long wait.
   const ageMs = Date.now() - job.enqueuedAt.getTime();
   if (status === 'again') throw new Postpone(Math.min(Math.max(Math.ceil(ageMs / 4), PAUSE_MS.min), PAUSE_MS.max));
   throw new QueenError(`cannot start the failure hooks: ${error ?? status}`);
@@ -113,13 +122,15 @@ export class Notices implements Subscription {
   handlerOf(_: unknown, payload: unknown): Handler | undefined {
     const name = failedTaskOf(payload);
     const task = this.#tasks.find(name);
+    // Without a handler, the worker postpones the notice, because a worker with newer code may have the task's hooks.
     if (this.lacksTaskOf(payload) && this.#appHooks.length === 0) return undefined;
     const hooks = [...(task?.hooks ?? []), ...this.#appHooks];
     const compensates = hooks.some((hook) => hook.compensates);
     const run = async (job: Job) => {
       if (hooks.length === 0) return;
       const status = await startHooks(job as Attempt, compensates);
-      const failed = await this.#read(job as Attempt, status !== 'saved', task?.name ?? name, task?.schema);
+      const superseded = status !== 'saved';
+      const failed = await this.#read(job as Attempt, superseded, task?.name ?? name, task?.schema);
       // A job that has been retried relies on its saved steps, so no hook may undo them.
       const due = status === 'retried' ? hooks.filter((hook) => !hook.compensates) : hooks;
       const results = [];
@@ -134,6 +145,7 @@ export class Notices implements Subscription {
   async #readChildren({ jobId, uid }: Notice, listing?: StepResponse): Promise<EndedJob['children']> {
     const children: [string, InvokedChild][] = [];
     for (const list of listing?.children ?? []) {
+      // A listing has only lists of children. The test for `name` just narrows the type.
       if (!('name' in list) || list.created !== 1) continue;
       for (const row of await this.#producer().children(this.noticesOf, jobId!, uid!, list.name).catch(waitForKey)) {
         const result = row.state === 'completed' ? row.result : undefined;
@@ -152,7 +164,8 @@ export class Notices implements Subscription {
     const { jobId, uid, data, state, cause, attempts } = notice;
     const queue = this.noticesOf;
     const listing = jobId && uid ? await this.#producer().steps(queue, jobId, uid).catch(waitForKey) : undefined;
-    // Hooks see only the steps that have a value, and not the internal record of a late race (see steps/late.ts).
+    // Hooks see only the steps that have a value. These three kinds are steps that have failed, that a Python handler
+    // has cancelled, or whose value could not be stored. A late record is a step that the library saves for a race.
     const saved = (listing?.steps ?? []).filter(
       ({ name, kind }) => !['failure', 'abandoned', 'unstorable'].includes(kind) && !isLateRecord(name),
     );
@@ -163,6 +176,7 @@ export class Notices implements Subscription {
       // Invalid arguments may be why the job has failed.
     }
     const failed: EndedJob = {
+      // The replay of a dead letter has a new `transactionId`, but the job keeps the id of its first message.
       id: notice.originalTransactionId ?? notice.transactionId,
       jobId: jobId ?? undefined,
       task,
@@ -180,7 +194,9 @@ export class Notices implements Subscription {
       uncertain: listing?.uncertain ?? [],
       timedOut: listing?.timedOut ?? [],
       superseded,
+      // A broker that is too old to stop children cannot list them for a hook either.
       children: job.dialect.stopsChildren ? await this.#readChildren(notice, listing) : {},
+      // A key derives from the job's first message, and from the listing's counts of restarts and forgotten steps.
       idempotencyKey: (name) => idempotencyKey(originOf(notice), listing, name),
     };
     // A hook may clone or store this object. An enumerable function would make that fail, so the property is hidden.

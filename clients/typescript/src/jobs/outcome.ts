@@ -83,7 +83,10 @@ export function completedWith(value: unknown): Outcome {
   }
 }
 
-/** Adds the error of a failed child of `job.invoke` to its outcome, so that the parent can throw a copy of it. */
+/**
+ * Adds the error of a failed child of `job.invoke` to its outcome, so that the parent can throw a copy of it. For a
+ * `Retry` with a cause, the parent gets that cause.
+ */
 export function withSavedError(outcome: Outcome, error: unknown): Outcome {
   if (outcome.status === 'postponed') return outcome;
   try {
@@ -104,21 +107,24 @@ export function withoutResult(outcome: Outcome, error: unknown): Outcome {
 }
 
 /**
- * Returns the ack that a job still needs after the broker's response to its `wait`. Returns `undefined` if it needs
- * none, as when the job is suspended or its lease is lost.
+ * Returns the ack that a job still needs after the broker has responded to the request in the outcome's `wait`. Returns
+ * `undefined` if it needs none, as when the job is suspended or its lease is lost.
  */
 export function afterSuspension({ wait, delayMs }: Outcome, response: StepResponse): Outcome | undefined {
   if (lacksKey(response)) return UNDECRYPTABLE;
   const { status, name, error } = response;
-  // A wait has finished meanwhile, the job is cancelled, or the broker has rejected one wait by its name. The job is
-  // released, and its next attempt finds that result.
+  // `saved` means that a wait has finished meanwhile. `rejected` with a `name` means that only this one wait is
+  // invalid. In these cases, and if the job is cancelled, the job is released, and its next attempt finds that result.
   const mustRunAgain = status === 'saved' || status === 'cancelled' || (status === 'rejected' && name);
   if (mustRunAgain) return RELEASED;
   if (status !== 'rejected' && status !== 'failed') return undefined;
+  // Find a wait to name in the error. `await` has a list of them. The `wait` of an older broker has its own `name`,
+  // which replaces `CONTINUE` here, and a request to continue has none.
   const [first] = wait!.op === 'await' ? wait!.waits : [{ name: CONTINUE, ...wait }];
   // Without a wait, the job only had a step's back-off to pass. A queue that cannot suspend it can still postpone it.
   if (!first) return { status: 'postponed', delayMs };
   const failure = { error: `the job cannot wait for ${first.name}: ${error}`, errorType: 'StepError' };
+  // A rejected request would be rejected again, whereas a failed one may succeed in a retry.
   return { status: status === 'rejected' ? 'dlq' : 'failed', ...failure };
 }
 
@@ -127,6 +133,7 @@ export function afterSuspension({ wait, delayMs }: Outcome, response: StepRespon
  * part of up to a fifth, so that jobs that failed together do not return together.
  */
 export function backoff([first, longest]: readonly [number, number], failures: number): number {
+  // The limit of 64 keeps the power finite. Otherwise, a first delay of 0 would become `0 * Infinity`, which is NaN.
   return Math.ceil(Math.min(first * 2 ** Math.min(failures, 64), longest) * (1 - Math.random() / 5));
 }
 
@@ -159,8 +166,8 @@ export function timedOut(policy: Policy, failures: number, overrun?: string): Ou
 }
 
 /**
- * Like `timedOut`, for a handler that is still running after the grace period. With an `overrun`, the job becomes a
- * dead letter, because a retry would run the step beside its first call.
+ * Like `timedOut`, for a handler that has ignored its timeout, and is still running after the grace period. With an
+ * `overrun`, the job becomes a dead letter, because a retry would run the step beside its first call.
  */
 export function stillRunning(policy: Policy, failures: number, overrun?: string): Outcome {
   if (overrun === undefined) return timedOut(policy, failures);
@@ -169,8 +176,9 @@ export function stillRunning(policy: Policy, failures: number, overrun?: string)
 }
 
 /**
- * Warns if an error such as `Postpone` was created with a mistaken delay, and returns that error. In strict mode the
- * warning throws, and its exception is returned instead.
+ * Warns if an error such as `Postpone` was created with a mistaken delay, and returns that error. The error only
+ * carries a note of the mistake, because its constructor has no logger. In strict mode the warning throws, and its
+ * exception is returned instead.
  */
 function checkDelay(error: unknown, warn: Handler['warn']): unknown {
   const mistake = mistakeOf(error);
@@ -187,12 +195,13 @@ export function outcomeOf(thrown: unknown, { policy, retries, warn }: Handler, f
   try {
     const error = checkDelay(thrown, warn);
     if (error instanceof WaitsForKey) return UNDECRYPTABLE;
-    // Promise.any wraps the errors of its branches.
+    // `Promise.any` wraps the errors of its branches. If each is a `Postpone`, the longest delay applies.
     const errors: unknown[] = error instanceof AggregateError && error.errors.length > 0 ? error.errors : [error];
     if (errors.every(isPostpone)) {
       const { delayMs, hold } = errors.reduce((a, b) => (b.delayMs > a.delayMs ? b : a));
       return { status: 'postponed', delayMs: Math.ceil(delayMs), hold };
     }
+    // `retries` applies the task's `retryOn` and `noRetryOn`. An error such as `Retry` is retried whatever they say.
     const isFinal = errors.some(isPermanent) || !(isRetry(error) || (retries?.(error) ?? true));
     if (isFinal) return { status: 'dlq', error: report(error), errorType: typeOf(error) };
     const { delayMs, cause } = isRetry(error) ? error : {};

@@ -16,7 +16,10 @@ import type { Scope } from './steps/states.js';
 // The broker's limits, in bytes, for one line and for all values of a job.
 const MAX_LINE = 8192;
 const MAX_BYTES = 16 * 2 ** 20;
-/** Matches half of a surrogate pair, as `JSON.stringify` escapes it. The broker rejects a value that has one. */
+/**
+ * Matches half of a surrogate pair in JSON, such as `\ud83d`. `JSON.stringify` escapes only lone halves, and the broker
+ * rejects a value that has one. The first part skips escaped backslashes, so the text `\\ud83d` does not match.
+ */
 const LONE_SURROGATE = /(?<!\\)(?:\\\\)*\\ud[89a-f]/;
 
 /** The key of a job's `JobOutput`. It is a symbol, because a handler may add named properties to its job. */
@@ -44,8 +47,9 @@ export class JobOutput {
   /** When each step has started. The key `undefined` stands for the attempt. */
   readonly #startedAt = new Map<string | undefined, number>();
   /**
-   * The worker's own lines that have not been sent yet. They are held until the handler logs, something fails, or the
-   * job turns out to have a log, so that a silent job that succeeds stores nothing. The field is then `undefined`.
+   * The worker's own lines that have not been sent yet. They are held so that a silent job that succeeds stores
+   * nothing. `#openLog` sends them, and sets this to `undefined`, when the handler logs, something fails, or the job
+   * turns out to have a log.
    */
   #held?: string[] = [];
 
@@ -68,6 +72,7 @@ export class JobOutput {
     if (this.#bytes + size > MAX_BYTES) throw new StepError('the values of a job can hold at most 16 MiB');
     this.#bytes += size;
     this.#bytesOf.set(step, (this.#bytesOf.get(step) ?? 0) + size);
+    // The worker takes two lines of JSON: the step's name, and the value.
     void this.#link('value', `${JSON.stringify(step ?? null)}\n${json}`);
   }
 
@@ -89,7 +94,8 @@ export class JobOutput {
   /** Begins to store the log. Only a job's first attempt holds the worker's own lines back. */
   startAttempt(): void {
     this.storesLog = true;
-    // The retry of a dead job counts its attempts from 1 again, but continues the log of the failed ones.
+    // The retry of a dead job counts its attempts from 1 again, but continues the log of the failed ones. The id of its
+    // message begins with `REPLAY_PREFIX`.
     if (this.#job.attempt > 1 || this.#job.messageId.startsWith(REPLAY_PREFIX)) this.#openLog();
     this.#start('attempt');
   }
@@ -103,6 +109,7 @@ export class JobOutput {
   /** Logs the start of a step. If an earlier call of it in this attempt has written values, they are discarded. */
   startStep(name: string): void {
     this.#bytes -= this.#bytesOf.get(name) ?? 0;
+    // A step's name without a value means that the step starts again.
     if (this.#bytesOf.delete(name)) void this.#link('value', `${JSON.stringify(name)}\n`);
     if (this.storesLog) this.#start('step', name);
   }
@@ -143,6 +150,7 @@ export class JobOutput {
   /** The name of the nearest step whose function has led to the current call, if that function is still running. */
   get #step(): string | undefined {
     let step = this.#job.steps?.functions.scope?.step;
+    // Skip a function that lists children, which has a scope but is not a step.
     while (step && step.sort !== 'step') step = step.parent;
     return step?.state === 'running' ? step.name : undefined;
   }
@@ -153,10 +161,13 @@ export class JobOutput {
  * end may name the cause of an error.
  */
 function toLineText(text: string): string {
+  // `\p{Cs}` matches a lone surrogate. For a long line, `Buffer.from` replaces those.
   if (Buffer.byteLength(text) <= MAX_LINE) return text.replace(/\p{Cs}/gu, '\ufffd');
   const bytes = Buffer.from(text);
   const marker = (count: number) => `\n[... ${count} bytes cut ...]\n`;
+  // In UTF-8, every byte of a character but its first begins with the bits 10.
   const isInsideCharacter = (index: number) => (bytes[index]! & 0xc0) === 0x80;
+  // The bytes from `start` to `end` are cut. Each end of the line keeps half of the room that the marker leaves.
   let start = (MAX_LINE - marker(bytes.length).length) >> 1;
   let end = bytes.length - start;
   while (isInsideCharacter(start)) start--;

@@ -36,6 +36,7 @@ export function fromPino(event: PinoEvent, warn: Warn): [LogLine['level'], strin
   if (typeof result !== 'string' || typeof level !== 'number') return skip(`the event ${PINO_CHANNEL}`);
   const redact = redactionOf(event.instance?.[HOOKS]);
   if (!redact) return skip('the symbol pino.hooks');
+  // The message and the stack are read from the redacted line, and never from the arguments of the call.
   const text = redact(result);
   const line = parse(text);
   if (!line) return void warn('a line of pino is not stored, because it is not a JSON object after its hooks');
@@ -45,6 +46,7 @@ export function fromPino(event: PinoEvent, warn: Warn): [LogLine['level'], strin
 
 /** Returns the function that redacts a line as the logger's hooks do, or `undefined` if their effect is not certain. */
 function redactionOf(hooks: unknown): Redact | undefined {
+  // Hooks that are missing or not a plain object mean that this version of pino keeps them in another way.
   if (Object.prototype.toString.call(hooks) !== '[object Object]') return undefined;
   const { streamWrite } = hooks as Fields;
   if (typeof streamWrite === 'function') return streamWrite as Redact;
@@ -76,10 +78,12 @@ function errorKeyOf(logger: unknown): string {
 }
 
 /**
- * Returns the stack of the logged error, as it is in the redacted line. An error under any other key is a field, and is
- * not stored. With the option `nestedKey`, the fields of the call are in the line's last object.
+ * Returns the stack of the logged error, as it is in the redacted line. `fields` is the object that the program has
+ * passed to pino. An error under a key other than `err` or `errorKey` is an ordinary field, and is not stored.
  */
 function stackOf(line: Fields, fields: Fields, errorKey: string): string | undefined {
+  // With pino's option `nestedKey`, the fields are in the line's last object, as in `{"payload":{"err":{…}}}`. Without
+  // it, that object can be any field, so it is used only if the program has logged an error under `errorKey`.
   const nested = Object(
     Object.values(line)
       .filter((each) => typeof each === 'object')
@@ -90,7 +94,7 @@ function stackOf(line: Fields, fields: Fields, errorKey: string): string | undef
     .find((stack): stack is string => typeof stack === 'string');
 }
 
-/** Maps pino's numeric levels to those of the stored log. */
+/** Maps pino's numeric levels to those of the stored log. In pino, 30 is info, 40 is warn and 50 is error. */
 function toLevel(level: number): LogLine['level'] {
   if (level >= 40) return level >= 50 ? 'error' : 'warning';
   return level >= 30 ? 'info' : 'debug';

@@ -63,7 +63,10 @@ export class Registry {
    * child process, and resolves when the running jobs have ended or their time is up.
    */
   readonly onCrash = new Set<() => Promise<unknown>>();
-  /** Whether this process has enqueued a job, or runs handlers for a worker in another. */
+  /**
+   * Whether this process has enqueued a job, or is a child process that runs handlers. Queue options or a schedule that
+   * are declared after that cause a warning, because they are probably in code that the worker never runs.
+   */
   isInUse = false;
 
   /** Returns the App's producer. It is a function because the producer is created after the registry. */
@@ -75,8 +78,8 @@ export class Registry {
   readonly #options = new Map<string, QueueOptions>();
 
   /**
-   * `warn` only logs, also in strict mode, because a correct program can get its warnings. For mistakes that strict
-   * mode rejects, the registry uses the producer's `warn`.
+   * The App's strict mode turns warnings into errors. This `warn` only logs even then, because a correct program can
+   * get its warnings. For mistakes that strict mode rejects, the registry uses the producer's `warn`.
    */
   constructor(
     producer: () => EndedJobReader,
@@ -90,6 +93,8 @@ export class Registry {
    */
   get subscriptions(): Subscription[] {
     const all = [...this.#taskQueues.values()];
+    // A task's own hook applies even if another program runs that task. The App's hooks apply only to the queues for
+    // which this program has handlers.
     const hooked = all.filter((tasks) => tasks.hasHooks || (tasks.hasHandlers && this.#hooks.length > 0));
     const notices = hooked.map((tasks) => new Notices(tasks, this.#hooks, this.#producer));
     return [...all.filter((tasks) => tasks.hasHandlers), ...this.#consumers, ...notices];
@@ -129,7 +134,8 @@ export class Registry {
   }
 
   /**
-   * Adds a failure hook. A task passes its own `list` of hooks and its `queues`; without them, the hook is the App's.
+   * Adds a failure hook. A task passes its own `list` of hooks and its `queues`. Without them, the hook is the App's,
+   * and the queue `undefined` stands for any queue: no worker at all may be running.
    */
   addHook(hook: DeclaredHook, list = this.#hooks, queues: readonly (string | undefined)[] = [undefined]): void {
     if (typeof hook.call !== 'function') throw new TypeError('a failure hook must be a function');
@@ -142,7 +148,7 @@ export class Registry {
     this.#warnIfInUse(`queue ${queue}`);
     if (this.#options.has(queue)) throw new Error(`the options of queue ${queue} have been declared already`);
     if (options.concurrency !== undefined) checkInteger('concurrency', options.concurrency, 1);
-    limitsOf(options);
+    limitsOf(options); // called only because it throws for an invalid limit
     if (options.weights !== undefined) checkWeights(options.weights);
     this.#options.set(queue, { ...options });
   }
@@ -180,21 +186,27 @@ export class Registry {
   }
 
   /**
-   * Returns what the library declares to the broker for a queue: the options of `app.queue`, and the defaults that its
-   * tasks and limits imply. Returns `undefined` if the queue has neither tasks nor options.
+   * Returns what the library declares to the broker for a queue, or `undefined` if that has neither tasks nor options.
+   * - `defaults` are the settings that the queue's tasks and limits imply.
+   * - `options` come from `app.queue`, and a worker also applies them to an existing queue.
+   * - `required` names the options without which a worker must not start.
    */
   declarationOf(queue: string): Declaration | undefined {
     const tasks = this.#taskQueues.get(queue);
     const declared = this.#options.get(queue);
     if (!tasks && !declared) return undefined;
+    // The broker does not know these three options. `concurrency` is for the worker, and `limitsOf` translates the
+    // other two.
     const own = { ...declared, concurrency: undefined, limit: undefined, limitPerKey: undefined } as BrokerQueueOptions;
     const limits = limitsOf(declared ?? {});
     const isOrdered = own.ordering === 'partition';
-    // An ordered queue with tasks or limits needs individual acks. That mode is sent among the defaults, because the
-    // declaration of an older library would undo it if it were one of the options.
+    // An ordered queue with tasks or limits needs individual acks, unless the program has chosen a mode. That mode is
+    // sent among the defaults. If it were one of the options, a worker with an older library, whose declaration lacks
+    // it, would undo it.
     const isImplied = isOrdered && !own.ackMode && (tasks !== undefined || Object.keys(limits).length > 0);
     const implied = isImplied ? ({ ackMode: 'individual' } as const) : {};
-    // With cumulative acks, a key only orders the jobs, so such a queue is not declared as `keyed`.
+    // A `keyed` queue gives each key of its jobs a fair share, and can limit it. With cumulative acks, a key only
+    // orders the jobs, so such a queue is not declared as `keyed`.
     const isCumulative = isOrdered && !isImplied && own.ackMode !== 'individual';
     const hasKeys = tasks?.keyed || declared?.limitPerKey || Object.keys(own.weights ?? {}).length > 0;
     const keyed = hasKeys && !isCumulative ? { keyed: true } : {};
@@ -218,6 +230,8 @@ export class Registry {
       }
       if (errors.length > 0) throw errors[0];
     };
+    // This captures the asynchronous context as the start hooks have left it. The jobs and the stop hooks run in it,
+    // and so see what a start hook has put in an `AsyncLocalStorage`.
     const context = new AsyncResource('queen-broker.worker');
     return { context, stop: () => context.runInAsyncScope(stop) };
   }

@@ -47,6 +47,7 @@ function capture(warn: Warn): void {
     const storing = (...args: unknown[]) => {
       const before = seenLines;
       original(...args);
+      // The library's own warnings begin with `PREFIX`, and are not stored.
       const isOfLibrary = typeof args[0] === 'string' && args[0].startsWith(PREFIX);
       if (seenLines === before && !isOfLibrary) store(() => [CONSOLE_LEVELS[method], format(...args)]);
     };

@@ -35,13 +35,15 @@ export class TaskQueue implements Subscription {
   /** Whether any task gives a key to the jobs that it enqueues here. */
   keyed = false;
   hasBatches = false;
+  /** Maps each alias of a task to its current name. */
   aliases?: Map<string, string>;
   /** The handler for every message that no task handles, including one that is not a task. */
   fallback?: Handler;
   readonly #all: DeclaredTask[] = [];
   /**
    * The declaration for each name and alias. A task may be declared several times, but only once with a handler. That
-   * declaration is the one in this map, and `find` collects the hooks of all.
+   * declaration is the one in this map, and `find` collects the hooks of all. The key `undefined` is never set: looking
+   * it up for a message that is not a task simply finds nothing.
    */
   readonly #byName = new Map<string | undefined, DeclaredTask>();
 
@@ -82,6 +84,7 @@ export class TaskQueue implements Subscription {
 
   add(task: DeclaredTask): void {
     const names = new Set([task.name, ...task.aliases]);
+    // Only two handlers conflict. A declaration without a handler may share its name with any other.
     const taken = task.handler && [...names].find((name) => this.#byName.get(name)?.handler);
     if (taken !== undefined) throw new Error(`queue ${this.queue} already has a task named ${taken}`);
     this.#all.push(task);
@@ -89,6 +92,7 @@ export class TaskQueue implements Subscription {
     for (const name of names) {
       if (this.#byName.get(name)?.handler) continue;
       this.#byName.set(name, task);
+      // This declaration now has the name. If an earlier one without a handler had it as an alias, that alias ends.
       if (name === task.name) this.aliases?.delete(name);
       else (this.aliases ??= new Map()).set(name, task.name);
     }

@@ -28,7 +28,7 @@ interface TracedJob extends Job {
 // These four constants repeat values of the OpenTelemetry API, which cannot be imported.
 const REGISTERED = Symbol.for('opentelemetry.js.api.1');
 const SPAN = Symbol.for('OpenTelemetry Context Key SPAN');
-const KINDS: Record<'send' | 'process', SpanKind> = { send: 3, process: 4 };
+const KINDS: Record<'send' | 'process', SpanKind> = { send: 3, process: 4 }; // PRODUCER and CONSUMER
 const STATUS_ERROR = 2;
 /** How long a stop waits for the export of spans. A worker's child process must end within 3 s. */
 const FLUSH_MS = 2000;
@@ -39,14 +39,16 @@ function registered(warn?: Warn): Registered | undefined {
   if (!api?.trace && !api?.propagation) return undefined;
   const { trace, context, propagation } = api;
   const isUsable =
-    fits(trace, 'getTracer') && fits(context, 'active', 'with') && fits(propagation, 'inject', 'extract');
+    hasMethods(trace, 'getTracer') &&
+    hasMethods(context, 'active', 'with') &&
+    hasMethods(propagation, 'inject', 'extract');
   if (isUsable) return api;
   warn?.(changedName("OpenTelemetry's global object", 'jobs are not traced'));
   return undefined;
 }
 
 /** Whether a part of the API has these methods, or is not registered. */
-function fits<Part>(part: Part | undefined, ...methods: (keyof Part)[]): boolean {
+function hasMethods<Part>(part: Part | undefined, ...methods: (keyof Part)[]): boolean {
   return !part || methods.every((method) => typeof part[method] === 'function');
 }
 
@@ -66,6 +68,7 @@ export function tracedEnqueue(warn: Warn): EnqueueMiddleware | undefined {
   if (!api) return undefined;
   return ({ queue, task, options: { id, headers } }, next) =>
     inSpan(api, 'send', { queue, task, id }, api.context?.active() ?? toContext(), (context) => {
+      // A header that the program has set itself, such as `traceparent`, is kept.
       api.propagation?.inject(context, headers, { set: (_, name, value) => (headers[name] ??= value) });
       return next();
     });
@@ -76,6 +79,7 @@ export function tracedRun(warn: Warn): RunMiddleware | undefined {
   const api = registered(warn);
   if (!api) return undefined;
   return (job: TracedJob, next) => {
+    // The jobs of a batch come from different traces, so its span starts a new one. `inSpan` links it to them.
     const parent = job.batch ? toContext() : contextOf(api, job);
     const run = (context: Context) => {
       const traceId = (context.getValue(SPAN) as Span | undefined)?.spanContext().traceId;
@@ -96,6 +100,7 @@ function contextOf(api: Registered, { headers }: Pick<Job, 'headers'>): Context 
 /** Wraps a step's function so that each call has a span. A replayed step calls no function, and so has no span. */
 export function tracedStep<Value>(job: StepJob, step: Operation, run: () => Value): () => Value | Promise<Value> {
   const { trace, context } = registered() ?? {};
+  // The function that lists the calls of `job.children` also comes here. It is not a step, and gets no span.
   if (!trace || !context || step.sort !== 'step') return run;
   return async () => {
     const name = spanName('step', job.task, step.name);
@@ -104,7 +109,9 @@ export function tracedStep<Value>(job: StepJob, step: Operation, run: () => Valu
     try {
       return await context.with(context.active().setValue(SPAN, span), run);
     } catch (error) {
+      // A function that has timed out throws an error of its own, such as an `AbortError`. The span names the timeout.
       const cause = step.timeoutError ?? error;
+      // An interruption, a `Postpone` and the error with which a task begins to wait are not failures of the step.
       const failed = !job.interruption && !isPostpone(cause) && !isSuspension(cause);
       if (failed) recordError(span, typeOf(cause), describe(cause), report(error));
       throw error;
@@ -114,13 +121,13 @@ export function tracedStep<Value>(job: StepJob, step: Operation, run: () => Valu
   };
 }
 
-/** Calls `step` in a span with OpenTelemetry's attributes for messaging, and records its error there. */
+/** Calls `action` in a span with OpenTelemetry's attributes for messaging, and records its error there. */
 async function inSpan<Result>(
   api: Registered,
   operation: keyof typeof KINDS,
   { queue, task, id, batch }: Pick<Job, 'queue' | 'task' | 'id' | 'batch'>,
   parent: Context,
-  step: (context: Context) => Promise<Result>,
+  action: (context: Context) => Promise<Result>,
   signal?: AbortSignal,
 ): Promise<Result> {
   const attributes = {
@@ -145,9 +152,10 @@ async function inSpan<Result>(
     span?.end();
   });
   try {
-    return await (api.context ? api.context.with(context, () => step(context)) : step(context));
+    return await (api.context ? api.context.with(context, () => action(context)) : action(context));
   } catch (error) {
     const failed = !isPostpone(error) && !signal?.aborted;
+    // `_OTHER` is OpenTelemetry's name for an unknown type of error.
     if (failed) recordError(span, (Object(error) as Error).name ?? '_OTHER', describe(error), report(error));
     throw error;
   } finally {
@@ -174,8 +182,9 @@ function toContext(values: Readonly<Record<symbol, unknown>> = {}): Context {
 }
 
 /**
- * Returns the name of a span. `detail` is the name of the task or the step. `QUEEN_SPAN_NAMES=standard` omits it,
- * because OpenTelemetry's convention keeps the number of names small, and leaves details to attributes.
+ * Returns the name of a span, such as `process mail send_receipt`. `detail`, the last part, is the name of the task or
+ * the step. `QUEEN_SPAN_NAMES=standard` omits it, because OpenTelemetry's convention keeps the number of names small,
+ * and leaves details to attributes.
  */
 function spanName(operation: string, subject?: string, detail?: string): string {
   return [operation, subject, process.env.QUEEN_SPAN_NAMES !== 'standard' && detail].filter(Boolean).join(' ');

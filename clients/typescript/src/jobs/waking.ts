@@ -16,8 +16,8 @@ const MAX_COMPARED = 100;
 const TICK_MS = 2;
 
 /**
- * Returns the function that converts the arguments of a task's jobs. For the first jobs of a workflow that wake, it
- * converts them twice, and warns once if the results differ.
+ * Returns the function that converts the arguments of a task's jobs. For the first `MAX_COMPARED` times that a job of a
+ * workflow wakes, it converts them twice, and warns once if the results differ.
  */
 export function argumentsOf(task: string, schema: Schema, isWorkflow: boolean) {
   let comparisons = isWorkflow ? MAX_COMPARED : 0;
@@ -25,6 +25,8 @@ export function argumentsOf(task: string, schema: Schema, isWorkflow: boolean) {
     try {
       return (await convert(task, schema, given)) as Record<string, unknown>;
     } catch (error) {
+      // The advice is for a value that the schema rejects, which is a permanent error. A missing or unknown argument is
+      // retried instead, because another worker may have other code.
       if (!(error instanceof ArgumentError && isPermanent(error))) throw error;
       throw new ArgumentError(
         `${error.message}; the schema checks the arguments again whenever the job wakes, so move any rule that ` +
@@ -33,8 +35,10 @@ export function argumentsOf(task: string, schema: Schema, isWorkflow: boolean) {
     }
   };
   return async (job: Attempt, given: unknown): Promise<unknown> => {
+    // Only a job with stored steps counts as woken.
     if (!job.hasSteps) return convert(task, schema, given);
     if (comparisons-- <= 0) return convertAgain(given);
+    // The first conversion gets a copy, in case the schema changes its input.
     const first = await convertAgain(structuredClone(given));
     await setTimeout(TICK_MS);
     const second = await convertAgain(given);
@@ -55,16 +59,16 @@ function show(value: unknown): string {
 }
 
 /**
- * Sets `args` on the jobs of a batch, and returns those that the handler receives. A job whose arguments `convert`
- * rejects fails and is left out. In an ordered queue, so that none overtakes it, the later jobs of its partition are
- * left out too.
+ * Sets `args` on the jobs of a batch, and returns those that the handler receives. `call` is the `Attempt` that lists
+ * them. If `convertJob` rejects a job's arguments, that job fails and is left out. In an ordered queue, the later jobs
+ * of its partition are left out too, because they must not overtake it.
  */
-export async function withArguments(call: Attempt, convert?: (job: Attempt) => unknown): Promise<Attempt[]> {
+export async function withArguments(call: Attempt, convertJob?: (job: Attempt) => unknown): Promise<Attempt[]> {
   const stoppedPartitions = new Set<string>();
   for (const job of call.batch!) {
     try {
       if (stoppedPartitions.has(job.partition)) job.isLeftOut = true;
-      else job.args = convert ? await convert(job) : (job.payload as Envelope).args;
+      else job.args = convertJob ? await convertJob(job) : (job.payload as Envelope).args;
     } catch (error) {
       job.fail(error);
       job.isLeftOut = true;

@@ -15,13 +15,14 @@ export interface Call<Result = unknown> {
    */
   invoked?(): Call<Result>;
   /**
-   * Only carries the type.
+   * Is never set. It only lets `invoke` infer the type of the result.
    * @internal
    */
   readonly '~result'?: Result;
   /**
-   * Applies the schema and the middleware. `isEncrypted` is called if the child's queue may have to be created.
-   * `source` is the parent's queue, if the worker knows it to be encrypted.
+   * Applies the task's schema and the enqueue middleware, and returns the child's message. The child gets at least the
+   * priority `leastPriority`. `isEncrypted` says whether the parent is encrypted, and is called only if the child's
+   * queue may have to be created. `source` is the parent's queue, if the worker knows it to be encrypted.
    * @internal
    */
   encode(isEncrypted?: () => Promise<boolean>, leastPriority?: number, source?: string): Promise<Message>;
@@ -67,8 +68,10 @@ export interface WaitOptions {
 export interface JoinOptions extends WaitOptions {
   /**
    * The timeout cancels the unfinished children, and the wait rejects only when they have stopped. If they all complete
-   * instead, it resolves as usual. The child of `invoke` also never runs once its parent has gone on without it in
-   * another way: after its error, a lost race or `forget`.
+   * instead, it resolves as usual.
+   *
+   * With `invoke`, the child is also stopped whenever its parent gives it up in another way: before the parent gets the
+   * child's error, when the `invoke` loses a `race`, and when the parent is retried with `forget` for this step.
    */
   cancelOnTimeout?: boolean;
 }
@@ -93,9 +96,11 @@ export interface ReceivedMessage<Topic extends string = string, Value = unknown>
   readonly value: Value;
 }
 
-/** The methods of a tracked job. A name may be used once in an attempt. */
+/** The methods of a tracked job. `name` identifies a step or a wait in all attempts, and may be used once in each. */
 export interface JobSteps {
-  /** Calls `run` unless an earlier attempt has saved its result. Returns the result as it is after a trip through JSON. */
+  /**
+   * Calls `run` unless an earlier attempt has saved its result. Returns the result as it is after a trip through JSON.
+   */
   step<Value>(name: string, run: () => Value | PromiseLike<Value>, options?: StepOptions): Promise<Saved<Value>>;
   /**
    * Creates the children, and waits until all have finished in any way. Once they are stored, later attempts neither

@@ -59,13 +59,16 @@ export class Branches {
   add(failure: Failure, isReached: (name: string) => boolean): void {
     const { state, value } = failure;
     this.#all.push(failure);
+    // A failure from an earlier attempt has a `next`, which this attempt must reach too. `#unfollowed` is replaced and
+    // never changed, because each operation keeps the list as it was when the handler reached that operation.
     if (state === 'unsaved') this.#unsaved.push(failure);
     else if (value.next != null && !isReached(value.next)) this.#unfollowed = [...this.#unfollowed, failure];
   }
 
   /**
    * Records that the handler has reached an operation. That becomes the `next` of the unsaved failures in the same
-   * function. It cannot be the `next` of a failure in another one, because a replay does not enter a saved step.
+   * function, which is that of the step `parent`, or else the handler. It cannot be the `next` of a failure in another
+   * function: a replay does not enter a saved step, and so would never reach it.
    */
   reach({ name, parent }: Operation): void {
     for (const { operation, value } of this.#unsaved) if (operation.parent === parent) value.next ??= name;
@@ -79,7 +82,11 @@ export class Branches {
     return Promise.all(failures.map(this.#write));
   }
 
-  /** Drops the unsaved failures of a function that has ended: that of `step`, or without it the handler. */
+  /**
+   * Drops the unsaved failures of a function that has ended: that of `step`, or without it the handler. A step that has
+   * ended also need not follow its saved failures any more. Those of the handler stay, because `Steps` checks them at
+   * the end of the attempt.
+   */
   leave(step?: Operation): void {
     this.#unsaved = this.#unsaved.filter(({ operation }) => operation.parent !== step);
     if (step) this.#unfollowed = this.#unfollowed.filter(({ operation }) => operation.parent !== step);
@@ -93,7 +100,8 @@ export class Branches {
 
   /**
    * Returns the failures whose error is `error` or one of its causes, and the failures of nested steps behind them. If
-   * several steps have thrown the same value, the last one counts.
+   * several steps have thrown the same value, the last one counts. The default, `chainOf`, follows `cause` and
+   * `errors`.
    */
   originsOf(error: unknown, causesOf: (error: unknown) => Set<unknown> = chainOf): Failure[] {
     const byError = new Map(this.#all.map((failure) => [failure.error, failure]));
@@ -108,8 +116,8 @@ export class Branches {
 
   /**
    * Returns the name of a step that has failed since the handler got this owned child's error, unless that failure is
-   * saved. Such a fallback may have had its effect. The job must then be reported as failed at that step, because
-   * naming the child would let an operator retry the child.
+   * saved. For example, the child `card` fails, and then the fallback step `wallet` fails too, but may have paid. The
+   * job must be reported as failed at `wallet`, because naming `card` would let an operator retry that child.
    */
   fallbackOf(child?: string): string | undefined {
     const { last } = this;

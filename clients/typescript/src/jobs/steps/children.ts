@@ -12,7 +12,8 @@ import type { SavedError } from './saved-error.js';
 type Send = (...request: StepRequest) => Promise<StepResponse>;
 
 /**
- * Stores the children, in chunks that fit into a request. `head` has the fields that every chunk repeats.
+ * Stores the children, in chunks that fit into a request. `head` has the fields that every chunk repeats. Each child
+ * gets at least the parent's `resumePriority`.
  *
  * With `asList`, no child starts until the last chunk has arrived, and the first complete list wins. Without it, which
  * is how older libraries and brokers work, each chunk starts at once. The response then says how many children the
@@ -28,8 +29,10 @@ export async function sendChildren(
   if (!calls.every((call) => typeof call?.encode === 'function')) {
     throw new StepError("a child must be the result of a task's method call");
   }
+  // The id lets the broker discard the incomplete list of an earlier attempt.
   const list = asList ? randomUUID() : undefined;
   let encrypted: Promise<boolean> | undefined;
+  // If a child's queue has to be created, it is encrypted like its parent. The empty path reads the parent's status.
   const isEncrypted = () => (encrypted ??= send('read', '').then((job) => job.encrypted === true));
   const source = parent.isEncrypted ? parent.queue : undefined;
   /** The JSON of the calls from index `first` on that are encoded but not yet stored. `size` is their total length. */
@@ -47,6 +50,7 @@ export async function sendChildren(
     }
     const items = takeBatch(encoded.slice(0, maxItems), ({ length }) => length);
     const last = asList ? first + items.length === calls.length : undefined;
+    // `members` returns an object's JSON without the braces, which the worker adds.
     const body = `${members({ ...head, list, first, last })},"items":[${items.join()}]`;
     const { status, error, tooLarge, created } = await send('create', body);
     if (tooLarge && items.length > 1) {
@@ -54,9 +58,11 @@ export async function sendChildren(
       continue;
     }
     if (status === 'rejected') throw new StepError(error);
+    // `created` counts all children in the broker. Without `asList`, it may include those of an earlier attempt.
     const stored = asList ? items.length : created! - first;
     for (const { length } of encoded.splice(0, stored)) size -= length;
     first += stored;
+    // `exists` means that the broker already has a complete list, and keeps that one.
     if (first >= calls.length || (asList && status === 'exists')) return;
   }
 }
@@ -67,6 +73,7 @@ export async function sendChildren(
  */
 export function toError(name: string, child: ChildOutcome, rebuild: (saved: SavedError) => unknown): unknown {
   const { state, jobId, error, result } = child;
+  // A child that has died of an error has that `SavedError` as its result, and `classes` is one of its fields.
   if ('classes' in Object(result)) return rebuild(result as SavedError);
   const text = `the child ${jobId} of step ${name} is ${state}${error ? `: ${error}` : ''}`;
   return new ChildFailedError(text, state as ChildFailedError['state']);
@@ -74,6 +81,7 @@ export function toError(name: string, child: ChildOutcome, rebuild: (saved: Save
 
 /** Yields the outcomes of the children of step `name`, and reads them page by page. */
 export async function* readOutcomes(send: Send, name: string): AsyncIterable<ChildOutcome> {
+  // `after` is the index of the last child that has been read. The last page has no `next`.
   for (let after: StepResponse['next'] = -1; after != null;) {
     const page = await send('read', `/children?name=${encodeURIComponent(name)}&after=${after}&limit=100`);
     if (page.status === 'rejected') throw new StepError(page.error);

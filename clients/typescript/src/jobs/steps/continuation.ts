@@ -1,5 +1,7 @@
 // Implements `job.continueWith`, for `Steps`. It ends the current run of a workflow. The broker then deletes the job's
 // steps, and delivers it again with new arguments as its next run.
+//
+// To halt is to end the attempt whatever its handler does. The worker then sends the halt's outcome to the broker.
 import { describe, StepError, Suspended } from '../../base/errors.js';
 import { tooOldFor } from '../../protocol/compat.js';
 import { toStored } from '../../protocol/message.js';
@@ -32,10 +34,12 @@ export async function continueWith(
   // must not complete then.
   const fail = (text: string) =>
     replay.halt(new StepError(text), { status: 'dlq', error: text, errorType: 'StepError' });
+  // The operation is opened before the first await, so that the job neither suspends nor completes meanwhile.
   const operation = replay.open(CONTINUE, 'wait');
   let value: unknown;
   try {
     if (scope?.step ?? scope?.branch) fail('a workflow cannot continue inside a step or a race');
+    // Brokers got continuations together with the feature `entities`.
     if (!job.features.includes('entities')) fail(tooOldFor('continueWith'));
     value = JSON.parse(toStored({ ...(job.payload as object), args: await workflow.toArgs(args) }, MAX_STEP_BYTES));
   } catch (error) {
@@ -46,8 +50,9 @@ export async function continueWith(
     return replay.blockAt(CONTINUE, scope);
   }
   return replay.endRun(operation, () => {
-    // A message that no handler has seen becomes unread again. One that an earlier attempt has handled, but this one
-    // has not replayed, would be lost, because the new arguments cannot include its effect.
+    // A message that a wait has taken, but no handler has seen, becomes unread again. A message that an earlier attempt
+    // has handled must be replayed by this one, or the new arguments would lack its effect. For example, a deploy
+    // shortens a loop from 100 messages to 50, and the job has already handled 70.
     const unseen = replay.takes.unseen(reached);
     const missed = [...journal.entries.values()].find(
       (each) => each.kind === 'message' && !reached.has(each.name) && !unseen.includes(each),

@@ -1,6 +1,9 @@
 // Calls the application's functions for `Steps` and for races: a workflow's handler, the branches of a race, and the
 // functions of steps. Each runs in a scope, which follows its asynchronous calls, so that a later call on the job can
 // be traced to its step or branch. A step's function also gets its timeout, its span and its lines in the log.
+//
+// An `Operation` is one call such as a step or a wait, and its `inner` are those that its function has made. A halt
+// ends the attempt whatever its handler does. A step is cut off if it ends without a known outcome.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { clearTimeout, setTimeout } from 'node:timers';
 import { isPostpone, StepError, StepOverrunError } from '../../base/errors.js';
@@ -76,6 +79,7 @@ export class Functions {
   async call<Value>(step: Operation, run: () => Value, timeoutMs?: number, willRetry = false): Promise<Awaited<Value>> {
     const job = this.#job;
     const startedAt = now();
+    // A retry of the step starts without what its previous call has left.
     step.inner = step.timeoutError = undefined;
     step.move('running');
     const cancelTimer = timeoutMs === undefined ? undefined : this.#startTimer(step, timeoutMs);
@@ -89,6 +93,7 @@ export class Functions {
       output?.endStep(step.name, 'completed');
       return value;
     } catch (cause) {
+      // A halt with an `outcome` is a planned end, such as a suspension, so the step has not failed.
       const isCutOff = job.interruption ?? this.#replay.halted?.outcome;
       output?.endStep(step.name, isCutOff ? 'was cut off' : isPostpone(cause) ? 'was postponed' : 'failed');
       throw await this.#toFailure(step, cause, willRetry);
@@ -121,8 +126,9 @@ export class Functions {
   async #toFailure(step: Operation, cause: unknown, willRetry: boolean): Promise<unknown> {
     const { timeoutError } = step;
     if (step.inner && (willRetry || timeoutError)) {
-      // Without a timeout, only the failures behind this error are dropped. Parallel code in the function may still go
-      // on from another failure that it has caught, which must then be saved.
+      // The inner failures that have ended the function are dropped, so that they are not saved and their steps can run
+      // again. After a timeout, that applies to all. Otherwise, parallel code in the function may still go on from
+      // another failure that it has caught, which must then be saved.
       if (timeoutError) this.#branches.leave(step);
       else this.#branches.dropOriginsOf(cause);
       this.#replay.leave(step);
@@ -160,6 +166,7 @@ export class Functions {
     void this.#replay.closed.then(() => clearTimeout(timer));
     return () => {
       clearTimeout(timer);
+      // After a timeout, the controller stays, so code that the function has left running still sees an aborted signal.
       if (!step.timeoutError) step.controller = undefined;
     };
   }

@@ -3,6 +3,8 @@
 //
 // The broker has two types of record, both identified by name. An entry is a finished step or wait, with its value or
 // failure. A pending record is a wait that has begun, a stored list of children, or a step between its retries.
+//
+// To halt is to end the attempt whatever its handler does. `job.dialect` says what the broker's version can store.
 import { describe, StepError } from '../../base/errors.js';
 import { toStored } from '../../protocol/message.js';
 import { MAX_STEP_BYTES, members, RENEW, type Entry, type Pending, type StepResponse } from '../../protocol/steps.js';
@@ -45,7 +47,10 @@ export class Journal {
   readonly unreachedInRaces = new Map<string, string[]>();
   /** How often an operator has made the job forget each step. */
   forgotten = new Map<string, number>();
-  /** The names of the lists of children that the broker has, in whole or in part. */
+  /**
+   * The names of the lists of children that the broker has, in whole or in part. One that has neither an entry nor a
+   * pending record was begun in the older form, which starts children chunk by chunk, and must go on in that form.
+   */
   lists: string[] = [];
   /**
    * Whether the job may have unread messages: it had some at the start, has reached a receive, or has released a wait.
@@ -71,10 +76,11 @@ export class Journal {
     const job = this.#job;
     const replay = this.#replay;
     const { repeatsFailures } = this.#handler;
-    const { resumes } = replay.rules;
+    const { resumes } = replay.rules; // true for a workflow, and false for a task
     const listing = await replay.send('read', job.dialect.listingPath);
     if (!listing) return;
     if (listing.status === 'rejected') return replay.halt(new StepError(listing.error));
+    // This job is cancelled, and the listing may already be that of a newer job with the same id.
     if (listing.holderCancelled) return job.interrupt('cancelled');
     job.dialect.learn(listing);
     this.hasMail = !!listing.messages?.length;
@@ -83,14 +89,16 @@ export class Journal {
     for (const entry of listing.steps!) {
       // A task with `saveFailures: false` forgets the failures that were saved before it had that option.
       const repeats = repeatsFailures && entry.kind === 'failure';
-      if (!repeats || !(await this.reportFailure(entry.name, true))) this.entries.set(entry.name, entry);
+      if (!repeats || !(await this.reportFailure(entry.name, /* forget */ true))) this.entries.set(entry.name, entry);
     }
     for (const pending of listing.pending ?? []) this.pending.set(pending.name, pending);
     replay.takes.load(listing.steps!, listing.pending ?? []);
     for (const { name, parent } of this.records) {
       this.names.add(name);
+      // `parent` names the enclosing step or, for an `invoke` that owns its child, the enclosing races.
       const races = labelsIn(parent);
       if (races.length > 0) this.unreachedInRaces.set(name, races);
+      // A replay does not enter a saved step, so it is not expected to reach the records inside one.
       if (resumes && (!parent || races.length > 0)) this.ahead.add(name);
     }
     this.forgotten = new Map(Object.entries(listing.forgotten ?? {}));
@@ -118,9 +126,11 @@ export class Journal {
       return this.#saveUnstorable(step, describe(error));
     }
     step.move('saving');
+    // A save without further fields stores the value of a step.
     const response = await this.#write(step, {}, json);
     step.move('active');
     if (!response) {
+      // The save has failed and halted the attempt, so the step has run but may have no entry.
       if (!this.#job.interruption) this.recordCutOff(step);
       return this.#replay.block(step);
     }
@@ -194,6 +204,7 @@ export class Journal {
    * Halts the attempt, and records that the step has run without a storable value, so that a retry does not repeat it.
    */
   async #saveUnstorable(step: Operation, cause: string): Promise<never> {
+    // The conversion to UTF-8 replaces half of a character, which the cut may leave and the broker would reject.
     const message = Buffer.from(cause.slice(0, 500)).toString();
     this.haltAtUnstorable(step.name, message);
     if (this.#job.dialect.stores('unstorable'))
@@ -209,7 +220,10 @@ export class Journal {
     return undefined;
   }
 
-  /** Sends a save. In a workflow it also renews the job's retries, unless it only records a step's failed call. */
+  /**
+   * Sends a save. In a workflow, `RENEW` also gives the job all its retries back, because it has made progress. The
+   * kind `attempt` does not, because it only records a step's failed call.
+   */
   #write({ name, parent, durationMs }: Operation, fields: Fields, json: string): Promise<StepResponse | undefined> {
     const head = this.#job.dialect.head({ name, parent: parent?.name, durationMs, ...fields });
     const tail = this.#replay.rules.resumes && fields.kind !== 'attempt' ? RENEW : '';

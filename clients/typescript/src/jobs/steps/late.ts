@@ -13,9 +13,15 @@ import type { Branch } from './states.js';
 export interface Late {
   /** The names of the branches in the order of their turns: the late ones, and then the one that has ended first. */
   readonly turns: readonly string[];
-  /** The late branches that take their turn but cannot win, because another has a completed child and they do not. */
+  /**
+   * The late branches that take their turn but cannot win. They hold only a signal or a message, whereas another branch
+   * has a completed child.
+   */
   readonly losers: readonly string[];
-  /** The names of the waits with which the first branch has ended. They are released if that branch loses. */
+  /**
+   * The names of the waits with which the first branch has ended. If that branch loses, their signals and messages
+   * become unread again.
+   */
   readonly waits: readonly string[];
   /**
    * The names of the `invoke` calls whose children the race has stopped. The broker stores a stop as a timeout, which
@@ -31,8 +37,11 @@ export interface Late {
 export function findLate(first: Branch, others: readonly Branch[], stopped: readonly string[]): Late | undefined {
   const completed = others.filter((each) => each.hasCompletedChild).map(({ name }) => name);
   const takers = others.filter((each) => each.hasUnusedTake && !each.hasCompletedChild).map(({ name }) => name);
+  // A branch with a completed child must be able to win. Otherwise, a card that has paid could be followed by a
+  // fallback that pays again. If `first` has such a child itself, it wins, and other completed children get no turn.
   const late = first.hasCompletedChild ? takers : [...takers, ...completed];
   if (late.length === 0) return undefined;
+  // The takers come first in the order, so that they handle their messages before a completed child ends the race.
   const losers = first.hasCompletedChild || completed.length > 0 ? takers : [];
   return { turns: [...late, first.name], losers, waits: first.lastWaits, stopped };
 }
@@ -61,6 +70,7 @@ export class Turns {
     this.#decide = decide;
     for (const branch of branches) {
       branch.isKnownLoser ||= !this.#order.includes(branch);
+      // Until its turn, a branch only replays what is saved, apart from these outcomes.
       branch.withheld = [...late.stopped, ...late.waits];
       branch.mayStart = 'nothing';
     }
@@ -85,13 +95,16 @@ export class Turns {
   #begin(): void {
     const branch = this.#order[0]!;
     if (this.#ended.has(branch)) {
+      // A branch in `#losers` does win if it is the last in the order, because no other is left.
       const cannotWin = branch.isKnownLoser || (this.#losers.includes(branch.name) && this.#order.length > 1);
       if (cannotWin) return this.#pass();
       branch.free();
       return this.#decide(branch);
     }
     branch.onStuck = () => this.#pass();
+    // The branch may now see `#waits` finish. The false timeouts of the stopped children stay withheld.
     branch.withheld = branch.withheld.filter((name) => !this.#waits.includes(name));
+    // The last branch has no rival left, so it may also start waits and children.
     if (this.#order.length === 1) branch.mayStart = 'anything';
     else if (!branch.isKnownLoser) branch.mayStart = 'steps';
   }

@@ -1,5 +1,10 @@
-// The path that every operation takes, from the handler's call to its outcome. steps.ts defines the terms, and supplies
-// what is particular to a step, a wait or a list of children. `perform` is the place to start reading.
+// The path that every operation takes, from the handler's call to its outcome. An operation is one call such as a step,
+// a wait or a list of children, and steps.ts supplies what is particular to each. `perform` is the place to start.
+//
+// An entry is the stored outcome of an operation, and the journal has those of earlier attempts. `Replay` gives each
+// outcome its turn, so that every attempt sees them in the same order. A halt ends the attempt whatever its handler
+// does. `replay.block` then never returns: it throws in a task, for which `rules.catchesHalts` is true, and stays
+// pending in a workflow.
 //
 // The number and order of the awaits here decide the order in which a handler sees its outcomes. Saved jobs depend on
 // that order, so do not add or remove one lightly.
@@ -58,9 +63,12 @@ export class Lifecycle {
    * clears it. If the handler fails while it is set, it is reported as the job's `failedStep`.
    */
   endedAt?: string;
-  /** The latest failure at the time when the handler last reached a wait or a list of children. */
+  /**
+   * The latest failure at the time when the handler last reached a wait or a list of children. `Steps` does not take it
+   * for the cause of a task's later error.
+   */
   failureBeforeWait?: Failure;
-  /** The number of calls of `progress` since an operation with a name has last ended. */
+  /** The number of calls of `progress` since a step, a wait or a list of children has last ended. */
   reports = 0;
   readonly #job: StepJob;
   readonly #handler: Handler;
@@ -96,16 +104,18 @@ export class Lifecycle {
     owns = false,
   ): Promise<Entry> {
     const replay = this.#replay;
-    // First stop the owned children whose `invoke` a deploy has removed from a race. Skip that if the handler has not
-    // yet followed the branch of a saved failure: it then starts nothing, and may reach the `invoke` in its next
-    // attempt.
+    // First stop the owned children whose `invoke` a deploy has removed from a race. Skip that while a saved failure is
+    // `unfollowed`, which means that the handler has not reached the operation to which an earlier attempt went on from
+    // it. The handler then starts nothing, and may reach the `invoke` in its next attempt.
     const stopping =
       this.#branches.unfollowed.length === 0 && this.#owned.stopBefore(name, owns, this.#functions.scope);
     if (stopping) await stopping;
     const operation = this.reach(name, sort);
     if (!operation) return new Promise(() => undefined);
     try {
+      // In a late race (late.ts), the branches go on one after another, and this one may have to wait.
       if (operation.branch && operation.isDeferred) await replay.pause(operation, 'deferred');
+      // An earlier attempt has started this child, which must be stopped if its branch loses a race.
       if (owns && this.#journal.hasStored(name)) this.#owned.joins.add(operation);
       // Yield once, so that the handler reaches the operations that it calls together with this one, as in
       // `Promise.all`. Their stored entries can then be delivered in their original order.
@@ -114,6 +124,7 @@ export class Lifecycle {
       const stored = this.#journal.entries.get(name);
       const pending = this.#journal.pending.get(name);
       this.#claimName(name, sort, this.#job.dialect.kindOf(stored ?? pending));
+      // The step has run in an earlier attempt, but its value could not be stored. It must not run again.
       if (stored?.kind === 'unstorable') {
         this.#journal.haltAtUnstorable(name, (stored.value as { message: string }).message);
         await replay.block(operation);
@@ -124,15 +135,19 @@ export class Lifecycle {
       } catch (error) {
         return await this.#fail(operation, error);
       }
+      // A retry of the enclosing step reaches this operation again, and must get the same entry.
       if (operation.parent) this.#journal.entries.set(name, entry);
       const seq = entry.seq ?? 0;
       const failure = entry.kind === 'failure' ? (entry.value as SavedError) : undefined;
       // A failure is saved later than it happens, so its place is just behind the entry `after`. The fraction keeps the
       // order of several failures that followed the same entry.
-      const turn = replay.finish(operation, failure?.after === undefined ? seq : failure.after + seq / 1e6, !stored);
+      const order = failure?.after === undefined ? seq : failure.after + seq / 1e6;
+      const turn = replay.finish(operation, order, /* isNew */ !stored);
       if (turn) await turn;
       replay.takes.deliver(name);
       if (owns) this.#owned.finish(operation, entry);
+      // Record whether a wait has taken a signal or a message, which decides who goes first in a race (rivals.ts). A
+      // step changes nothing here, because it is what handles that message.
       for (const branch of sort === 'step' ? [] : operation.branches) {
         branch.hasTaken = branch.hasUnusedTake = TAKEN.includes(entry.kind);
       }
@@ -186,6 +201,7 @@ export class Lifecycle {
     if (isWorkflowMiddleware) throw new StepError('the middleware of a workflow cannot use steps');
     this.warnIfSuspended();
     const parent = scope?.step;
+    // `parent?.hasEnded` is false only inside a step that has not ended.
     if (this.#replay.ended && parent?.hasEnded !== false) return undefined;
     checked(() => checkName('the name of a step', name));
     if (this.reached.has(name)) throw new StepError(`the step name ${name} is used twice in one attempt`);
@@ -195,8 +211,9 @@ export class Lifecycle {
     this.#journal.unreachedInRaces.delete(name);
     this.#branches.reach(operation);
     operation.follows = this.#branches.unfollowed;
-    // Only a saved step is certain to repeat an earlier attempt until it is delivered. A wait may have finished since
-    // that attempt, and a pending step has yet to run, so reaching them is all that there is to replay.
+    // `ahead` has the records that are yet to be replayed, and no log line or progress is stored until it is empty. A
+    // saved step stays in it until its outcome is delivered. A wait or a pending step leaves it now: the earlier
+    // attempt has only reached it, so what the handler does after its outcome may be new.
     if (sort !== 'step' || this.#journal.pending.has(name)) this.#journal.ahead.delete(name);
     if (sort === 'step' || sort === 'list of children') this.endedAt = undefined;
     if (sort !== 'step') this.failureBeforeWait = this.#branches.last;
@@ -219,20 +236,22 @@ export class Lifecycle {
 
   /**
    * Returns when an operation may start new work. It is queued if outcomes are due, failures are unsaved, or it is in a
-   * race. The attempt halts instead if the handler has left the branch of a saved failure.
+   * race. The attempt halts instead if the handler does not go on from a saved failure as the earlier attempt did.
    */
   async admit(operation: Operation): Promise<void> {
     const replay = this.#replay;
     const mustQueue = !replay.isClear || operation.branch || operation.follows.length > 0;
     if (mustQueue) {
       await replay.pause(operation, 'queued');
+      // By now, the handler has had every stored outcome. If it has still not reached the operation that once followed
+      // a failure in the same function, it has taken another path.
       const left = operation.follows.find(
         (failure) => failure.operation.parent === operation.parent && this.#branches.unfollowed.includes(failure),
       );
       if (left) replay.halt(leftBranch(left));
       if (replay.halted) await replay.block(operation);
     }
-    if (operation.overrun) throw operation.overrun;
+    if (operation.overrun) throw operation.overrun; // an enclosing step has timed out
     // New work ends the replay, even if changed code has skipped some records.
     if (this.#journal.ahead.size > 0) this.#journal.ahead.clear();
   }
@@ -269,6 +288,7 @@ export class Lifecycle {
   async #fail(operation: Operation, cause: unknown): Promise<never> {
     const replay = this.#replay;
     const isStopped = operation.containsStop || this.#job.interruption;
+    // A task's wait with invalid arguments is no longer in `reached`, and its error is not a failure either.
     const passesThrough =
       this.#rules.catchesHalts && (isStopped || isPostpone(cause) || !this.reached.has(operation.name));
     if (passesThrough) throw cause;
@@ -280,17 +300,20 @@ export class Lifecycle {
     }
     const value = toSaved(cause, this.#handler.workflow);
     const origins = this.#branches.originsOf(cause);
+    // A new failure has no stored place, so it comes after every other outcome that is ready.
     await replay.finish(operation, Infinity);
     value.after = this.#seen;
-    const isFinal =
+    // An older broker stores no failures. Nor can anything go on from one whose handler or enclosing step has ended.
+    const cannotBeSaved =
       !this.#job.dialect.stores('failure') || (replay.ended && !operation.parent) || operation.parent?.hasEnded;
+    // A workflow gets a copy of the error even now, so that this attempt sees the same as a replay.
     const error = this.#rules.keepsFailures ? this.rebuild(value) : cause;
     return this.#throw({
       operation,
       value,
       error,
       origins,
-      state: isFinal || this.#handler.repeatsFailures ? 'dropped' : 'unsaved',
+      state: cannotBeSaved || this.#handler.repeatsFailures ? 'dropped' : 'unsaved',
     });
   }
 

@@ -3,7 +3,11 @@
 import { describe, StepError } from '../../base/errors.js';
 import type { Failure } from './states.js';
 
-/** Returns the error for a handler that gets a saved failure, and does not go on as the earlier attempt did. */
+/**
+ * Returns the error for a handler that gets a saved failure, and does not go on as the earlier attempt did. For
+ * example, that attempt caught the failure of `sms` and ran `mail`, which is saved as `next`, but this one never
+ * reaches `mail`.
+ */
 export function leftBranch({ operation, value }: Failure): StepError {
   return new StepError(
     `an earlier attempt went on to ${value.next} after ${operation.name} failed, and this one does not`,

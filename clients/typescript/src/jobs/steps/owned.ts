@@ -5,6 +5,9 @@
 // The broker stops the child by itself if that fails or times out, and when the job ends. Only the library knows that
 // an `invoke` has lost a race, or that a deploy has removed it from one. races.ts calls this file for the first case,
 // and `Lifecycle` for the second.
+//
+// `Replay` schedules the operations of an attempt, such as steps and waits. The journal has their stored outcomes,
+// which are called entries.
 import { StepError } from '../../base/errors.js';
 import type { ChildCounts } from '../../protocol/status.js';
 import type { Entry } from '../../protocol/steps.js';
@@ -38,6 +41,7 @@ export class OwnedChildren {
    * child has not completed; a child may complete before the stop reaches it.
    */
   async stopLosers(losers: Branch[], scope?: Scope): Promise<string[]> {
+    // `willLose` means that an earlier attempt has decided against the branch, and has stopped its children then.
     const lost = [...this.joins].filter(
       ({ branch, branches }) => !branch?.willLose && branches.some((each) => losers.includes(each)),
     );
@@ -50,14 +54,19 @@ export class OwnedChildren {
   }
 
   /**
-   * Stops the owned children whose `invoke` a deploy has removed from a race. It is called before each operation, and
-   * acts before a new one that follows the race, or that starts another owned child within it (`owns`). Returns
+   * Stops the owned children whose `invoke` a deploy has removed from a race. For example, if the `invoke` `card` is
+   * renamed to `pay`, the child of `card` stops before that of `pay` starts.
+   *
+   * It is called before each operation, with its `name`. `owns` says that this operation starts an owned child. Returns
    * `undefined` if there is nothing to stop, so that the caller need not await.
    */
   stopBefore(name: string, owns: boolean, scope?: Scope): Promise<void> | undefined {
     const { rules, ended } = this.#replay;
+    // An operation that is already stored only replays, and the `invoke` may still follow it.
     if (this.#journal.unreachedInRaces.size === 0 || this.#journal.hasStored(name)) return undefined;
+    // Stopping a child is a wait. That is impossible once the handler has ended, and inside a workflow's step.
     if (ended ?? (scope?.step && !rules.waitsInSteps)) return undefined;
+    // A race that has ended no longer reaches the `invoke`. An open race counts only if it starts another owned child.
     const races = [...this.endedRaces, ...(owns && scope?.branch ? scope.branch.races : [])];
     return this.#unreached(races).length > 0 ? this.#stopRemoved(races, scope) : undefined;
   }
@@ -66,17 +75,17 @@ export class OwnedChildren {
    * Stops the owned children of these races whose `invoke` the handler has not reached. If one has already completed,
    * the attempt halts with an error, because no code would handle its result.
    *
-   * This must not happen earlier. At a new step of an open race, the `invoke` may still follow. After a race's error, a
-   * retry may reach it, unless the handler goes on.
+   * This must not happen earlier than `stopBefore` decides. If a deploy has only inserted a step in an open race, the
+   * `invoke` still follows. If a race has thrown and the handler fails, its retry may reach the `invoke`.
    */
   async #stopRemoved(races: readonly string[], scope?: Scope): Promise<void> {
     const replay = this.#replay;
-    const turn = replay.open(this.#unreached(races)[0]!, 'list of children', scope);
+    const placeholder = replay.open(this.#unreached(races)[0]!, 'list of children', scope);
     try {
       // A queued operation resumes only when the other branches have been replayed, and they may reach the `invoke`.
-      await replay.pause(turn, 'queued');
+      await replay.pause(placeholder, 'queued');
     } finally {
-      replay.close(turn);
+      replay.close(placeholder);
     }
     const joins = this.#unreached(races);
     const entries = await Promise.all(joins.map((name) => this.#stop(name, scope)));
@@ -84,7 +93,8 @@ export class OwnedChildren {
     if (names) {
       const advice = "restore that code, or undo the child's effect and retry the job with `forget`";
       replay.halt(new StepError(`a race no longer reaches the invoke ${names}, whose child has completed; ${advice}`));
-      await replay.blockAt(turn.name, scope);
+      // This never returns, so the operation that was about to start does not.
+      await replay.blockAt(placeholder.name, scope);
     }
     for (const name of joins) this.#journal.unreachedInRaces.delete(name);
   }
@@ -100,8 +110,8 @@ export class OwnedChildren {
   }
 
   /**
-   * Stops the child of one join, unless that has ended. Returns the join's entry in its turn, or `undefined` if it has
-   * no child. `join` is its operation, if the handler has reached it.
+   * Stops the child of one join, unless that has ended. Returns the join's entry when the handler may see it, or
+   * `undefined` if it has no child. `join` is its operation, if the handler has reached it.
    */
   async #stop(name: string, scope?: Scope, join?: Operation): Promise<Entry | undefined> {
     const replay = this.#replay;
@@ -112,12 +122,14 @@ export class OwnedChildren {
       let entry = this.#journal.entries.get(name);
       if (!entry) {
         await replay.pause(stop, 'queued');
+        // A wait with `stop` makes the broker cancel the child, and ends when that has stopped or completed.
         stop.wait = { name, parent: join?.parent?.name, join: true, stop: true };
         entry = await replay.pause(stop, 'waiting').catch((error: unknown) => {
           if (replay.halted) throw error;
           return undefined; // the child was never stored
         });
       }
+      // The kind is `timeout` if the child was cancelled. `finish` keeps the stored order, `seq`, among other outcomes.
       if (entry?.kind === 'children' || entry?.kind === 'timeout') await replay.finish(stop, entry.seq ?? 0);
       return entry;
     } finally {

@@ -5,6 +5,9 @@
 //
 // JavaScript does not notify a promise that its race is decided. `Promise.race` and `Promise.any` are therefore wrapped
 // for the whole process. The wrappers pass any other promise on unchanged.
+//
+// An operation is one call such as a step or a receive. Its `turn` is the number of outcomes that the handler had got
+// before it made that call, so calls that were made together have the same turn.
 import type { Warn } from '../../base/logger.js';
 import type { Operation } from './states.js';
 
@@ -27,6 +30,7 @@ export class RaceGuesser {
    */
   watch<Value>(message: Promise<Value>, topics: readonly string[], receive?: Operation): Promise<Value> {
     for (const topic of topics) this.#turns.set(topic, receive?.turn ?? 0);
+    // `receive` is looked up by name. For an invalid call it is missing, or an earlier operation with the same name.
     const needsWatching = receive?.sort === 'receive' && !receive.branch && !this.#promises.has(receive);
     if (!needsWatching) return message;
     if (unwatched)
@@ -37,26 +41,24 @@ export class RaceGuesser {
     return promise;
   }
 
-  /**
-   * Returns the waits that the broker may finish now. `turn` is the attempt's current turn.
-   *
-   * A receive that has lost all its races is left out. If only such losers remain, they stay in, because the handler
-   * must be waiting for them in some other way.
-   *
-   * A race is not visible through an async function, so any other receive may have lost too, once the handler has had
-   * another outcome. Such a receive is left out while a step is unfinished, because the receive that should get the
-   * message may follow that step. If later receives have listed all its topics, it is also left out while the handler
-   * has a later wait.
-   */
+  /** Returns the waits that the broker may finish now. `turn` is the attempt's current turn. */
   eligible(waits: Operation[], operations: Iterable<Operation>, turn: number): Operation[] {
+    // `waiting` is the state of a pending wait, so any other state means unfinished work, such as a step.
     const hasWork = [...operations].some(({ state }) => state !== 'waiting');
+    // A receive that has lost all its races is left out. If only such losers remain, they stay in, because the handler
+    // must be waiting for them in some other way.
     const awaited = waits.filter((each) => !this.#promises.get(each)?.hasLost);
     const candidates = awaited.length > 0 ? awaited : waits;
     const latest = candidates.at(-1)?.turn ?? 0;
     const chosen = candidates.filter((each) => {
+      // The wrappers cannot see a receive inside an async function that takes part in a race. Any receive outside steps
+      // and `job.race` may therefore have lost, once the handler has had another outcome.
       const mayHaveLost = each.sort === 'receive' && each.turn !== turn && !each.parent && !each.branch;
       if (!mayHaveLost) return true;
+      // Later receives have listed all its topics, as the next round of a loop does.
       const isReplaced = each.wait!.topics!.every((topic) => this.#turns.get(topic)! > each.turn);
+      // It is left out while a step is unfinished, because the receive that should get the message may follow that
+      // step. If it is replaced, it is also left out while the handler has a later wait.
       return !hasWork && !(isReplaced && latest > each.turn);
     });
     if (chosen.length < waits.length) {
@@ -87,6 +89,7 @@ class WatchedPromise<Value> extends Promise<Value> {
   readonly #derived: WatchedPromise<unknown>[] = [];
 
   constructor(source: Promise<Value>, onlyCatches = false) {
+    // The inherited promise never settles. `then` passes every callback on to `#source`.
     super(() => undefined);
     this.#source = source;
     this.#onlyCatches = onlyCatches;
@@ -154,6 +157,7 @@ function runRace(
     for (const each of values)
       yield each instanceof WatchedPromise ? each.enter((race ??= { isDecided: false })) : each;
   }
+  // The original reads all entrants before it returns, so `race` is set by then if one of them is watched.
   const result = original.call(receiver, entrants());
   const decide = () => (race!.isDecided = true);
   if (race) result.then(decide, decide);

@@ -7,14 +7,17 @@ const RACE = '$race ';
 /** The most nested races that a `parent` lists. Five labels fit into the 255 bytes of a name. */
 const MAX_DEPTH = 5;
 
-/** Returns a race's label: its name if that is short, printable ASCII without the separator `>`, or else a hash. */
+/**
+ * Returns a race's label. That is its name if this has up to 45 printable ASCII characters without the separator `>`,
+ * as `pay or stop` has. Any other name, such as `a > b` or `café`, becomes a hash.
+ */
 export function label(race: string): string {
   return /^[ -=?-~]{1,45}$/.test(race) ? race : createHash('sha256').update(race).digest('hex').slice(0, 16);
 }
 
 /**
- * Returns the name of the step that lists a race's late branches. The name changes whenever an operator has made the
- * job forget the race, so that the old record no longer applies.
+ * Returns the name of the step that lists a race's late branches, such as `$late pay`. After an operator has made the
+ * job forget the race, the name is `$late1 pay`, and so on, so that the old record no longer applies.
  */
 export function lateRecord(race: string, timesForgotten: number): string {
   return `$late${timesForgotten || ''} ${label(race)}`;
@@ -25,7 +28,8 @@ export function isLateRecord(name: string): boolean {
 }
 
 /**
- * Returns the `parent` that is stored for an owning `invoke` inside these nested races. The outermost race is first.
+ * Returns the `parent` that is stored for an owning `invoke` inside these nested races, such as `$race outer > inner`.
+ * A later attempt can then find the child's races even if the code no longer has the `invoke`.
  */
 export function toParent(races: readonly string[]): string {
   return RACE + races.slice(0, MAX_DEPTH).map(label).join(' > ');

@@ -4,6 +4,9 @@
 // received something.
 //
 // A replay runs the losers too, as far as their steps are saved, because they may have changed the handler's variables.
+//
+// An entry is the stored outcome of a step, and the journal has those of earlier attempts. A halt ends the attempt
+// whatever its handler does, as when the job begins to wait.
 import { isPostpone, StepError } from '../../base/errors.js';
 import type { StepDialect } from '../../protocol/compat.js';
 import { members } from '../../protocol/steps.js';
@@ -48,18 +51,24 @@ export async function runRace(around: Surroundings, race: string, given: RaceBra
   if (saved !== undefined && !names.includes(saved as string)) {
     throw new StepError(`the race ${race} no longer has its saved winner ${JSON.stringify(saved)}`);
   }
+  // A race is late if a loser holds a message or a child's result that would be lost. A second step, named `record`,
+  // then lists those branches. `late` is its value, if an earlier attempt has saved it.
   const record = lateRecord(String(race), journal.forgotten.get(race) ?? 0);
   const late = journal.entries.get(record)?.value as Late | undefined;
   const { scope } = functions;
+  // If this race is nested, the enclosing branches must not take its two steps for the handling of their message.
   for (const outer of scope?.branch?.withOuter ?? []) outer.innerRecords.add(race).add(record);
   if (late) around.reach(record);
-  const branches = names.map((name) => new Branch(race, name, (saved ?? name) !== name, scope?.branch));
+  const isKnownLoser = (name: string) => (saved ?? name) !== name;
+  const branches = names.map((name) => new Branch(race, name, isKnownLoser(name), scope?.branch));
   const { winner, ending, goesOn } = await runBranches(around, branches, given, saved, late);
+  // In a late race, the branch that had originally ended first has the last turn.
   const firstHasWon = winner.name === late?.turns.at(-1);
   if (saved === undefined && goesOn) {
     const losers = branches.filter((each) => each !== winner);
     const stopped = await owned.stopLosers(losers, scope);
     owned.endedRaces.push(race);
+    // A late race may have to make messages unread again, so it needs a broker that `releasesWaits`.
     const found = !late && around.dialect.releasesWaits && findLate(winner, losers, stopped);
     if (late) {
       // If the branch that had ended first loses after all, it releases the signals and messages that it has taken.
@@ -71,8 +80,8 @@ export async function runRace(around: Surroundings, race: string, given: RaceBra
     }
   }
   // If the winner has thrown, this await throws before a winner is saved, so that the failed step can be retried. The
-  // exception is a late race that the first branch has won. It must save its winner even then, or a library of 0.5.0
-  // would continue the late branch.
+  // exception is a late race that the first branch has won, which saves its winner even then. A worker with version
+  // 0.5.0 of the library does not know the late record, and would otherwise continue the late branch.
   if (!(firstHasWon && goesOn)) await ending;
   await around.save(race, winner.name);
   return ending;
@@ -96,6 +105,7 @@ function runBranches(
       replay.withdrawLosers();
       resolve(endings.get(winner)!);
     };
+    // `Turns` lets the branches of a late race go on one after another, unless a deploy has removed those branches.
     const turns = late && Turns.apply(late, branches, saved) ? new Turns(late, branches, saved, decide) : undefined;
     for (const branch of branches) {
       const { name } = branch;
@@ -103,6 +113,7 @@ function runBranches(
       const end = (goesOn: boolean) => {
         if (branch.isWithdrawn) return;
         endings.set(branch, { winner: branch, ending, goesOn });
+        // In a replay, a loser may end before the saved winner does. That decides nothing.
         if (turns) turns.end(branch);
         else if (!branch.isKnownLoser) decide(branch);
       };

@@ -1,12 +1,17 @@
-// The scheduler of an attempt's operations. It decides when each starts, when the handler sees its outcome, and when
-// the job suspends. An operation calls `pause`, and `#decide` later resumes it. steps.ts defines the terms, and
-// states.ts has the phases and states.
+// The scheduler of an attempt's operations, which are its calls of `job.step`, `job.sleep` and the like. It decides
+// when each starts, when the handler sees its outcome, and when the job suspends, which gives up its worker.
+//
+// An operation calls `pause`, and `#decide` later resumes it. The paused states are:
+// - `queued` before it starts, and `ready` before the handler gets its outcome;
+// - `waiting` for the broker, `resting` before a step's own retry, and `postponed` after a `Postpone`;
+// - `deferred` by a late race (late.ts), `continuing` for `continueWith`, and `blocked` for the rest of the attempt.
 //
 // The handler gets one outcome in each turn of the event loop, in the stored order, so a replay sees what the earlier
 // attempts saw. Nothing new starts, and the job does not suspend, until the handler has had all outcomes that are due.
 //
 // A workflow never suspends while a step's function runs, because nothing shows what effects that function has had or
-// has in flight. Only a task's step may wait, and its function then runs again.
+// has in flight. Only a task's step may wait, and its function then runs again. In `rules`, `catchesHalts` and
+// `waitsInSteps` are true for a task, and `finishesSteps` for a workflow.
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
 import { lacksKey, QueenError, StepError, Suspended, WaitsForKey } from '../../base/errors.js';
 import { now } from '../../base/time.js';
@@ -58,8 +63,8 @@ export class Replay {
   /** The number of requests in flight. No decision is made while there are any. */
   #requests = 0;
   /**
-   * The `order` of the next operation of the sort `request`. A request has no stored place, so it is given one before
-   * all entries, which is the same in every attempt.
+   * The `order` of the next operation of the sort `request`, such as a report of progress. A request has no stored
+   * place, so it is given one before all stored outcomes, which is the same in every attempt.
    */
   #requestOrder = Number.MIN_SAFE_INTEGER;
   /** The number of top-level operations that have ended, apart from requests. The race guesser compares calls by it. */
@@ -241,6 +246,7 @@ export class Replay {
   async link(...request: StepRequest): Promise<StepResponse> {
     this.#requests++;
     const response = await this.#job.link(...request);
+    // A lone operation has made this request itself, and goes on without a decision.
     if (--this.#requests === 0 && this.operations.size > 1) this.schedule();
     return response;
   }
@@ -252,6 +258,7 @@ export class Replay {
   async send(...request: StepRequest): Promise<StepResponse | undefined> {
     const response = await this.link(...request);
     const { status, error } = response;
+    // A cancelled workflow is not halted here, because its running steps must finish and be saved.
     const isInterrupted = status === 'lost' || (status === 'cancelled' && !this.rules.finishesSteps);
     if (lacksKey(response)) this.halt(new WaitsForKey(), UNDECRYPTABLE);
     else if (isInterrupted) this.halt(this.#job.attemptSignal.reason);
@@ -303,6 +310,8 @@ export class Replay {
     for (const each of freed) this.#resume(each, 'active');
     if (freed.length > 0) return true;
     const others = [...this.operations].filter(({ state }) => state !== 'deferred');
+    // A branch is stuck if it has the turn, which `onStuck` shows, and has no operation that can still go on. The
+    // innermost has the longest list `withOuter`.
     const [stuck] = deferred
       .flatMap((each) => each.branches.filter((branch) => branch.onStuck && branch.defers(each)))
       .filter((branch) => !others.some(({ branches }) => branches.includes(branch)))
@@ -343,8 +352,12 @@ export class Replay {
   #stop(paused: Operation[], busy: boolean): void {
     const job = this.#job;
     const isCancelled = job.stopping === 'cancelled';
+    // These operations may still go on. After a cancellation, they are only those that running steps need to finish.
     const live = paused.filter((each) => (isCancelled ? each.isInStep && !each.wait : !this.#isHeldBack(each)));
+    // Without a running step, only a shutdown lets the handler go on, and only while none of its operations is held
+    // back.
     const mayGoOn = busy || (job.stopping === 'shutdown' && live.length === paused.length);
+    // The job will run again elsewhere, and that attempt must see the failures that this handler has gone on from.
     const mustSave = !isCancelled && paused.length > 0 && this.#branches.hasUnsaved;
     if (mayGoOn) this.#advance(live, busy);
     else if (mustSave) this.#saveFailures();
@@ -357,12 +370,14 @@ export class Replay {
    * released.
    */
   #drain(paused: Operation[], busy: boolean): void {
+    // The attempt must still run the operations inside running steps, and the steps that the handler has called without
+    // awaiting them. A handler that has failed starts no further step.
     const owed = paused.filter((each) =>
       each.isInStep ? !this.#suspendsInSteps(each) : each.state === 'queued' && this.ended === 'returned',
     );
     const live = owed.filter((each) => !this.#isHeldBack(each));
     const hasUnawaitedContinuation = this.#endRun !== undefined && this.ended === 'returned';
-    if (live.length > 0) this.#advance(live, true);
+    if (live.length > 0) this.#advance(live, /* busy */ true);
     else if (owed.length > 0 && !busy) this.halt(new Suspended('another worker must run the last steps'), RELEASED);
     else if (hasUnawaitedContinuation && !busy) this.#endRun!();
     else this.#closeUnless(busy);
@@ -380,6 +395,7 @@ export class Replay {
     if (!halted && paused.length > 0) return this.halt(this.#job.attemptSignal.reason);
     // A task's handler may catch the halt, and its later operations must be rejected too.
     if (this.rules.catchesHalts && paused.length > 0) return paused.forEach((each) => this.#reject(each));
+    // A task's handler gets the halt as an error, so its end is awaited. That of a halted workflow never continues.
     if (ended ?? (halted && !this.rules.catchesHalts)) this.#closeUnless(busy);
   }
 
@@ -388,7 +404,7 @@ export class Replay {
     if (!busy || (!this.rules.finishesSteps && this.ended === 'returned')) this.enter('closed');
   }
 
-  /** Whether a request to stop keeps the operation from starting. */
+  /** Whether the operation is new top-level work of a workflow that has been asked to stop, and so must not start. */
   #isHeldBack({ state, isInStep }: Operation): boolean {
     const wouldStart = state === 'queued' || state === 'resting';
     return this.rules.finishesSteps && this.#job.stopping !== undefined && !isInStep && wouldStart;
@@ -425,11 +441,16 @@ export class Replay {
     const inState = (wanted: State) => paused.filter(({ state }) => state === wanted);
     const rests = inState('resting');
     const queued = this.#withoutYielding(inState('queued'), paused, busy);
+    // With `overrun`, an enclosing step has timed out. The back-off then ends at once, so that the step throws that
+    // error.
     const starting = [...queued, ...rests.filter(({ dueAt, overrun }) => dueAt <= time || overrun)];
+    // The job keeps its worker during a short back-off, and during any if the broker is too old to store one.
     const staysForRest = rests.some(({ dueAt }) => !dialect.stores('attempt') || dueAt <= time + MAX_REST_MS);
     const idle = !busy && starting.length === 0 && !staysForRest && paused.length > 0;
     if ((idle || starting.length > 0) && this.#branches.hasUnsaved) return this.#saveFailures();
     if (starting.length > 0) return starting.forEach((each) => this.#resume(each, 'active'));
+    // The guesser leaves out the receives that seem to have lost a `Promise.race`. An older broker cannot be polled, so
+    // `pollable` returns no wait for it.
     const waits = this.guesser?.eligible(inState('waiting'), this.operations, this.#turn) ?? inState('waiting');
     const polled = dialect.pollable(waits);
     const yielding = inState('queued').filter((each) => yieldsTo(each, polled));
@@ -438,6 +459,7 @@ export class Replay {
     if (polled.some(({ dueAt }) => (idle ? hasMoved : dueAt <= time))) return void this.#poll(waits);
     if (idle) return this.#suspend([...waits, ...rests, ...inState('postponed')], time);
     const dueAt = Math.min(...[...polled, ...rests].map((each) => each.dueAt));
+    // A timer can fire slightly early, so one millisecond is added.
     if (dueAt < Infinity) this.#timer = setTimeout(() => this.schedule(), dueAt - time + 1);
   }
 
@@ -446,6 +468,7 @@ export class Replay {
    */
   #withoutYielding(queued: Operation[], paused: Operation[], busy: boolean): Operation[] {
     if (!queued.some(({ branch }) => branch)) return queued;
+    // The candidates for going first are the waits, the queued steps, and the operations that are at work.
     const rivals = [
       ...this.#job.dialect.pollable(paused.filter(({ isWait }) => isWait)),
       ...queued.filter(({ sort }) => sort === 'step'),
@@ -472,6 +495,8 @@ export class Replay {
     const byName = new Map(operations.filter((each) => this.operations.has(each)).map((each) => [each.name, each]));
     if (response.status === 'rejected') {
       this.#moves++;
+      // If the broker names the invalid wait, only that one fails, and the added move has the others polled again.
+      // Otherwise, it has rejected the whole request, and the job becomes a dead letter.
       const error = new StepError(`cannot wait for ${response.name ?? operations[0]!.name}: ${response.error}`);
       if (!response.name) return this.halt(error, { status: 'dlq', error: error.message, errorType: error.name });
       byName.get(response.name)?.move('active');
@@ -499,6 +524,7 @@ export class Replay {
     const waits = paused.flatMap(({ wait }) => wait ?? []);
     const times = paused.filter(({ wait }) => !wait).map(({ dueAt }) => Math.ceil(Math.max(dueAt - time, 0)));
     const delayMs = times.length > 0 ? Math.min(...times) : undefined;
+    // If steps have only thrown `Postpone`, the job waits for nothing, and an ack with a delay is enough.
     const isPostponed = paused.every(({ state }) => state === 'postponed');
     const wait = isPostponed ? undefined : this.#job.dialect.suspension(waits, delayMs, this.#job.resumePriority);
     const error = new Suspended(`${this.#job.toString()} waits for ${paused.map(({ name }) => name).join(', ')}`);

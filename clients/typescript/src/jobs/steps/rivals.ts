@@ -1,8 +1,9 @@
 // Lets a signal or a message that is already stored win a race before another branch starts work. For example, a job
 // that was told to stop while it was waiting must not send one more mail when it wakes.
 //
-// A branch's rivals are the other branches of the same `job.race`. `Replay` keeps a step or a child queued while it
-// yields to a rival, and polls that rival's waits first.
+// A branch's rivals are the other branches of the same `job.race`. An operation is one call in a branch: a step, a wait
+// or the start of children. `Replay` keeps a step or a child in the state `queued`, in which it has not started, while
+// it yields to a rival. It first polls the rival's waits, which asks the broker whether one of them has finished.
 import type { Branch, Operation } from './states.js';
 
 /** Whether a queued step or child must let one of `others` go first, because that belongs to a rival. */
@@ -14,25 +15,35 @@ export function yieldsTo(operation: Operation, others: readonly Operation[]): bo
         (rival) => rival !== branch && rival.race === branch.race && precedes(other, rival, operation),
       ),
     );
+  // Races can be nested, so an operation is in several branches, and yields to the rivals of each.
   return operation.branches.some((branch) => !mustGoOn(branch, operation) && hasRival(branch));
 }
 
-/**
- * Whether a branch starts this operation without regard to its rivals. A step does if the branch has received a signal,
- * a message or a child's result, which it must be able to use, or if the branch has already run a step in this attempt.
- * A child does only after a signal or a message, and only if it is not owned.
- */
+/** Whether a branch starts this step or child without regard to its rivals. */
 function mustGoOn({ hasTaken, hasCompletedChild, hasRunStep }: Branch, { sort, owns }: Operation): boolean {
-  return sort === 'step' ? hasTaken || hasCompletedChild || hasRunStep : hasTaken && !owns;
+  // The branch has taken a signal or a message, or its owned child has completed. If a rival won before the next step,
+  // that message would go unhandled, or that child's payment unrecorded.
+  const mustHandleResult = hasTaken || hasCompletedChild;
+  // A child can handle a taken message too. An owned child always yields, because a rival that wins must stop it, and a
+  // stop cannot take back a request that the child has sent.
+  const childHandlesMessage = hasTaken && !owns;
+  // With `hasRunStep`, the branch is past its first step of this attempt, which is the one that checks for what has
+  // arrived while the job was not running. Two mails without a wait between them are therefore both sent.
+  return sort === 'step' ? mustHandleResult || hasRunStep : childHandlesMessage;
 }
 
-/**
- * Whether a rival's operation, the first argument, goes before `operation`. A step does if the rival has taken a signal
- * or a message, which that step handles. A wait does until a poll has shown that it is unfinished. A sleep goes only
- * before an owned child.
- */
+/** Whether the first argument, an operation of the branch `rival`, goes before the queued `operation`. */
 function precedes({ sort, state, isWait, wait }: Operation, rival: Branch, operation: Operation): boolean {
-  if (sort === 'step') return rival.hasTaken && !['resting', 'postponed', 'blocked'].includes(state);
+  // A step in these states is not about to finish: it waits for its own retry, has thrown `Postpone`, or cannot go on
+  // in this attempt.
+  const isStalled = ['resting', 'postponed', 'blocked'].includes(state);
+  // A step that handles the rival's signal goes first. For example, "confirm the unsubscription" precedes a new mail.
+  if (sort === 'step') return rival.hasTaken && !isStalled;
+  // Apart from steps, only a wait that has no outcome yet can go first.
   if (!isWait || (state !== 'queued' && state !== 'waiting')) return false;
-  return !operation.hasCheckedRivals && (operation.owns || !wait?.sleep);
+  // A sleep that is over is not a request to stop, so a step that races a deadline still starts. Only an owned child
+  // yields to a sleep, because the race would have to stop that child at once.
+  const holdsBack = operation.owns || !wait?.sleep;
+  // `hasCheckedRivals` is set when a poll has found that no rival's wait has finished.
+  return !operation.hasCheckedRivals && holdsBack;
 }

@@ -7,8 +7,9 @@ export interface Rules {
   /** Whether a step's function may wait. The function then runs again from its start when the job wakes. */
   readonly waitsInSteps: boolean;
   /**
-   * Whether a suspension, a `Postpone` or a misuse reaches the handler as an error that it can catch. Otherwise, the
-   * operation's promise never settles.
+   * Whether the handler gets an error that it can catch when its attempt must end early: because the job begins to
+   * wait, a step has thrown `Postpone`, or the steps were misused. Otherwise, the promise that the handler awaits never
+   * settles, so that no `catch` block takes such an end for a failure.
    */
   readonly catchesHalts: boolean;
   /** Whether a running step finishes and is saved, even if the job must stop or the handler has returned. */
@@ -19,8 +20,8 @@ export interface Rules {
    */
   readonly keepsFailures: boolean;
   /**
-   * Whether a replay continues the job instead of retrying it. It then writes no progress until it has caught up, and
-   * each newly saved step renews the job's retries.
+   * Whether a replay continues the job instead of retrying it. The job then writes no progress until it has replayed
+   * its saved steps, and each newly saved step gives it all its retries back.
    */
   readonly resumes: boolean;
 }

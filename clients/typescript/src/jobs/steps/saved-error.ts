@@ -22,8 +22,8 @@ export interface SavedError {
   /** The thrown value, if it was not an object. */
   readonly thrown?: { value?: unknown };
   /**
-   * The highest `seq` that the handler had seen when it got the failure. A failure is saved later than it happens, so
-   * this gives its place in a replay.
+   * The highest `seq` that the handler had seen when it got the failure. The broker numbers finished steps and waits in
+   * `seq`. A failure is saved later than it happens, so this gives its place in a replay, and not its own `seq`.
    */
   after?: number;
   /** The name of the first operation that the handler reached after the failure. A replay must reach it too. */
@@ -46,7 +46,10 @@ const DETAILS = {
  * The properties that those HTTP clients have as getters or methods, or hide from `Object.keys`. They count as dropped.
  */
 const HIDDEN = ['headers', 'body', 'url', 'json', 'text', 'request', '$response'];
-/** Matches a URL. Its two groups together are the URL without its user, password and query. */
+/**
+ * Matches a URL. Its two groups together leave out the user, the password and the query, so
+ * `https://me:secret@host/path?token=1` becomes `https://host/path`.
+ */
 const URLS = /(https?:\/\/)(?:[^\s/?]*@)?([^\s?'"]*)(?:\?[^\s'"]*)?/g;
 /**
  * The properties that hold an error's causes. They are not stored, but do not count as dropped: loggers read them,
@@ -92,7 +95,9 @@ export function toSaved(error: unknown, workflow?: Workflow): SavedError {
   const attributes: Record<string, unknown> = {};
   try {
     const object = Object(error) as Record<string, unknown>;
+    // For an empty message, `describe` would return the error's code or name, and the copy would differ.
     const message = toScalar(object.message === '' ? '' : library.describe(error)) as string;
+    // `Object` has wrapped the value, so something like a string was thrown.
     if (object !== error) return { classes, message, attributes, thrown: { value: toScalar(error) } };
     for (let each: unknown = object; (each = Object.getPrototypeOf(each)) && each !== Object.prototype;) {
       classes.push(workflow?.errors.nameOf(each.constructor) ?? nameOf(each.constructor));
@@ -123,25 +128,28 @@ export function rebuild(saved: SavedError, workflow: Workflow | undefined, warn:
   if (thrown) return thrown.value;
   const find = (name: string) => workflow?.errors.find(name) ?? KNOWN.find((each) => each.name === name);
   const [nearest = Error] = namesOf(saved).flatMap((name) => find(name) ?? []);
+  // Whether the copy has the error's own class, and not only one of its base classes.
   const isListed = classes[0] === 'Error' || classes.slice(0, 1).some(find);
+  // This runs only the constructor of `Error`, and gives the result the prototype of `nearest`.
   const error = Reflect.construct(Error, [message], nearest) as Error;
   const define = (key: string, value: unknown, enumerable: boolean) =>
     Object.defineProperty(error, key, { value, enumerable, writable: true, configurable: true });
-  if (stack) define('stack', stack, false);
-  if (error instanceof AggregateError) define('errors', [], false);
-  for (const [key, value] of Object.entries(attributes)) define(key, value, key !== 'name');
+  if (stack) define('stack', stack, /* enumerable */ false);
+  if (error instanceof AggregateError) define('errors', [], /* enumerable */ false);
+  for (const [key, value] of Object.entries(attributes)) define(key, value, /* enumerable */ key !== 'name');
   // Logs and metrics would otherwise lose the name of a class that is not listed.
-  if (!isListed && error.name === 'Error') define('name', classes[0] ?? 'Error', false);
+  if (!isListed && error.name === 'Error') define('name', classes[0] ?? 'Error', /* enumerable */ false);
   for (const [key, each] of Object.entries(details)) {
-    define(key, guard({ ...each.attributes }, `${key}.`, warn, each.dropped), true);
+    define(key, guard({ ...each.attributes }, `${key}.`, warn, each.dropped), /* enumerable */ true);
   }
   if (workflow && classes[0] && !isListed) warnOfUnlisted(workflow, classes[0], warn);
-  return guard(error, '', warn, dropped);
+  return guard(error, /* prefix */ '', warn, dropped);
 }
 
 /**
  * Returns the class names to look for, the most specific first. If the first stored names look minified, the error's
- * own `name` is tried after them, because it may still identify the class.
+ * own `name` is tried after them, because it may still identify the class. For example, `['t', 'Error']` becomes
+ * `['t', 'CardDeclined', 'Error']`.
  */
 function namesOf({ classes, attributes: { name } }: SavedError): string[] {
   const firstReal = classes.findIndex((each) => !looksMinified(each));
@@ -149,7 +157,10 @@ function namesOf({ classes, attributes: { name } }: SavedError): string[] {
   return [...classes.slice(0, firstReal), name, ...classes.slice(firstReal)];
 }
 
-/** Defines the dropped properties on a rebuilt object, so that reading one logs a warning and returns `undefined`. */
+/**
+ * Defines the dropped properties on a rebuilt object, so that reading one logs a warning and returns `undefined`.
+ * `prefix` is the object's path in that warning, such as `response.`.
+ */
 function guard(object: object, prefix: string, warn: Warn, dropped: string[] = []): object {
   const keys = dropped.filter((key) => !(key in object));
   const advice = 'catch the error inside the step, and return or throw what the handler needs';

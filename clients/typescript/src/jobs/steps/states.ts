@@ -3,6 +3,9 @@
 // and the other files of this folder read and update these objects.
 //
 // docs/internals/worker-contract.md has the diagrams. The Python library has the same states.
+//
+// In a late race (late.ts), one branch has ended first while another holds a message or a child's result that would be
+// lost. The branches then go on one after another. A halt ends the attempt whatever its handler does.
 import type { Hold } from '../../base/errors.js';
 import type { Entry, Wait } from '../../protocol/steps.js';
 import type { SavedError } from './saved-error.js';
@@ -24,14 +27,14 @@ export type State =
   | 'queued' // it waits for its turn to start
   | 'running' // its function has been called
   | 'saving' // its value is on its way to the broker
-  | 'resting' // it is between two of its own attempts
+  | 'resting' // it is a step that has failed, and waits for its own retry
   | 'waiting' // it needs a signal, a message, a deadline or its children
-  | 'continuing' // it starts the job's next run, once all others are waiting
-  | 'postponed' // its function has asked for a later attempt of the job
-  | 'blocked' // it cannot go on in this attempt
+  | 'continuing' // it is a `continueWith`, which ends the run once all other operations are waiting
+  | 'postponed' // its function has thrown `Postpone`
+  | 'blocked' // it cannot go on, because the attempt has halted or the job is cancelled
   | 'ready' // it has an outcome, which waits for its turn
   | 'delivered' // the handler has its outcome
-  | 'stopped'; // the attempt has ended at it
+  | 'stopped'; // a task's handler has got the error of a halt from it
 
 /**
  * The type of an operation. A `wait` is for a signal or a time, and a `receive` for a message. A `request` is not
@@ -73,11 +76,20 @@ export class Branch {
   isWithdrawn = false;
   /** Whether an owned child of the branch has completed, and the branch has reached no wait or child since. */
   hasCompletedChild = false;
-  /** The names of the waits that the branch has reached since its last step or child. */
+  /**
+   * The names of the waits that the branch has reached since its last step or child. If the branch loses a late race,
+   * their signals and messages become unread again.
+   */
   lastWaits: string[] = [];
-  /** Whether the branch's last finished wait has taken a signal or a message, and no child has ended since. */
+  /**
+   * Whether the branch's last finished wait has taken a signal or a message, and no child has ended since. The steps
+   * that follow handle that message, so they go before those of other branches.
+   */
   hasTaken = false;
-  /** Whether the branch has taken a signal or a message, and has since begun no step and reached no wait or child. */
+  /**
+   * Whether the branch has taken a signal or a message, and has since begun no step and reached no wait or child. If
+   * another branch ends now, this one is late.
+   */
   hasUnusedTake = false;
   /**
    * The names of the steps that save the races inside this branch. They do not count as a use of a signal or message.
@@ -104,6 +116,7 @@ export class Branch {
   /** Records that the branch has reached an operation. `isNew` says that the broker has no record of it. */
   reach({ name, sort, isWait }: Operation, isNew: boolean): void {
     this.hasCompletedChild &&= sort === 'step';
+    // A new step uses the message only in `startStep`, because the branch may still lose while that step is queued.
     if (sort !== 'step' || !isNew) this.#useTake(name);
     this.lastWaits = isWait ? [...this.lastWaits, name] : [];
   }
@@ -196,11 +209,12 @@ export class Operation {
   /** The error for the step's timeout, once that has passed. */
   timeoutError?: Error;
   /**
-   * The saved failures whose `next` the handler had not yet reached when it reached this operation. If one is still
-   * unreached when this operation would start, the handler has taken another branch than before.
+   * The saved failures whose `next` the handler had not yet reached when it reached this operation. `next` is the
+   * operation to which an earlier attempt went on after the failure. If one is still unreached when this operation
+   * would start, the handler has taken another path than before.
    */
   follows: readonly Failure[] = [];
-  /** Whether the operation had already finished in the journal when the handler reached it. */
+  /** Whether the operation already had a stored outcome when the handler reached it. */
   hasEntry = false;
   /** Whether the operation is an `invoke` that owns its child. */
   owns = false;
@@ -268,7 +282,7 @@ export class Operation {
     return this.#state === 'stopped' || (this.inner?.some((each) => each.containsStop) ?? false);
   }
 
-  /** The error of an enclosing step whose timeout has passed. */
+  /** The timeout error of an enclosing step, at any depth, if that step's timeout has passed. */
   get overrun(): Error | undefined {
     return this.parent?.timeoutError ?? this.parent?.overrun;
   }

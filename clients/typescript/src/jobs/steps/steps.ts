@@ -10,6 +10,9 @@
 // - An outcome gets its turn when `Replay` lets the handler see it. That order is the same in every attempt.
 // - A job suspends when it can only wait. It gives up its worker, and wakes as a new attempt.
 // - An attempt halts when it must end whatever its handler does, as at a suspension.
+// - A failure is saved if the handler catches it and goes on. Later attempts then get the same error (branches.ts).
+// - The rules say how a tracked task differs from a workflow. `catchesHalts` and `waitsInSteps` are true for a task,
+//   and `keepsFailures` for a workflow. The job's `dialect` says what the broker's version supports.
 //
 // This file has what is particular to each method, and the end of an attempt. lifecycle.ts has what all operations
 // share.
@@ -150,9 +153,12 @@ export class Steps {
     await replay.closed;
     this.#lifecycle.inHandler = false;
     const { halted, ended } = replay;
+    // A suspended handler should never end. If it does, it was awaiting something else, such as a timer.
     if (!ended) void Promise.allSettled([result]).then(() => this.#lifecycle.warnIfSuspended());
+    // A halt with this outcome is a suspension, a release or a continuation. `finish` returns that outcome.
     if (halted?.outcome?.status === 'postponed') return undefined;
     if (halted && ended !== 'returned') throw halted.error;
+    // The handler has got a saved failure, but has not reached the operation to which an earlier attempt went on.
     const [left] = this.#branches.unfollowed;
     if (left && ended === 'returned') throw leftBranch(left);
     return result;
@@ -178,7 +184,7 @@ export class Steps {
     // A task cannot list error classes, so the copy of a saved error may send its replay down another branch. That
     // failure is then forgotten and the job released, so that the step runs again and throws the real error.
     const [left] = this.#rules.keepsFailures ? [] : this.#branches.unfollowed;
-    if (left && (await this.#journal.reportFailure(left.operation.name, true))) return RELEASED;
+    if (left && (await this.#journal.reportFailure(left.operation.name, /* forget */ true))) return RELEASED;
     const outcome = await (ending.status === 'completed' ? this.#releaseUnseen(ending) : this.#failAt(ending, error));
     if (outcome.status === 'completed' || outcome.status === 'dlq') this.#warnOfUnreached();
     return outcome.status === 'completed' && this.#journal.hasMail ? { ...outcome, hasMail: true } : outcome;
@@ -189,14 +195,17 @@ export class Steps {
     const entry = await this.#lifecycle.perform(name, 'step', async (step, pending) => {
       const { retries = 0, backoffMs = DEFAULT_BACKOFF_MS } = options ? checked(() => toPolicy(options)) : {};
       const timeoutMs = options?.timeoutMs === Infinity ? undefined : options?.timeoutMs;
+      // `pending` is set if an earlier attempt of the job has left the step between two of its own retries.
       for (let attempts = pending?.attempts ?? 0, restMs = pending?.remainingMs; ;) {
         if (restMs !== undefined) await this.replay.pause(step, 'resting', restMs);
         await this.#lifecycle.admit(step);
         for (const branch of step.branches) branch.startStep(name);
         let value: unknown;
         try {
-          value = await this.functions.call(step, run, timeoutMs, attempts < retries);
+          value = await this.functions.call(step, run, timeoutMs, /* willRetry */ attempts < retries);
         } catch (error) {
+          // The step is not retried if the attempt has halted inside it, an enclosing step has timed out, or the job is
+          // interrupted.
           const isCutOff = step.containsStop || step.overrun || this.#job.interruption;
           if (isCutOff) throw error;
           // A `Postpone` inside another step of a workflow becomes a pause on this worker, because the end of the
@@ -210,6 +219,8 @@ export class Steps {
             if (each.isWithin(step)) this.#lifecycle.reached.delete(inner);
           continue;
         }
+        // A task's function may have caught a halt and returned. That value is not the step's result, so it is not
+        // saved.
         return step.containsStop ? this.replay.block(step) : this.#journal.save(step, value);
       }
     });
@@ -232,10 +243,12 @@ export class Steps {
     check();
     const json = checked(() => toStored(value), 'the value of progress cannot be stored: ');
     const write = async (): Promise<StepResponse> => {
+      // The handler has yet to replay these records, so an earlier attempt has already reported this progress.
       if (this.#journal.ahead.size > 0) return { status: 'saved' };
       return (this.#reported = replay.link(wait ? 'write' : 'progress', `"op":"progress","value":${json}`));
     };
-    const { status, error } = await this.#lifecycle.request(write, ++this.#lifecycle.reports <= MAX_REPORTS_IN_TURN);
+    const inTurn = ++this.#lifecycle.reports <= MAX_REPORTS_IN_TURN;
+    const { status, error } = await this.#lifecycle.request(write, inTurn);
     if (status === 'rejected') throw new StepError(error);
     if (status === 'failed') throw new QueenError(error);
     if (status !== 'saved') check();
@@ -263,6 +276,7 @@ export class Steps {
         new StepTimeoutError(`no message of the topic ${topics.join(' or ')} has arrived in time`),
       );
     });
+    // The guesser wraps the promise, to see whether it loses a `Promise.race` (race-guessing.ts).
     return this.replay.guesser?.watch(message, topics, this.#lifecycle.reached.get(name)) ?? message;
   }
 
@@ -286,6 +300,7 @@ export class Steps {
     return continueWith({ ...run, reached: this.#lifecycle.reached, scope: this.functions.scope }, args);
   }
 
+  /** A sleep is a wait for a signal with its own name, which ends it early. Its timeout is the normal end. */
   async sleep(name: string, durationMs: number): Promise<void> {
     await this.#wait(name, 'wait', (isNew) => ({
       signals: [name],
@@ -306,6 +321,7 @@ export class Steps {
    */
   async invoke(name: string, call: Call, options?: Checked<JoinOptions>): Promise<unknown> {
     const owns = options?.cancelOnTimeout && this.#job.dialect.ownsChildren(this.#log);
+    // `invoked` makes the child store its result. Any value that is not a call is passed on, and rejected there.
     const children = await this.children(name, [call?.invoked?.() ?? call], options, owns);
     for await (const outcome of children.total === 1 ? children.outcomes() : []) {
       // A stored null becomes `undefined`, as it does in the result of a job's handle.
@@ -323,6 +339,7 @@ export class Steps {
    */
   async children(name: string, calls: Calls, options?: Checked<JoinOptions>, owns = false): Promise<Children> {
     const produce = async (operation: Operation, pending?: Pending) => {
+      // With a `pending` record, an earlier attempt has stored the whole list. The wait for children is called a join.
       const entry = pending ? undefined : await this.#create(operation, calls, options, owns);
       return entry ?? this.#await(operation, { join: true, timeoutMs: MAX_WAIT_MS });
     };
@@ -348,6 +365,7 @@ export class Steps {
     owns: boolean,
   ): Promise<Entry | undefined> {
     const { name, branch } = operation;
+    // An owned child is stored with the names of its races, so that it can be stopped if a deploy removes its `invoke`.
     const parent = owns && branch ? toParent(branch.races) : operation.parent?.name;
     const { dialect } = this.#job;
     const timeout = checked(() => dialect.joinTimeout(options?.timeoutMs, options?.cancelOnTimeout));
@@ -356,6 +374,8 @@ export class Steps {
     if (owns) this.#owned.joins.add(operation);
     const list = [...(typeof calls === 'function' ? await this.functions.call(operation, calls) : calls)];
     if (list.length === 0 && !dialect.stores('join')) return this.#journal.save(operation, NO_CHILDREN);
+    // With `asList`, no child starts until the list is complete. If the broker already has a part of this list, an
+    // earlier attempt has begun it in the older form, which starts each chunk at once, and it must go on that way.
     const asList = dialect.stores('join') && !this.#journal.lists.includes(name);
     const head = dialect.head({ name, parent, ...timeout, owned: owns || undefined });
     const send = (...request: StepRequest) => this.#lifecycle.send(operation, ...request);
@@ -428,21 +448,27 @@ export class Steps {
    */
   async #failAt(ending: Outcome, error: unknown): Promise<Outcome> {
     const { keepsFailures } = this.#rules;
+    // The origins are the failures behind the error. `chainOf` follows its causes, and `wrappedBy` also its properties.
     const origins = this.#branches.originsOf(error, keepsFailures ? chainOf : wrappedBy);
+    // A saved failure that is not an origin stays saved, so a retry gets it again.
     const kept = this.#branches.saved.find((failure) => !origins.includes(failure));
     const { last } = this.#branches;
-    // A task's error may not refer to the failure that caused it. The latest failure is taken as the cause, and
-    // forgotten, if it is saved and the task postpones, or if it is replayed and the task fails. That does not apply
-    // once a wait has followed it.
+    // A task's error may not refer to the failure that caused it, as with a plain `throw new Error(…)` in a catch
+    // block. Every later attempt would then replay that failure and end alike. The latest failure is therefore taken as
+    // the origin if it is saved and the task postpones, or if it comes from an earlier attempt (`stored`) and the task
+    // fails.
     const repeats = last && (ending.status === 'postponed' ? isSaved(last) : last.state === 'stored');
+    // A failure that a wait has followed is not taken as the origin.
     const guessesOrigin = !keepsFailures && origins.length === 0 && last !== this.#lifecycle.failureBeforeWait;
     if (repeats && guessesOrigin) origins.push(last);
     for (const failure of origins)
-      await this.#journal.reportFailure(failure.operation.name, !keepsFailures && isSaved(failure));
+      await this.#journal.reportFailure(failure.operation.name, /* forget */ !keepsFailures && isSaved(failure));
     if (ending.status === 'postponed') return ending;
     const child = this.#branches.childOf(error);
+    // The job may also have failed at one of these, which then becomes its `failedStep`: a step whose value cannot be
+    // stored, a fallback for a failed child, that child's `invoke`, or a wait that has timed out.
     const endedAt = this.#journal.unstorable ?? this.#branches.fallbackOf(child) ?? child ?? this.#lifecycle.endedAt;
-    if (endedAt !== undefined) await this.#journal.reportFailure(endedAt, false);
+    if (endedAt !== undefined) await this.#journal.reportFailure(endedAt, /* forget */ false);
     const retryReplaysFailure = kept && !keepsFailures && !child && ending.status === 'failed';
     if (retryReplaysFailure) {
       const advice = 'with saveFailures: false, a retry runs every failed step again';
@@ -459,12 +485,11 @@ export class Steps {
       : ending;
   }
 
-  /**
-   * Warns of stored steps that the job has ended without reaching, which suggests that its code has changed. Records
-   * inside another step, and the owned children of races, are not expected to be reached.
-   */
+  /** Warns of stored steps that the job has ended without reaching, which suggests that its code has changed. */
   #warnOfUnreached(): void {
     if (!this.#job.hasSteps) return;
+    // Three types of record are not expected to be reached: the start of a job that runs at most once, a record inside
+    // another step, and the owned child of a race, whose `parent` has the labels of races.
     const isSkipped = ({ name, parent }: Pending | Entry) =>
       name !== START_RECORD &&
       !this.#lifecycle.reached.has(name) &&

@@ -1,6 +1,9 @@
 // Finds the signals and messages that a wait has taken in the broker, but that the handler has never seen. That happens
-// to the loser of a race, and to a wait that new code no longer reaches. `Steps` releases them when the job completes
-// or continues, so that they are not lost.
+// to the loser of a race, and to a wait that new code no longer reaches. `Steps` makes them unread again when the job
+// completes or continues, so that they are not lost.
+//
+// The broker has an entry for each finished step or wait, and numbers them in `seq` in the order of their writes. It
+// has a pending record for each that has only begun.
 import type { Entry, Pending } from '../../protocol/steps.js';
 
 /** The kinds of entry in which a wait has taken something. */
@@ -38,11 +41,13 @@ export class Takes {
   }
 
   /**
-   * Returns the entries that no attempt has given to the handler. An undelivered wait that this attempt has reached
-   * counts as unseen. For any other, an earlier attempt may have seen it, which is assumed if work was saved after it,
-   * or if there is unfinished work that this attempt has not reached.
+   * Returns the entries that no attempt has given to the handler. `reached` has the names of the steps and waits that
+   * the handler has called in this attempt.
    */
   unseen(reached: ReadonlyMap<string, unknown>): Entry[] {
+    // A wait that this attempt has reached, but not delivered, counts as unseen. One that it has not reached may have
+    // been seen by an earlier attempt, and its message must not be handled twice. It therefore counts as unseen only if
+    // no work can have followed it: none was saved after it, and this attempt has reached all unfinished work.
     const hasLeftWork = this.#unfinishedWork.some((name) => !reached.has(name));
     return [...this.#undelivered.values()].filter(
       ({ name, seq }) => reached.has(name) || (!hasLeftWork && (seq ?? 0) > this.#workedUntil),
