@@ -30,12 +30,17 @@ import type { Shared } from './schedule/shared.js';
  * accepts no timers, but can still deliver jobs. A guess.
  */
 const SCHEDULE_TIMEOUT_MS = 5000;
-/** How often the keeper gets a new description of the worker. That is twice for each heartbeat. */
+/**
+ * How often the keeper gets a new description of the worker. That is twice for each heartbeat, which comes every 8 s.
+ */
 const DESCRIBE_MS = 4000;
 
 /** Runs the phases of one worker, and keeps the keeper informed of its readiness and its description. */
 export class Control {
-  /** Whether an uncaught error has stopped the worker. Any running job may be its cause, so none is released. */
+  /**
+   * Whether an uncaught error has stopped the worker. Any running job may be its cause, so none is released. Its lease
+   * expires instead, which counts as a delivery, so `maxDeliveries` can stop a job that always crashes.
+   */
   hasCrashed = false;
   readonly #app: Internals;
   readonly #shared: Shared;
@@ -69,6 +74,7 @@ export class Control {
 
     await this.#checkBroker();
 
+    // A runner that `kills` has child processes. A crash there ends only one call, so no job needs to run alone.
     const isolation = runner.kills ? undefined : new Isolation(this.#shared);
     const drain = drains ? new Drain(this.#shared, this.#pools) : undefined;
     const queues = new Set(this.#pools.map(({ subscription }) => sourceOf(subscription)));
@@ -76,11 +82,14 @@ export class Control {
     const declared = new Map([...queues].map((queue) => [queue, declarations.startQueue(queue)]));
     const scheduled = Promise.all(declared.values()).then(() => declarations.startSchedules([...queues]));
     scheduled.catch(() => undefined); // it is awaited below, unless a queue has failed
+    // Each pool begins to pop as soon as its own queue is ready. While a request takes long, `during` leaves the slots
+    // that all queues share to the other pools.
     const prepared = this.#pools.map(async (pool) => {
       const { scheduler, queue } = pool;
       await scheduler.during(declared.get(sourceOf(pool.subscription))!);
       await within(SCHEDULE_TIMEOUT_MS, scheduled);
       await scheduler.during(readSettings(this.#app, queue, signal));
+      // `start` is set only if the first pop must create a consumer group that wants only new messages.
       const start = await scheduler.during(firstStart(queue, transport, startedAt, signal));
       this.#fetching.push(state.supervise(new Fetcher(this.#shared, pool, isolation, drain).run(start)));
       void state.supervise(watchSettings(this.#app, queue, signal));
@@ -104,13 +113,16 @@ export class Control {
     if (!this.hasCrashed) for (const pool of pools) pool.interruptions.askAllToStop();
     state.log.info(`stopping; running jobs have ${graceMs / 1000} s to finish`);
     for (const pool of pools) pool.scheduler.releaseWaiting();
+    // An open pop gets a moment to end, because the jobs of an aborted response would stay leased.
     const linger = setTimeout(() => keeper.channel.notify('abortPops'), POP_LINGER_MS);
     const idle = state.until(() => pools.every((pool) => pool.idle));
     if (!(await within(graceMs, idle)) && !this.hasCrashed) {
+      // The grace period is over. A handler gets `INTERRUPT_MS` to react, and then its job is released anyway.
       for (const pool of pools) pool.interruptions.interruptAll();
       if (!(await within(INTERRUPT_MS, idle))) for (const pool of pools) pool.releaseRunning();
     }
-    // This wait is limited, because a pop may be waiting for a token that never comes.
+    // The pops are aborted after `POP_LINGER_MS`, and get as long again to end. The wait is limited, because a pop may
+    // be waiting for a token that never comes.
     await within(2 * POP_LINGER_MS, Promise.all(this.#fetching));
     clearTimeout(linger);
   }
@@ -148,6 +160,7 @@ export class Control {
       this.#app.registry.warn(tooOldFor('storeLogs, so no log is stored'));
     for (const { subscription } of this.#pools) {
       const { queue, noticesOf, hasWorkflows, hasAtMostOnce, compensates } = subscription;
+      // `noticesOf` marks the subscription of a queue's failure hooks, and names that queue.
       if (noticesOf) requireFeature(this.#features, 'notices', `failure hooks, which queue ${noticesOf} has`);
       if (hasAtMostOnce) requireFeature(this.#features, 'workflows', `atMostOnce, which queue ${queue} has`);
       if (compensates) requireFeature(this.#features, 'sagas', `hooks that compensate, which queue ${noticesOf} has`);

@@ -31,7 +31,7 @@ export async function reportHealth(
 
   // The write is synchronous, because handlers can fill the thread pool that asynchronous file operations need.
   const touch = () => isHealthy() && healthFile !== undefined && writeFileSync(healthFile, `${process.pid}\n`);
-  touch();
+  touch(); // an error here, such as a missing folder, fails the worker's start
   const timer = setInterval(() => {
     try {
       touch();

@@ -9,11 +9,13 @@ import type { Pool } from './schedule/pool.js';
 import type { Turns } from './schedule/turns.js';
 
 /**
- * Returns the worker's slots, and the tasks and slots of each queue. The total leaves out the pools of failure hooks.
+ * Returns the worker's slots, and the tasks and slots of each queue. A *pool* holds the jobs of one queue and consumer
+ * group. The total leaves out the pools of failure hooks, whose subscriptions have `noticesOf`.
  */
 export function describeSlots(pools: readonly Pool[], turns: Turns): Omit<Description, 'app' | 'labels'> {
   const poolsOf = (counts: (subscription: Subscription) => boolean) =>
     pools.filter((each) => counts(each.subscription));
+  // `turns.slots` is the limit for all queues together, from the option `slots` or `processes`. It may be infinite.
   const slotsOf = (some: Pool[]) =>
     Math.min(
       some.reduce((sum, { queue }) => sum + queue.concurrency, 0),
@@ -21,6 +23,7 @@ export function describeSlots(pools: readonly Pool[], turns: Turns): Omit<Descri
     );
   const tasks = new Map<string, readonly string[]>();
   for (const { subscription } of pools) {
+    // Several pools can share a queue. A consumer's has no tasks, and must not erase those of another.
     tasks.set(subscription.queue, subscription.tasks ?? tasks.get(subscription.queue) ?? []);
   }
   const ofJobs = poolsOf(({ noticesOf }) => noticesOf === undefined);
@@ -46,7 +49,7 @@ export function describeGroups(pools: readonly Pool[], turns: Turns): Map<string
 }
 
 function describeGroup({ subscription, scheduler, batches }: Pool, turns: Turns): GroupReport {
-  const name = subscription.group || null;
+  const name = subscription.group || null; // null is the queue's default group
   if (scheduler.paused) return { name, waitsFor: scheduler.paused };
   if (turns.keepsWaiting(scheduler)) return { name, waitsFor: 'slots' };
   const waitMs = Math.round(batches.fillingWaitMs);

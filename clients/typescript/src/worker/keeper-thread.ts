@@ -48,11 +48,14 @@ const TICK_MS = 50;
 /** How long a stopping worker waits for its last heartbeat. */
 const LAST_REPORT_MS = 1000;
 /**
- * The length of a pop's response above which only the host parses it, and sends the keeper a summary. A shorter
- * response costs less to parse twice than that message would.
+ * The length of a pop's response above which only the host parses it, and sends the keeper a summary. For a shorter
+ * response, a second parse costs less than the summary's message would.
  */
 const LONG_POP = 16_384;
-/** How long the host may be blocked before the worker is unhealthy. A job within its timeout does not count. */
+/**
+ * How long the host may be blocked before the worker is unhealthy. The time does not count while a handler runs within
+ * its timeout.
+ */
 const UNRESPONSIVE_MS = 30_000;
 
 const hasMessages = objectWith('messages');
@@ -86,6 +89,7 @@ class Keeper implements KeeperApi, Context, Writers {
   readonly holdMs: number;
   readonly consumerId: string;
   readonly consumerLabels?: string;
+  /** Whether acks may wait for `gatherMs`, to share a request. It becomes false when the worker stops. */
   gathers = true;
   readonly #options: KeeperOptions;
   /**
@@ -101,12 +105,12 @@ class Keeper implements KeeperApi, Context, Writers {
   readonly #acks = new Map<string, Acks>();
   /** The pop that each subscription has in flight. `waits` says whether it is a long poll. */
   readonly #pops = new Map<string, { open: AbortController; waits: boolean }>();
-  /** The long pops for which the host has yet to send a summary, by ticket. */
+  /** The pops above `LONG_POP` for which the host has yet to send a summary. A *ticket* is the number of such a pop. */
   readonly #unparsed = new Map<number, Pop>();
   #nextTicket = 0;
   /** The timer of `#tick`. It runs only while there are leases to watch or the host may be stuck. */
   #ticker?: NodeJS.Timeout;
-  /** Since when the host owes the response to a ping. The time moves on while the host may rightly be blocked. */
+  /** Since when the host owes the response to a ping. `#isHealthy` resets it while the host is allowed to block. */
   #pingedAt?: number;
   /** When the keeper abandoned a job, if the host has not responded since. */
   #abandonedAt?: number;
@@ -121,8 +125,8 @@ class Keeper implements KeeperApi, Context, Writers {
     const tokens = new Tokens((rejected) => this.host.call('token', rejected));
     this.state = new WorkerState(log);
     const warnOnce = (message: string) => this.host.notify('warnOnce', message);
-    // Every subscription has a pop in flight, so the number of connections must not be limited.
-    this.transport = new Transport(options.transport, tokens, log, Infinity, warnOnce);
+    const maxConnections = Infinity; // every subscription has a pop in flight
+    this.transport = new Transport(options.transport, tokens, log, maxConnections, warnOnce);
     this.holdMs = options.holdMs;
     this.consumerId = options.consumerId;
     this.consumerLabels = options.consumerLabels;
@@ -141,6 +145,7 @@ class Keeper implements KeeperApi, Context, Writers {
     try {
       return await this.#pop(request, open.signal);
     } catch (error) {
+      // `cancelPop` has aborted the pop, which then counts as empty.
       if (open.signal.aborted && !this.state.stopped) return undefined;
       throw error;
     } finally {
@@ -175,6 +180,7 @@ class Keeper implements KeeperApi, Context, Writers {
       waitMs,
       signal,
       onHeaders: () => (grantedAt = now()),
+      // If a lease has expired in an outage, this pop could get its job again, and the broker would reject the save.
       mustWait: () => this.hasStepsToSave(queue),
     });
     return text ? this.#receive(request, text, sentAt, grantedAt, body) : undefined;
@@ -200,8 +206,8 @@ class Keeper implements KeeperApi, Context, Writers {
    */
   #receive(request: PopRequest, text: string, sentAt: number, grantedAt: number, body?: PopBody): PopResult {
     const transferMs = now() - grantedAt;
-    const count = body?.messages.length ?? request.batch;
-    const bytesPerJob = 2 * Float64Array.BYTES_PER_ELEMENT + Int32Array.BYTES_PER_ELEMENT;
+    const count = body?.messages.length ?? request.batch; // an unparsed pop may have all jobs that it asked for
+    const bytesPerJob = 2 * Float64Array.BYTES_PER_ELEMENT + Int32Array.BYTES_PER_ELEMENT; // start, duration and cell
     const memory = new SharedArrayBuffer(count * bytesPerJob);
     const times = new Float64Array(memory, 0, 2 * count);
     const cells = new Int32Array(memory, times.byteLength, count);
@@ -209,7 +215,8 @@ class Keeper implements KeeperApi, Context, Writers {
     const pop = { ...result, request, sentAt, grantedAt };
     this.#ticker ??= setInterval(() => this.#tick(), TICK_MS);
     if (transferMs > TICK_MS) {
-      this.#keep(pop).tick(now()); // the lease may have expired on the way
+      // The response was slow, so its lease may be due for renewal, or have expired. Do not wait for the host.
+      this.#keep(pop).tick(now());
     } else if (body) {
       this.#keep(pop, summarize(body, request));
     } else {
@@ -261,13 +268,14 @@ class Keeper implements KeeperApi, Context, Writers {
     this.collect();
     const chosen = only ? [this.#acksOf(only)] : [...this.#acks.values()];
     for (const acks of chosen) acks.flush();
-    // An ack that is still gathering after this flush belongs to a later job, so `isSending` ignores it.
+    // `isSending` ignores an ack that waits for `gatherMs`. After the flush above, that can only be a later job's.
     await this.state.until(() => chosen.every((acks) => !acks.isSending));
   }
 
   cancelPop(of: Pick<PopRequest, 'queue' | 'group'>): void {
     const pop = this.#pops.get(keyOf(of));
-    if (pop?.waits) pop.open.abort(); // a pop that does not wait ends soon, and may have to create its group
+    // A pop that does not wait is left alone. It ends soon, and may be the one that creates its consumer group.
+    if (pop?.waits) pop.open.abort();
   }
 
   stopGathering(): void {
@@ -300,6 +308,10 @@ class Keeper implements KeeperApi, Context, Writers {
     return this.steps.overdue || [...this.#leases.values()].some((each) => each.queue === queue && each.endangersSteps);
   }
 
+  /**
+   * Reports a job that the keeper has given up, because its handler is still running `holdMs` after its timeout. If the
+   * host does not respond, that handler is blocking it, and `#tick` ends the process.
+   */
   abandoned(lease: Lease, index: number): void {
     this.#leftBehind.set(`${lease.id}/${index}`, lease);
     this.#abandonedAt ??= now();
@@ -316,7 +328,7 @@ class Keeper implements KeeperApi, Context, Writers {
 
   #acksOf({ queue, group }: Pick<PopRequest, 'queue' | 'group'>): Acks {
     const key = keyOf({ queue, group });
-    if (!this.#acks.has(key)) this.#acks.set(key, new Acks(this, this));
+    if (!this.#acks.has(key)) this.#acks.set(key, new Acks(/* context */ this, /* writers */ this));
     return this.#acks.get(key)!;
   }
 
@@ -342,6 +354,7 @@ class Keeper implements KeeperApi, Context, Writers {
       clearInterval(this.#ticker);
       this.#ticker = undefined;
     } else if (time > this.#abandonedAt + INTERRUPT_MS && !this.#working) {
+      // The host has not responded since a job was abandoned, and no other job may still complete in time.
       clearInterval(this.#ticker);
       void this.#killProcess();
     }
@@ -353,6 +366,7 @@ class Keeper implements KeeperApi, Context, Writers {
       this.#pingedAt = now();
       void this.host.call('ping').finally(() => (this.#pingedAt = undefined));
     }
+    // A start hook may block the host, and so may a handler within its timeout.
     if (this.#health.isStarting || this.#working) this.#pingedAt = now();
     return !this.#health.hasFailed && now() < this.#pingedAt + UNRESPONSIVE_MS;
   }
@@ -371,7 +385,7 @@ class Keeper implements KeeperApi, Context, Writers {
       // The first process of a container cannot kill itself, but the inspector can interrupt its main thread.
       const session = new (await import('node:inspector')).Session();
       session.connectToMainThread();
-      // The program's `exit` listeners are removed, because one of them could block the exit.
+      // The program's `exit` listeners are removed, because one could block the exit. 137 is the status of a SIGKILL.
       session.post('Runtime.evaluate', { expression: "process.removeAllListeners('exit').exit(137)" });
     }
   }

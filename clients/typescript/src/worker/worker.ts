@@ -39,7 +39,10 @@ export class Worker {
   readonly #pools: Pool[];
   readonly #control: Control;
 
-  /** With `numberTag`, handlers receive the numbers that JavaScript would round as tagged strings. */
+  /**
+   * With `numberTag`, a number that JavaScript would round reaches the handler as a string with that tag. `--exec` and
+   * `--http` use this to pass payloads on exactly.
+   */
   constructor(app: Internals, options: Checked<WorkOptions>, numberTag?: string) {
     const { concurrency, graceMs, gatherMs } = checkOptions(options);
     const { processes, maxMemoryMb, healthFile, healthPort, healthHost, readyPath, drain: drains = false } = options;
@@ -51,7 +54,10 @@ export class Worker {
     this.#app = app;
     this.#options = options;
     const state = new WorkerState(log);
+    // When a child process becomes free, `offer` lets the pools start their next jobs.
     const runner = processes ? new Supervisor(state, processes, maxMemoryMb, () => turns.offer()) : localRunner(app);
+    // A job keeps its lease for `holdMs` after its timeout, and then fails although its handler still runs. A child
+    // process is killed instead, which ends its job.
     const holdMs = runner.kills ? Infinity : graceMs;
     const transport = { ...producer.transport.settings, numberTag };
     const consumerId = `${hostname()}:${process.pid}${++created > 1 ? `:${created}` : ''}`;
@@ -61,8 +67,9 @@ export class Worker {
     this.#shared = { state, keeper, runner, turns, graceMs, gatherMs, jobLog };
     this.#pools = subscriptions.map((each) => {
       const slots = Math.min(registry.concurrencyOf(sourceOf(each)) ?? concurrency, turns.slots);
-      const unread = { settings: IMPLICIT_QUEUE, features: [], limited: false };
-      const queue = { subscription: each, drains, concurrency: slots, ...unread };
+      // These values apply until the broker has reported the real ones.
+      const assumed = { settings: IMPLICIT_QUEUE, features: [], limited: false };
+      const queue = { subscription: each, drains, concurrency: slots, ...assumed };
       return new Pool(this.#shared, queue, new HooklessTasks(producer.transport, state, each));
     });
     this.#control = new Control(app, this.#shared, this.#pools, consumerLabels);
@@ -89,7 +96,7 @@ export class Worker {
     this.#control.describe();
   }
 
-  /** Pauses the pops, or resumes them. Running jobs continue. */
+  /** Pauses the pops while the endpoint of `--http` is down, or resumes them. Running jobs continue. */
   setPaused(reason: 'endpoint' | undefined): void {
     for (const pool of this.#pools) pool.scheduler.setPaused(reason);
     this.#control.reportReadiness();
@@ -108,6 +115,8 @@ export class Worker {
     const { state, keeper, runner } = this.#shared;
     const fail = (error: unknown) => state.fail(error);
     const stopListening = onStopRequest(signal, () => state.stop());
+    // The shutdown is a chain of promises. After the stop, the worker ends its declarations and its jobs side by side.
+    // The keeper then sends the last acks, while the runner runs the stop hooks.
     const stopped = state.until(() => state.stopped);
     const undeclared = stopped.then(() => this.#control.endDeclarations()).catch(fail);
     const finished = stopped.then(() => this.#control.finishJobs()).catch(fail);
@@ -118,6 +127,7 @@ export class Worker {
     // The App uses this entry to stop the worker. `stop` does not wait for the stop hooks, because one of them may
     // itself be closing the App.
     const running = { queues: this.#options.queues, stop: () => (state.stop(), closed) };
+    // The command line calls this after an uncaught error, and waits for the result before it exits.
     const crash = () => {
       this.#control.hasCrashed = true;
       fail(new QueenError('an uncaught error has stopped the worker'));
@@ -127,8 +137,8 @@ export class Worker {
     this.#app.registry.onCrash.add(crash);
     this.#app.registry.warnOfUnused();
     void state.supervise(this.#control.serve(this.#options.drain).then(() => state.stop()));
-    // After a crash, the stop hooks run only once the keeper has closed. A hook can make a job fail that is still
-    // running, and that failure must not reach the broker.
+    // After a crash, a job may still be running, so the stop hooks wait until the keeper has closed. A hook could make
+    // that job fail, as by closing its database connection, and that failure must not reach the broker.
     const ended = finished.then(() => (this.#control.hasCrashed ? closed : undefined));
     await Promise.all([closed, ended.then(() => runner.stop()).catch(fail)]);
     this.#app.registry.onCrash.delete(crash);
@@ -154,7 +164,10 @@ export class Worker {
   }
 }
 
-/** Checks the queue order, and creates the object that divides the shared slots among the pools. */
+/**
+ * Checks the queue order, and creates the object that divides the shared slots among the pools. `known` has all
+ * subscriptions of the App, so the order may name a queue that this worker does not consume.
+ */
 function toTurns({ slots, processes, queueOrder = [] }: WorkOptions, known: Subscription[], pools: number): Turns {
   const shared = Math.min(slots ?? Infinity, processes || Infinity);
   const unknown = queueOrder.find((name) => !known.some((each) => sourceOf(each) === name));

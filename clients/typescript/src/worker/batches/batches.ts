@@ -27,9 +27,11 @@ const MAX_PARTITIONS = 10_000;
 export class Batches implements Owner {
   /** When the next batch is due. It is infinite if no job waits for a batch. */
   dueAt = Infinity;
-  /** Whether the last pop was the first and has reached `FIRST_POP`, so that it has probably left jobs behind. */
+  /**
+   * Whether the last pop was the worker's first, and has reached `FIRST_POP`. It has then probably left jobs behind.
+   */
   isCutShort = false;
-  /** The batches that are between two calls. */
+  /** The batches that are between two calls, as after a failed call has been split into halves. */
   plans: Plan[] = [];
   readonly gate: Gate;
   readonly suspects: Suspects;
@@ -37,7 +39,10 @@ export class Batches implements Owner {
   readonly #queue: Queue;
   readonly #onDue: () => void;
   readonly #collectors = new Map<Handler, Collector>();
-  /** The highest offset of each partition that has gone back to the broker. Jobs up to it do not wait again. */
+  /**
+   * The highest offset of each partition that has gone back to the broker, in a release or for a retry. Jobs up to that
+   * offset have waited for a batch once, and do not wait again.
+   */
   readonly #returned = new Map<string, number>();
   /** The pacing of pops, if the subscription can have any. `#pacing` says whether it applies now. */
   #possiblePacing?: Pacing;
@@ -49,6 +54,7 @@ export class Batches implements Owner {
 
   /** `onDue` is called when a batch or a pop can start, and while a batch finds no slot. */
   constructor(keeper: KeeperClient, queue: Queue, onDue: () => void) {
+    // The batch options of each handler. A handler of single jobs has `undefined`, and takes one job for each slot.
     const limits = queue.subscription.handlers?.map(({ policy }) => policy.batch) ?? [undefined];
     this.gate = new Gate(keeper, queue, (...postponed) => this.noteEnd(...postponed));
     this.suspects = new Suspects(keeper, queue, (delivery) => this.handlerOf(delivery));
@@ -56,7 +62,8 @@ export class Batches implements Owner {
     this.#queue = queue;
     this.#onDue = onDue;
     this.#jobsPerSlot = Math.min(...limits.map((each) => each?.size ?? 1));
-    // Only a consumer's pops are paced. A task's job that is still in the broker may expire at any time.
+    // Only a consumer's pops are paced, and it has just one handler. A subscription with `taskOf` runs tasks instead,
+    // whose jobs may expire at any time while they wait in the broker.
     if (!queue.subscription.taskOf && limits[0]?.waitMs) this.#possiblePacing = new Pacing(limits[0].waitMs);
   }
 
@@ -75,9 +82,11 @@ export class Batches implements Owner {
   demand(freeSlots: number): number {
     if (this.isDue || this.#putsPopOff) return 0;
     const wanted = Math.min(freeSlots * this.#jobsPerSlot, this.#maxPop ?? FIRST_POP);
+    // The collected jobs already fill a part of those slots. `fill` counts them in batches.
     const held = Math.round(
       [...this.#collectors.values()].reduce((sum, { fill }) => sum + fill, 0) * this.#jobsPerSlot,
     );
+    // No batch is due, so even with enough jobs for the free slots, some batch still has room for one more.
     return Math.max(Math.min(wanted - held, this.suspects.maxJobs), 1);
   }
 
@@ -96,29 +105,36 @@ export class Batches implements Owner {
     }
     if (jobs === 0) return;
     this.isCutShort = !this.#maxPop && jobs >= FIRST_POP;
-    this.#pacing?.notePop(sequences, jobs >= requested || sequences.length === this.suspects.maxPartitions);
+    const isFull = jobs >= requested || sequences.length === this.suspects.maxPartitions;
+    this.#pacing?.notePop(sequences, isFull);
     this.#jobsPerSlot = Math.round(jobs / slots);
+    // Round down to whole batches, but allow at least one.
     this.#maxPop = Math.max(Math.floor(most / this.#jobsPerSlot), 1) * this.#jobsPerSlot;
   }
 
   /** Returns a job's batch handler. Returns `undefined` if it has none, or must run alone as a last delivery. */
   handlerOf({ message: { data, lastDelivery }, arrival }: Delivery): Handler | undefined {
+    // Only the jobs of a subscription with batch handlers have an `arrival`.
     const handler = arrival && this.#queue.subscription.handlerOf((data as Envelope | null)?.task, data);
     return handler?.policy.batch && !lastDelivery ? handler : undefined;
   }
 
   /**
    * Whether a job must not wait for its batch to fill. A job waits only once, so this holds if it has been delivered
-   * before, or if its pop was put off. In an ordered queue, it also holds if a backlog waits behind the first pop.
+   * before, or if its pop was put off.
    */
   hasWaited({ message, arrival }: Delivery): boolean {
     const isRedelivered = message.deliveryAttempt > 1 || !!message.failures;
     if (isRedelivered || message.offset <= (this.#returned.get(message.partitionId) ?? -1)) return true;
+    // The small first pop has left jobs behind, and an ordered partition delivers none of them during this lease.
     const isOrderedBacklog = this.isCutShort && this.#queue.settings.ordering !== 'none';
     return isOrderedBacklog || !!this.#pacing?.hasWaited(arrival!.at);
   }
 
-  /** Collects sequences for their batches. Returns those whose first job does not belong in a batch. */
+  /**
+   * Collects sequences for their batches, and returns those whose first job does not belong in a batch. A sequence is
+   * released if `hold` says that its first job must no longer start, as after a cancellation.
+   */
   add(sequences: readonly Sequence[]): Sequence[] {
     const others = [];
     const added = new Map<Collector, Sequence[]>();
@@ -164,6 +180,7 @@ export class Batches implements Owner {
     this.#pacing?.noteEnd(delivery, outcome);
     if (outcome.status === 'completed') plan.completed++;
     else this.#noteReturn(delivery);
+    // `Suspects` must not take this delivery for a lost lease. An isolated plan is already part of its search.
     if (outcome.status === 'failed' && !plan.isIsolated) this.suspects.noteFailure(delivery);
   }
 
@@ -177,6 +194,7 @@ export class Batches implements Owner {
   /** Releases the jobs that wait for a call, or only those of one partition. */
   release(partition?: string): void {
     for (const plan of this.plans) plan.release(partition === undefined ? undefined : new Set([partition]));
+    // Keep the plans that still have calls (`parts`), or jobs that wait behind those (`tails`).
     this.plans = this.plans.filter(({ parts, tails }) => parts.length + tails.length > 0);
     for (const collector of this.#collectors.values()) this.#releaseCollected(collector, partition);
     this.#update();
@@ -239,7 +257,7 @@ export class Batches implements Owner {
    */
   #update(): void {
     const collected = [...this.#collectors.values()].map(({ dueAt }) => dueAt);
-    this.dueAt = this.plans.length > 0 ? 0 : Math.min(...collected);
+    this.dueAt = this.plans.length > 0 ? 0 : Math.min(...collected); // a plan is due at once
     clearTimeout(this.#timer);
     const time = now();
     const dueAt = this.dueAt > time ? this.dueAt : time + MAX_WAIT_MS;

@@ -66,8 +66,9 @@ export class Breaker {
   /** Until when the jobs that would be spared are postponed without a call. */
   #pausedUntil = 0;
   /**
-   * In an ordered queue, the one partition whose first job was not spared, as a test. If that job dies and the one
-   * behind it completes, the sink works and the failing jobs are bad, so their count is reset.
+   * In an ordered queue, the one partition whose first job is not spared, as a test. A spared job blocks its partition,
+   * so if all were spared, no other job could show that the sink works. If the tested job dies and the one behind it
+   * completes, the failing jobs are simply bad, and their count is reset.
    */
   #testedPartition?: string;
   /** Whether a retry has completed since the test began. The failures then came from an outage, so the test is void. */
@@ -81,21 +82,19 @@ export class Breaker {
     this.#failing = new FailingJobs(clock);
   }
 
-  /** Whether these jobs must be postponed without a call. */
+  /** Whether these jobs must be postponed without a call. `slots` is the queue's concurrency. */
   mustWait(jobs: readonly Attempt[], slots: number): boolean {
     const isPaused = this.#clock() < this.#pausedUntil;
     return this.#hasItsShare(slots) || (isPaused && heads(jobs).every((job) => this.#maySpare(job)));
   }
 
-  /**
-   * Returns the time for which to postpone a job. It grows while calls keep failing.
-   *
-   * The delay is random, so that the same bad job does not always return first. A drain ends only after a second
-   * without jobs, so its jobs return together.
-   */
+  /** Returns the time for which to postpone a job. It grows while calls keep failing. */
   delayMs(): number {
     const time = this.#clock();
     const longest = Math.min(Math.max(time - this.#failingSince, PAUSE_MS), LONGEST_DELAY_MS);
+    // The delay is random, from half of `longest` to all of it, so that the same bad job does not always return first.
+    // In a drain, all delays end at the next multiple of `longest` on the clock instead. The jobs then return together,
+    // and leave the second without jobs that a drain needs in order to end.
     return Math.round(this.#drains ? longest - (time % longest) : (longest * (1 + this.#random())) / 2);
   }
 
@@ -105,7 +104,7 @@ export class Breaker {
     const job = jobs[0]!;
     if (jobs.length > 1 || !this.#maySpare(job)) return false;
     if (!job.isOrdered || this.#testedPartition !== undefined) return true;
-    this.#testedPartition = job.partition;
+    this.#testedPartition = job.partition; // this job is the test, so it may die
     return false;
   }
 
@@ -122,14 +121,18 @@ export class Breaker {
     return keepsFailing && this.#running >= Math.max(Math.floor(slots / 2), 1);
   }
 
-  /** Whether a job is on its last retry while many jobs are failing. A job without retries is never spared. */
+  /**
+   * Whether a job is on its last retry while many jobs are failing. A job without retries is on its last attempt with
+   * no failures, and is never spared.
+   */
   #maySpare(job: Attempt): boolean {
     return job.lastAttempt && job.failures > 0 && this.#failing.count > FEW;
   }
 
   /**
-   * Records a successful call, given its `heads`. Only first attempts lower the count of failing jobs, because retries
-   * also complete while a sink keeps going down and coming back.
+   * Records a successful call. `firsts` are its jobs or, in an ordered queue, the first of each partition. Only first
+   * attempts lower the count of failing jobs, because retries also complete while a sink keeps going down and coming
+   * back.
    */
   #noteSuccess(firsts: readonly Attempt[]): void {
     this.#failedInARow = 0;
@@ -147,8 +150,8 @@ export class Breaker {
     const time = this.#clock();
     if (this.#failedInARow === 0) this.#failingSince = time;
     this.#failedInARow++;
-    // In a drain, the pause lasts until a call succeeds. The drain leaves such jobs in the queue, like others in their
-    // back-off.
+    // In a drain, the pause lasts until a call succeeds, so that the drain can end. It leaves the spared jobs in the
+    // queue, as it does any job that waits for a retry.
     if (isSpared) this.#pausedUntil = this.#drains ? Infinity : time + PAUSE_MS;
     if (jobs.length === 1) this.#failing.add(jobs[0]!);
   }
@@ -157,5 +160,6 @@ export class Breaker {
 /** Returns the first job of each ordered partition or, without ordering, all jobs. */
 export function heads(jobs: readonly Attempt[]): readonly Attempt[] {
   if (!jobs[0]!.isOrdered) return jobs;
+  // A map keeps the last value of each key, so the reversal makes it keep each partition's first job.
   return [...new Map([...jobs].reverse().map((job) => [job.partition, job])).values()];
 }

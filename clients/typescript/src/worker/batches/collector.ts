@@ -15,10 +15,13 @@ import type { Suspects } from './suspects.js';
 /** Absorbs the rounding errors in a sum of fractions. */
 const EPSILON = 1e-6;
 
-/** What a collector needs from `Batches`, which documents these members. */
+/** What a collector needs from `Batches`. */
 export interface Owner {
+  /** Makes the batches smaller for jobs that have lost a lease. */
   readonly suspects: Suspects;
+  /** Returns a job's batch handler, or `undefined` if the job does not belong in a batch. */
   handlerOf(delivery: Delivery): Handler | undefined;
+  /** Whether a job has had its wait already, as in an earlier delivery, and is therefore due at once. */
   hasWaited(delivery: Delivery): boolean;
 }
 
@@ -59,6 +62,7 @@ export class Collector {
   /** Returns the time from a job's entry into the queue until it expires, or until the broker may remove it. */
   lifetimeMs({ message }: Delivery): number {
     const { subscription, settings } = this.queue;
+    // Only the payload of a task, its *envelope*, can have deadlines. A consumer's subscription has no `taskOf`.
     const envelope = subscription.taskOf ? (message.data as Envelope) : {};
     return Math.min(lifetimeMs(message, envelope, this.handler.policy.expiresMs), settings.maxAgeMs ?? Infinity);
   }
@@ -93,7 +97,7 @@ export class Collector {
     const { handler, owner } = this;
     const deliveries: Delivery[] = [];
     const tails: Sequence[] = [];
-    let room = 1 + EPSILON;
+    let room = 1 + EPSILON; // the free fraction of the batch
     let taken = 0;
     for (const sequence of this.#sequences) {
       const size = this.sizeFor(sequence);
@@ -101,6 +105,7 @@ export class Collector {
       if (most === 0) break;
       if (!this.hasManyPartitions) this.#knownPartitions.add(sequence[0]!.message.partition);
       let count = 0;
+      // An ordered partition can mix tasks, so the batch takes its jobs only up to the first of another handler.
       while (count < most && owner.handlerOf(sequence[count]!) === handler) deliveries.push(sequence[count++]!);
       if (count < sequence.length) tails.push(sequence.slice(count));
       room -= count / size;
@@ -120,6 +125,7 @@ export class Collector {
     if (this.#sequences.length === 0) return void (this.dueAt = Infinity);
     const mayWait = this.fill + EPSILON < 1 && this.limits.waitMs > 0;
     const blocked = mayWait && this.#blocked();
+    // The jobs are due now if they may not wait, or if no further job is likely to arrive.
     if (!blocked || this.#blocksAll(blocked)) return void (this.dueAt = Math.min(this.dueAt, time));
     for (const sequence of added) {
       const [first] = sequence;
@@ -127,6 +133,7 @@ export class Collector {
       let since = this.owner.hasWaited(first!) ? -Infinity : first!.arrival!.at;
       // In a blocked partition, the wait counts from the push, because the job may have waited behind the last batch.
       if (blocked.has(partition)) since = Math.min(since, time - (Date.now() - Date.parse(createdAt)));
+      // The wait also ends when any job has used half of its lifetime, so that none expires for it.
       const halfLives = sequence.map((each) => Date.parse(each.message.createdAt) + this.lifetimeMs(each) / 2);
       const spareMs = Math.min(...halfLives) - Date.now();
       this.dueAt = Math.min(this.dueAt, Math.max(Math.min(since + this.limits.waitMs, time + spareMs), time));
@@ -139,7 +146,7 @@ export class Collector {
    */
   #blocked(): Set<string> {
     const { ordering, maxInFlight } = this.queue.settings;
-    const most = ordering === 'none' ? maxInFlight : 1;
+    const most = ordering === 'none' ? maxInFlight : 1; // how many sequences block a partition
     if (!most) return new Set();
     const held = new Map<string, number>();
     for (const [first] of this.#sequences) {

@@ -33,8 +33,8 @@ export class Gate {
   }
 
   /**
-   * Returns whether a call may start, and otherwise postpones its jobs. The calls that search for a job that crashes
-   * its worker never wait, and nor does a last delivery.
+   * Returns whether a call may start, and otherwise postpones its jobs. A call never waits if it runs alone because it
+   * may crash the worker, as an isolated plan or a last delivery does.
    */
   enter(call: BatchCall): boolean {
     const { plan, deliveries, jobs } = call;
@@ -45,12 +45,13 @@ export class Gate {
       return false;
     }
     plan.isSpared = breaker.startCall(jobs);
-    if (plan.isSpared) jobs[0]!.lastAttempt = false;
+    if (plan.isSpared) jobs[0]!.lastAttempt = false; // the handler sees this, and a failure will not be the last
     return true;
   }
 
   /** Takes the outcome of a call, and returns that of each of its jobs. A spared job's failure is a postponement. */
   leave({ plan, jobs }: BatchCall, outcome: Outcome): readonly Outcome[] {
+    // A handler that has returned has an outcome for `each` job. An error applies to all of them.
     const outcomes = outcome.each ?? jobs.map(() => outcome);
     const breaker = this.#breakerOf(plan.handler);
     breaker.endCall(jobs, outcome, plan.isSpared);
@@ -58,8 +59,8 @@ export class Gate {
   }
 
   /**
-   * Whether a drain must still wait for postponed jobs that have not failed.
-   * Call it only when the broker has every ack, because a delay begins with its ack.
+   * Whether a drain must still wait for postponed jobs that have never failed. It does not wait for the others, as for
+   * any retry. Call this only when the broker has every ack, because a delay begins with its ack.
    */
   expectsJobs(): boolean {
     const time = now();
@@ -80,9 +81,10 @@ export class Gate {
       this.#longestDelayMs = Math.max(this.#longestDelayMs, delayMs);
     jobs.forEach((job, index) => {
       const outcome = this.#released(firsts.has(job) ? delayMs : undefined);
-      this.#keeper.finish(deliveries[index]!, outcome, []);
+      this.#keeper.finish(deliveries[index]!, outcome, /* rest */ []);
       if (firsts.has(job)) this.#onPostponed(plan, deliveries[index]!, outcome);
     });
+    // The batch's later calls must not overtake the postponed jobs of their partitions.
     if (jobs[0]!.isOrdered) plan.release(new Set(jobs.map(({ partition }) => partition)));
   }
 
@@ -91,7 +93,7 @@ export class Gate {
    * expiring: it was ready to start in time.
    */
   #released(delayMs?: number): Outcome {
-    const { reportsInterruptions } = ackFields(this.#queue.features, this.#queue.settings, false);
+    const { reportsInterruptions } = ackFields(this.#queue.features, this.#queue.settings, /* hasTasks */ false);
     return { ...RELEASED, delayMs, ...(reportsInterruptions && { interrupted: true }) };
   }
 }

@@ -44,7 +44,7 @@ export class Pacing {
     const time = now();
     for (const [first] of sequences) this.#expected.delete(first!.message.partitionId);
     for (const [partitionId, until] of this.#expected) if (until <= time) this.#expected.delete(partitionId);
-    if (isFull) this.#backlogs.add(sequences.at(-1)![0]!.message.partitionId);
+    if (isFull) this.#backlogs.add(sequences.at(-1)![0]!.message.partitionId); // the partition of the last sequence
   }
 
   /**
@@ -56,10 +56,12 @@ export class Pacing {
     this.#batches += fill;
     // If these jobs have waited in the worker, others may have piled up behind their lease.
     if (now() - arrivedAt > SLACK_MS) for (const { message } of deliveries) this.#backlogs.add(message.partitionId);
+    // After a full batch, or with a backlog, more jobs are ready, so the next pop does not wait.
     if (fill >= 1 || deliveries.some(({ message }) => this.#backlogs.has(message.partitionId))) {
       this.nextPop = Math.min(this.nextPop, now());
       return;
     }
+    // The last term is the time in which one batch fills. If half a batch has arrived in 200 ms, that is 400 ms.
     this.nextPop = arrivedAt + Math.min(this.waitMs, lifetimeMs / 2, (arrivedAt - this.#emptiedAt) / this.#batches);
     this.#emptiedAt = arrivedAt;
     this.#batches = 0;

@@ -42,26 +42,29 @@ export class Plan {
   }
 
   /**
-   * Removes the next part, and returns the call with those of its jobs that may run. A job that `admit` gives an
-   * outcome goes to `refuse`, and one that was cancelled or has lost its lease is released. In an ordered partition,
-   * the jobs behind either are released too.
+   * Removes the next part, and returns the call with those of its jobs that may run. `admit` finds a job's handler, or
+   * an outcome without a run, as for an expired job. Such a job goes to `refuse`. A job that was cancelled or has lost
+   * its lease is released. In an ordered partition, the jobs behind either are released too.
    */
   nextCall(
     admit: (delivery: Delivery) => Admission,
     refuse: (delivery: Delivery, job: Attempt, outcome: Outcome) => void,
   ): BatchCall {
     const call: BatchCall = { plan: this, deliveries: [], jobs: [] };
-    const stopped = new Set<string>();
+    const stopped = new Set<string>(); // the ordered partitions whose further jobs must not run
     const part = this.parts.shift() ?? [];
     for (const delivery of part) {
       const { job, handler, outcome = RELEASED } = admit(delivery);
+      // `hold` returns false for a job that was cancelled or has lost its lease.
       const mayStart = this.#keeper.hold(delivery) && !(stopped.size > 0 && stopped.has(job.partition));
       if (mayStart && handler) {
         call.deliveries.push(delivery);
         call.jobs.push(job);
         call.handler = handler;
       } else if (job.isOrdered && call.jobs.at(-1)?.partition === job.partition) {
-        this.parts.unshift(part.slice(part.indexOf(delivery))); // this job must end after those before it
+        // This job cannot run, but its ack must follow those of its partition's jobs in this call. It therefore begins
+        // the next part.
+        this.parts.unshift(part.slice(part.indexOf(delivery)));
         break;
       } else {
         if (mayStart) refuse(delivery, job, outcome);
@@ -74,8 +77,8 @@ export class Plan {
   }
 
   /**
-   * Schedules the jobs of a failed call again, in calls of `size`. They get their payloads and headers as those
-   * arrived, because the handler may have changed them.
+   * Schedules the jobs of a failed call again, in calls of `size`. Each gets a fresh copy of its payload and headers,
+   * because the handler may have changed them.
    */
   split(deliveries: readonly Delivery[], size: number): void {
     const renewed = deliveries.map((each) => {

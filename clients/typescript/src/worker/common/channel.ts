@@ -49,6 +49,7 @@ export class Channel<Remote extends Methods<Remote>> {
   }
 
   receive(message: unknown): void {
+    // A handler may send any value to its parent process, even null. `Object` makes each safe to destructure.
     const { queen, id, method, args, value, error } = Object(message) as Envelope;
     if (!queen) return;
     if (method !== undefined) {

@@ -9,9 +9,9 @@ import type { Outcome } from '../../jobs/outcome.js';
 export interface Delivery {
   readonly message: PoppedMessage;
   readonly leaseId: string;
-  /** The states of all jobs of the pop, in memory that the keeper shares. See keeper/protocol.ts. */
+  /** The *cell* of each job of the pop: its state, in memory that the keeper shares. See keeper/protocol.ts. */
   readonly cells: Int32Array;
-  /** The start times and durations of all jobs of the pop, also shared. See `PopResult`. */
+  /** Also shared: each job's start time at `2 * index`, or 0 before its start, and its duration right after that. */
   readonly times: Float64Array;
   /** The position of the message in its pop. */
   readonly index: number;
@@ -19,8 +19,8 @@ export interface Delivery {
   /** The pop that has brought the message. It is set only in a subscription with batch handlers. */
   readonly arrival?: Arrival;
   /**
-   * Set once the job has sent log lines or values to the keeper. Its outcome must then travel as a message too, because
-   * a change of its cell would overtake that output.
+   * Set once the job has sent log lines or values to the keeper. Its outcome must then travel as a message too. The
+   * keeper could see a changed cell before those messages, and acknowledge the job without its output.
    */
   hasOutput?: true;
 }

@@ -41,8 +41,9 @@ function earliestStart({ deliveryAttempt, firstDeliveredAt, createdAt }: PoppedM
 }
 
 /**
- * Returns the time for which a job was scheduled. The id of a schedule's occurrence ends with that time. `createdAt` is
- * only the fallback, because after an outage the message is created late.
+ * Returns the time for which a job was scheduled. The id of a schedule's occurrence ends with that time, as in
+ * `nightly@2027-01-04T03:00:00.000Z`. `createdAt` is only the fallback, because after an outage the message is created
+ * late.
  */
 function dueAt({ transactionId, createdAt }: PoppedMessage): number {
   return Date.parse(/@([^@]+Z)$/.exec(transactionId)?.[1] ?? createdAt);

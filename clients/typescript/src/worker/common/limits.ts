@@ -8,7 +8,7 @@ export const MAX_PREFETCH = 2000;
 /** The time after which a job that has not started is released for other workers. A guess. */
 export const MAX_WAIT_MS = 1000;
 /**
- * How long a pop may go on after the worker has stopped or paused. A pop that is cancelled while its response is on the
- * way leaves those jobs leased, so one that is about to end gets the time to do so. A guess.
+ * How long a pop may go on after the worker has stopped or paused. If a pop is cancelled while its response is on the
+ * way, its jobs stay leased, and no worker can run them until that lease expires. A guess.
  */
 export const POP_LINGER_MS = 500;

@@ -18,7 +18,10 @@ export interface Queue {
   limited: boolean;
 }
 
-/** Returns the queue that the program has declared. For failure hooks, that is the queue whose notices they read. */
+/**
+ * Returns the queue that the program has declared. Failure hooks read a second queue, with the notices of failed jobs.
+ * For their subscription, the result is the queue of those jobs, which is `noticesOf`.
+ */
 export function sourceOf({ queue, noticesOf }: Subscription): string {
   return noticesOf ?? queue;
 }

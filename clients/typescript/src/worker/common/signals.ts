@@ -36,8 +36,9 @@ interface StopRequest {
   /** Ends the watch for signals that the program sends to itself. */
   readonly unwatch: () => void;
   /**
-   * Whether the program has had a signal listener of its own. If not, a signal that it sends to itself while a worker
-   * runs only asks that worker to stop.
+   * Whether the program has had a signal listener of its own. Such a listener may clean up and then raise the signal
+   * again in order to exit, as NestJS does. Without one, a signal that the program sends to itself while a worker runs
+   * only asks that worker to stop.
    */
   isHandled?: boolean;
   /** The signal that the program has sent to itself in order to exit. It is sent again when the request ends. */
@@ -59,7 +60,7 @@ function listener(name: NodeJS.Signals): void {
     }),
   });
   current.received.add(name);
-  current.isHandled ||= process.listenerCount(name) > 1;
+  current.isHandled ||= process.listenerCount(name) > 1; // one of the listeners is this function
   for (const stop of [...stops]) stop();
 }
 
@@ -98,6 +99,7 @@ function onRaise(report: (name: NodeJS.Signals, isForGroup: boolean) => void): (
   const original = Reflect.get(process, 'kill');
   const watching: typeof original = (pid, signal = 'SIGTERM') => {
     const name = STOP_SIGNALS.find((each) => each === signal || constants.signals[each] === signal);
+    // A negative pid names a process group, and 0 names the caller's own group.
     if (name && [process.pid, -process.pid, 0].includes(Number(pid))) report(name, Number(pid) !== process.pid);
     return original.call(process, pid, signal);
   };

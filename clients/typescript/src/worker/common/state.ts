@@ -11,7 +11,7 @@ export class WorkerState {
   readonly closed = controller();
   /** The same as `stopping.signal.aborted`, which is slower to read. */
   stopped = false;
-  /** The first error that has stopped the worker. */
+  /** The first error that has stopped the worker. It is wrapped, because a thrown value may be `undefined`. */
   failure?: { error: unknown };
 
   readonly #waiters = new Set<{ condition(): boolean; resolve(): void }>();
@@ -58,6 +58,6 @@ export class WorkerState {
 
 function controller(): AbortController {
   const result = new AbortController();
-  setMaxListeners(0, result.signal); // every request in flight listens
+  setMaxListeners(0, result.signal); // 0 lifts Node's limit, because every request in flight listens
   return result;
 }

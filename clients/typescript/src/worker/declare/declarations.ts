@@ -42,16 +42,17 @@ export class Declarations {
     this.#timers = new Timers(app, this.#declarer, features, signal);
   }
 
-  /** Declares a queue for the first time. If it has failure hooks, this also has the broker report its failures. */
+  /** Declares a queue for the first time. If it has failure hooks, this also asks the broker for failure notices. */
   async startQueue(queue: string): Promise<void> {
     const { registry, producer } = this.#app;
     const request = { signal: this.#signal };
     const declaration = registry.declarationOf(queue);
     if (declaration) {
       this.#queues.push(declaration);
-      // If the broker cannot record the version, `applyOnce` applies the options directly. It also decides whether the
-      // worker may run with the options as they are.
-      if (!(await this.#declare(declaration, true))) await producer.queues.applyOnce(declaration, request);
+      const isRecorded = await this.#declare(declaration, /* isFirst */ true);
+      // If the broker cannot record the version, `applyOnce` applies the options directly. It throws if the worker
+      // must not run with the options that the queue then has.
+      if (!isRecorded) await producer.queues.applyOnce(declaration, request);
     }
     if (registry.hasHooks(queue)) await producer.queues.subscribe(queue, request);
   }
@@ -73,8 +74,10 @@ export class Declarations {
     for (;;) {
       await pause(intervalMs, this.#signal);
       this.#signal.throwIfAborted();
-      await Promise.all(this.#queues.map((each) => this.#reportFailure(each.queue, this.#declare(each, false))));
-      // A gap starts that period again, because the other workers may not have been able to declare either.
+      const repeat = (each: Declaration) => this.#reportFailure(each.queue, this.#declare(each, /* isFirst */ false));
+      await Promise.all(this.#queues.map(repeat));
+      // A gap of two intervals means that a round was missed. That starts the retention period again, because the other
+      // workers may not have been able to declare either.
       if (now() - declaredAt > 2 * intervalMs) unbrokenSince = now();
       declaredAt = now();
       try {
@@ -82,7 +85,7 @@ export class Declarations {
         for (const queue of stale) await this.#reportFailure(queue, this.#withdraw(queue));
       } catch (error) {
         this.#signal.throwIfAborted();
-        declaredAt = -Infinity;
+        declaredAt = -Infinity; // the next round sees a gap
         log.warn(`cannot declare the schedules: ${describe(error)}`);
       }
     }
@@ -96,8 +99,8 @@ export class Declarations {
     if (!knowsLiveWorkers(this.#features())) return;
     const { producer, log } = this.#app;
     const abandoned = new AbortController();
-    setMaxListeners(0, abandoned.signal);
-    const request = { signal: abandoned.signal, deadline: now() };
+    setMaxListeners(0, abandoned.signal); // 0 lifts Node's limit, because the request of each queue listens
+    const request = { signal: abandoned.signal, deadline: now() }; // with this deadline, each broker gets one attempt
     const requests = this.#queues.map(({ queue }) => {
       const body = JSON.stringify({ queue, ...this.#declarer, stopped: true });
       return producer.transport.request('declarations', { ...request, body, expect: objectWith('status') });
@@ -117,6 +120,7 @@ export class Declarations {
   async #declare({ queue, defaults, options }: Declaration, isFirst: boolean): Promise<boolean> {
     const { producer, log } = this.#app;
     const fields = { queue, ...this.#declarer, defaults, options };
+    // The first declaration waits through an outage. A later one gets a single attempt, because the next round follows.
     const request = { signal: this.#signal, deadline: isFirst ? undefined : now() };
     const response = await declareVersion(producer.transport, this.#features(), fields, request);
     const isForbiddenAtStart = isFirst && response?.status === 'forbidden';
@@ -133,7 +137,8 @@ export class Declarations {
   /** Removes this App's options from a queue that none of its workers declares any more. */
   async #withdraw(queue: string): Promise<void> {
     const { registry, producer, ownership, log } = this.#app;
-    if (registry.declarationOf(queue)?.options) return; // still in the code; its workers are only down
+    // The code still has options for this queue, so its workers are only down.
+    if (registry.declarationOf(queue)?.options) return;
     const path = `declarations/${encodeURIComponent(queue)}/${encodeURIComponent(ownership.owner!)}`;
     const request = { signal: this.#signal, deadline: now(), expect: objectWith('applied') };
     await producer.transport.request(path, { ...request, method: 'DELETE' });

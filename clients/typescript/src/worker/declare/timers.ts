@@ -32,7 +32,10 @@ export class Timers {
   readonly #declarer: Declarer;
   readonly #features: () => Features;
   readonly #signal: AbortSignal;
-  /** The App's schedules. They are encoded once, because the application may change an object that it has passed. */
+  /**
+   * The App's schedules, each as the request that sets its timer. They are encoded once, because the application may
+   * change an object that it has passed.
+   */
   readonly #timers: Operation[];
   /** The timers that this worker must not set, because a newer version of them applies. */
   #waiting: Operation[] = [];
@@ -53,16 +56,18 @@ export class Timers {
    */
   async start(queues: readonly string[]): Promise<void> {
     const { registry, ownership, log } = this.#app;
+    // If a task has an asynchronous schema, `checked` rejects when the schedule's arguments do not match it.
     for (const { checked } of registry.schedules) await checked;
     try {
       const { unowned = [] } = await this.#declare({ queues });
       for (const timer of unowned) {
+        // Only a timer with this prefix comes from a schedule in some version of the code.
         if (!timer.timerKey.startsWith(KEY_PREFIX) || this.#find(timer)) continue;
         log.warn(`${describeTimer(timer)} has no owner and is not declared here; cancel it if it is obsolete`);
       }
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
-      this.#canDeclare = !lacksRoute(error);
+      this.#canDeclare = !lacksRoute(error); // after any other rejection, a later declaration may succeed
       if (ownership.owner) log.warn(`schedules that leave the code will not be removed: ${describe(error)}`);
     }
     await this.#setAll(this.#timers.filter((timer) => !this.#waiting.includes(timer)));
@@ -76,8 +81,8 @@ export class Timers {
     const { owner, retentionMs } = this.#app.ownership;
     if (!this.#repeats()) return [];
     const removeAfterMs = removes && owner ? retentionMs : undefined;
-    // Make only one attempt. A resent request could be the first after an outage, and remove the timers of workers that
-    // have had no chance to declare them.
+    // With this deadline, the request is not resent. A resent one could be the first after an outage, and remove the
+    // timers of workers that have had no chance to declare them.
     const { missing, removed = [], staleQueues = [] } = await this.#declare({ removeAfterMs }, { deadline: now() });
     for (const timer of removed) this.#app.log.warn(`removed ${describeTimer(timer)}, which no worker declares`);
     await this.#setAll(missing.map((timer) => this.#find(timer)!));
@@ -125,11 +130,15 @@ export class Timers {
     return declared;
   }
 
-  /** Sets these timers, and then confirms their versions to the broker with another declaration. */
+  /**
+   * Sets these timers, and then declares them again with the message ids that the broker has returned. The ids show
+   * which version each timer now has.
+   */
   async #setAll(timers: Operation[]): Promise<void> {
     const messageIds = new Map<Operation, string>();
     for (const timer of timers) messageIds.set(timer, await this.#set(timer));
     try {
+      // Only the ids are added: this declaration has no further fields, and the default options of a request.
       if (timers.length > 0 && this.#canDeclare) await this.#declare({}, undefined, messageIds);
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
@@ -149,6 +158,7 @@ export class Timers {
       return (await producer.transport.request<Response>('timers', request)).results[0].messageId;
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
+      // `txn`, which begins the transaction id of each occurrence, is the schedule's name.
       const message = `cannot set schedule ${timer.txn} of queue ${timer.queue}: ${error.message}`;
       throw new BrokerError(message, error.status, error.code);
     }

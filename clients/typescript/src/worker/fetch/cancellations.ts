@@ -12,6 +12,8 @@ import type { Context, Lease, Position } from '../keeper/lease.js';
 const MAX_CHECKED_LEASES = 1000; // the broker's limit
 /** The time between two checks. With it, a worker learns of a cancellation within a second. */
 const CHECK_MS = 400;
+/** The pause after a failed check. It is long, because an older broker rejects every check. A guess. */
+const ERROR_PAUSE_MS = 100 * CHECK_MS;
 
 /** Polls for the cancelled jobs of all leases, with one request at a time. */
 export class Cancellations {
@@ -41,7 +43,7 @@ export class Cancellations {
       if (state.closed.signal.aborted) return;
       // An older broker lacks this route, and reports cancellations only when a lease is renewed.
       if (!isUnknownRoute(error)) state.log.warn(`cannot check for cancelled jobs: ${describe(error)}`);
-      this.#checkAt = now() + 100 * CHECK_MS;
+      this.#checkAt = now() + ERROR_PAUSE_MS;
     }
   }
 }

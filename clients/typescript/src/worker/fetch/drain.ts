@@ -17,8 +17,8 @@ export class Drain {
   readonly #shared: Shared;
   readonly #pools: readonly Pool[];
   /**
-   * The pools that have had an empty pop which counts. Any pop with jobs replaces the set, so a pop that is still in
-   * flight then adds its pool to the old one.
+   * The pools that have had an empty pop which counts. Any pop with jobs replaces the set. A pop that began before that
+   * adds its pool to the old set, and so does not count.
    */
   #empty = new Set<Pool>();
 
@@ -43,9 +43,11 @@ export class Drain {
   ): Promise<Popped | undefined> {
     const empty = this.#empty;
     const { pauses, hasBacklog } = pool.scheduler;
+    // With a known backlog, a pop does not wait either.
     let idle = mayWait && !hasBacklog && this.#pools.every(isAtRest);
     // The acks must be stored first, because one of them can make another job available.
     if (idle) await this.#shared.keeper.channel.call('flush');
+    // While a batch handler's calls keep failing, its gate postpones jobs that have not run. The drain waits for those.
     idle &&= !this.#pools.some(({ batches }) => batches.gate.expectsJobs());
     const popped = await pop();
     if (this.finished) return popped;
@@ -54,16 +56,17 @@ export class Drain {
     return popped;
   }
 
-  /** Warns of the due jobs that the drain has left. Pops are also empty while the broker holds jobs back. */
+  /** Warns of the due jobs that the drain has left. Pops are also empty while a limit or a pause holds jobs back. */
   async warnOfDueJobs(transport: Transport): Promise<void> {
     const { log, stopping } = this.#shared.state;
-    const request = { expect: objectWith('pending'), deadline: now(), signal: stopping.signal };
+    const request = { expect: objectWith('pending'), deadline: now(), signal: stopping.signal }; // one attempt only
     const warn = async ({ subscription: { queue, group } }: Pool) => {
       const path = `${queuePath(queue)}/depth?group=${encodeURIComponent(group ?? '')}&limit=1`;
       try {
         const { pending, delayed = 0 } = await transport.request<{ pending: number; delayed?: number }>(path, request);
         const due = pending - delayed;
-        // In a cumulative queue, `delayed` lacks the messages that wait for a retry, so a group's may not be due.
+        // A consumer group's queue may be cumulative. `delayed` there omits the messages that wait for a retry, so the
+        // counted ones may not all be due.
         const kind = group ? 'unfinished message' : 'due job';
         const jobs = `${due} ${kind}${due === 1 ? '' : 's'} in queue ${queue}${group ? ` for group ${group}` : ''}`;
         if (due > 0) log.warn(`the drain leaves ${jobs}; \`queenctl why\` shows the cause`);

@@ -43,9 +43,11 @@ export class Fetcher {
   }
 
   /**
-   * Returns when the worker stops, or has drained. With `firstStart`, the first pop creates a group of only new
-   * messages. It waits for neither a slot nor the end of a pause, because the group skips every message that arrives
-   * before it.
+   * Pops until the worker stops, or has drained.
+   *
+   * `firstStart` has the parameters of a first pop that creates a consumer group for only new messages. That pop is
+   * sent at once, even without a free slot or during a pause, because the group skips every message that arrives before
+   * it.
    */
   async run(firstStart?: Subscription['start']): Promise<void> {
     const { state, turns } = this.#shared;
@@ -58,10 +60,13 @@ export class Fetcher {
       const pop = () => this.#pop({ ...this.#request(batch), ...(firstStart && { start: firstStart, waitMs: 0 }) });
       let sequences;
       try {
-        sequences = await pool.scheduler.during(drain ? drain.observe(pool, pop, !firstStart) : pop());
+        const mayWait = !firstStart;
+        // If the pop takes long, `during` leaves the slots that all queues share to the other queues.
+        sequences = await pool.scheduler.during(drain ? drain.observe(pool, pop, mayWait) : pop());
         firstStart = undefined;
       } catch (error) {
         if (state.stopped) break;
+        // A drain must end, so it fails instead of repeating a rejected pop for ever.
         if (drain && error instanceof BrokerError) throw error;
         state.log.error(`cannot pop from queue ${pool.subscription.queue}: ${describe(error)}`);
         pool.scheduler.noteBacklog(false);
@@ -73,7 +78,7 @@ export class Fetcher {
       pool.scheduler.noteBacklog(jobs >= batch);
     }
     state.notify(); // the fetcher of a paused pool learns that the worker has drained
-    await state.until(() => pool.slots.refilling === 0);
+    await state.until(() => pool.slots.refilling === 0); // the pops that were sent with acks
   }
 
   get #hasEnded(): boolean {
@@ -93,12 +98,13 @@ export class Fetcher {
     const { queue, subscription, scheduler, slots } = this.#pool;
     const { state, turns } = this.#shared;
     if (!queue.limited || subscription.hasBatches || turns.isShared) return false;
+    // The slot is needed neither by a later job of the call's ordered partition, nor by a waiting job.
     const freesSlot = rest.length === 0 && slots.free > scheduler.waiting.jobs;
-    const isHeld = !scheduler.acceptsJobs || outcome.hold === 'queue';
+    const isHeld = !scheduler.acceptsJobs || outcome.hold === 'queue'; // this job throttles the whole queue
     return freesSlot && !isHeld && !state.stopped;
   }
 
-  /** Prepares such a pop, and keeps its slot until the response has arrived. */
+  /** Prepares a pop that is sent with an ack, and keeps the ack's slot until the response has arrived. */
   #refill(): Refill {
     const { state, keeper } = this.#shared;
     const { scheduler, slots } = this.#pool;
@@ -118,8 +124,9 @@ export class Fetcher {
 
   #request(batch: number): PopRequest {
     const { subscription, settings, limited, features } = this.#pool.queue;
-    // Under these conditions a partition may deliver only one job, so a pop needs many.
+    // With keys, limits or batches, a partition may deliver only one job, so a pop needs many partitions.
     const needsMany = settings.keyed || limited || subscription.hasBatches;
+    // `workerLeaseTime` is the lease that the broker recommends to a consumer which renews it. An older one has none.
     const leaseSeconds = Math.min(settings.workerLeaseTime ?? settings.leaseTime, MAX_LEASE_SECONDS);
     return {
       queue: subscription.queue,
@@ -127,12 +134,13 @@ export class Fetcher {
       start: subscription.start,
       hasBatches: subscription.hasBatches,
       ordered: settings.ordering !== 'none',
-      ...ackFields(features, settings, subscription.taskOf !== undefined),
+      ...ackFields(features, settings, /* hasTasks */ subscription.taskOf !== undefined),
       aliases: subscription.aliases,
       batch,
       partitions: Math.min(batch, needsMany ? MAX_POP : MAX_PARTITIONS, this.#pool.batches.suspects.maxPartitions),
       leaseSeconds,
       gatherMs: supportedGather(features, this.#shared.gatherMs),
+      // The acks of a queue with keys or a limit for each key, and those of failure hooks, do not wait for `gatherMs`.
       needsPromptAcks: Boolean(settings.keyed || settings.maxInFlight || subscription.noticesOf),
       waitMs: this.#waitMs(leaseSeconds),
     };
@@ -145,13 +153,14 @@ export class Fetcher {
   #waitMs(leaseSeconds: number): number {
     if (this.#pool.scheduler.hasBacklog) return 0;
     const waitMs = this.#drain ? DRAIN_WAIT_MS : WAIT_MS;
-    return this.#pool.subscription.hasWorkflows ? Math.min(waitMs, 250 * leaseSeconds) : waitMs;
+    return this.#pool.subscription.hasWorkflows ? Math.min(waitMs, (leaseSeconds * 1000) / 4) : waitMs;
   }
 
   #receive(request: PopRequest, { deliveries, transferMs, limited }: Popped): Sequence[] {
     const { queue } = this.#pool;
     queue.limited = limited;
-    // A lease cannot be renewed while its jobs are arriving, so a pop must arrive within a third of its lease.
+    // A lease cannot be renewed while its jobs are arriving, so a pop must arrive within a third of its lease. This is
+    // the number of jobs that would, at this pop's speed. The 0.001 avoids a division by zero.
     const affordable = (deliveries.length * request.leaseSeconds * 1000) / 3 / Math.max(transferMs, 0.001);
     this.#maxBatch = Math.min(Math.max(Math.floor(affordable), 1), MAX_BATCH_SIZE);
 
@@ -163,9 +172,11 @@ export class Fetcher {
 
   async #dispatch(sequences: Sequence[], requested: number): Promise<void> {
     const pool = this.#pool;
+    // These jobs are failure notices. Admission must know which unknown tasks have no hook in any worker.
     if (pool.subscription.noticesOf) await pool.hookless.updateFor(sequences);
     if (this.#hasEnded) return this.#shared.keeper.release(sequences.flat());
     if (pool.subscription.hasBatches) pool.batches.notePop(sequences, requested);
+    // If the pop has a job that may crash the worker, `screen` runs it alone, and the next pop waits for that.
     return this.#isolation?.screen(pool, sequences) ?? pool.scheduler.add(sequences);
   }
 }

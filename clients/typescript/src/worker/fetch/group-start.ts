@@ -23,14 +23,15 @@ export async function firstStart(
   signal: AbortSignal,
 ): Promise<Subscription['start']> {
   if (start?.subscriptionMode !== 'new' || settings.consumerGroups?.includes(group!)) return undefined;
-  const least = now() - startedAt;
-  if (least < RESOLUTION_MS) return start;
+  const minAgeMs = now() - startedAt;
+  if (minAgeMs < RESOLUTION_MS) return start; // the broker's time is too coarse to correct so short a delay
   const date = await brokerTime(transport, signal);
   if (Number.isNaN(date)) return start;
-  const most = now() - startedAt;
-  // Take the start time from the local clock, but keep it within the range that the broker's clock allows. If the local
-  // clock were ahead, the group would skip messages that are yet to come.
-  const time = Math.min(Math.max(Date.now() - most, date - most), date + RESOLUTION_MS - least);
+  const maxAgeMs = now() - startedAt;
+  // The broker read its clock when the worker's age was between these two, and rounded it down to a second. That gives
+  // a range for the worker's start on the broker's clock. Take the start from the local clock, but keep it in that
+  // range. If the local clock were ahead, the group would otherwise skip messages that are yet to come.
+  const time = Math.min(Math.max(Date.now() - maxAgeMs, date - maxAgeMs), date + RESOLUTION_MS - minAgeMs);
   return { subscriptionFrom: new Date(time).toISOString() };
 }
 

@@ -27,7 +27,10 @@ export function byPartition(deliveries: Delivery[], queue: Queue): Sequence[] {
 function correctCounts(sequence: Sequence, { subscription, settings }: Queue): void {
   const first = sequence[0]!.message;
   const { deliveryAttempt, failures = 0 } = first;
+  // Only the first job has failed. An explicit 0 also keeps admission from taking earlier deliveries for failures.
   if (deliveryAttempt > 1 || failures > 0) for (const { message } of sequence.slice(1)) message.failures = 0;
   const isLast = settings.maxDeliveries > 0 && deliveryAttempt >= settings.maxDeliveries;
+  // The broker does not mark last deliveries in a cumulative queue. The mark makes a redelivered job run outside its
+  // batch, so that another job's crash cannot make it a dead letter.
   if (subscription.hasBatches && deliveryAttempt > 1 && isLast) first.lastDelivery = true;
 }

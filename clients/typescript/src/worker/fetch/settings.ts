@@ -11,17 +11,23 @@ import type { Queue } from '../common/queue.js';
 
 // These are guesses.
 const READ_INTERVAL_MS = 30_000;
+/** How often the worker asks again for failure notices. The broker sends them for 30 days after each request. */
 const SUBSCRIBE_INTERVAL_MS = 3_600_000;
 
-/** Reads the settings for the first time, and warns of surprising ones. */
+/**
+ * Reads the settings for the first time, and warns of surprising ones. A missing queue has `IMPLICIT_QUEUE`, the
+ * settings with which a pop creates it.
+ */
 export async function readSettings(app: Internals, known: Queue, signal: AbortSignal): Promise<void> {
   const { registry, producer, log } = app;
   const { queue } = known.subscription;
   const declaresOrdering = registry.declarationOf(queue)?.options?.ordering;
   const settings = (known.settings = (await producer.queues.read(queue, { signal })) ?? IMPLICIT_QUEUE);
+  // A subscription with `taskOf` runs tasks, whose queues are normally unordered.
   if (known.subscription.taskOf && settings.ordering !== 'none' && !declaresOrdering) {
     log.warn(`queue ${queue} is ordered, so each of its partitions runs one job at a time`);
   }
+  // Warn if a task has moved from this encrypted queue to one that is not encrypted.
   for (const { task, from, to } of settings.encryptionEnabled ? registry.moves : []) {
     if (from === queue) await producer.checkTarget(from, to, `its task ${task} has moved to`);
   }
@@ -35,6 +41,7 @@ export async function watchSettings({ producer, log }: Internals, known: Queue, 
   for (let subscribedAt = now(); ;) {
     await pause(READ_INTERVAL_MS, signal);
     signal.throwIfAborted();
+    // An older broker reads every partition to report the settings, which is too slow for an ordered queue.
     if (!mayPollSettings(known.settings)) return;
     const { ordering, encryptionEnabled } = known.settings;
     try {
@@ -43,6 +50,7 @@ export async function watchSettings({ producer, log }: Internals, known: Queue, 
       if (encryptionEnabled && !known.settings.encryptionEnabled) {
         log.warn(`queue ${queue} is no longer encrypted, so new payloads are readable`);
       }
+      // Only the subscription of failure hooks has `noticesOf`, which names the queue of their jobs.
       if (noticesOf === undefined) continue;
       // A queue that has been deleted and created again no longer sends failure notices.
       const source = await queues.read(noticesOf, { signal });

@@ -2,7 +2,9 @@
 // thread that makes the pops, renews leases and sends acks.
 //
 // Fetchers pop through this class, and pools start and end jobs through it. For a short job, that only changes the
-// job's *cell*, an integer in shared memory. protocol.ts lists the values of a cell.
+// job's *cell*, an integer in shared memory. The cell of a running job is positive: it is the id of the handler's
+// *policy*, which has options such as the timeout. A waiting job has 0, and all other states are negative (see
+// protocol.ts). A second shared array, `times`, has a job's start time at `2 * index`, and its duration after that.
 import { Worker as Thread } from 'node:worker_threads';
 import { QueenError } from '../../base/errors.js';
 import { now } from '../../base/time.js';
@@ -53,7 +55,7 @@ export class KeeperClient {
   readonly channel: Channel<KeeperApi>;
   readonly #state: WorkerState;
   readonly #thread: Thread;
-  /** The id under which the keeper knows each policy. */
+  /** The id under which the keeper knows each policy. Ids begin at 1, because the cell 0 means `WAITING`. */
   readonly #policyIds = new Map<Policy, number>();
   /** Whether a `collect` message is scheduled. */
   #collecting = false;
@@ -81,12 +83,14 @@ export class KeeperClient {
     return this.#parse(request, await this.channel.call('pop', request));
   }
 
-  /** Turns the text of a pop into deliveries, and sends the keeper its summary if it has asked for one. */
+  /** Turns the text of a pop into deliveries. */
   #parse(request: PopRequest, popped?: PopResult): Popped | undefined {
     if (!popped) return undefined;
     const { text, ticket, cells, times, transferMs } = popped;
     const body = JSON.parse(text) as PopBody;
     const { leaseId, messages, errors = [], limited = false } = body;
+    // The keeper does not parse a long response, so that only one thread pays for that. It sends a `ticket` instead,
+    // and learns from this summary which lease to renew and which jobs to acknowledge.
     if (ticket !== undefined) this.channel.notify('adopt', ticket, summarize(body, request));
     for (const { detail } of errors) this.#state.log.error(detail);
     if (messages.length === 0) return undefined;
@@ -101,7 +105,7 @@ export class KeeperClient {
 
   /**
    * Marks a waiting job as running under `policy` or, without one, as ending without a run. Returns false if the keeper
-   * has withdrawn the job, which then must not start.
+   * has *withdrawn* the job, for example because it has waited too long or was cancelled. It then must not start.
    */
   take({ cells, times, index }: Delivery, policy?: Policy): boolean {
     if (Atomics.compareExchange(cells, index, WAITING, policy ? this.#idOf(policy) : ENDED) !== WAITING) return false;
@@ -110,18 +114,21 @@ export class KeeperClient {
   }
 
   /**
-   * Whether a job has waited in the worker for so long that it must be released and popped again. A seek may have given
-   * it to another pop, and only a new pop would show that.
-   *
-   * A last delivery stays, and so does every job during an outage. A job near its queue's maximum age also stays,
-   * because only its lease keeps it from removal.
+   * Whether the next job of an ordered partition has waited in the worker for so long that it must be released and
+   * popped again. A seek may have ended its lease meanwhile, and only a new pop would show that. `maxAgeMs` is the age
+   * at which the broker removes the queue's messages.
    */
   isStale({ receivedAt, message }: Delivery, time: number, maxAgeMs = Infinity): boolean {
+    // A last delivery is exempt. So is every job during an outage, when no pop could bring it back.
     if (time < receivedAt + MAX_WAIT_MS || message.lastDelivery || this.#isCutOff) return false;
+    // A job near the maximum age stays too, because only its lease keeps the broker from removing it.
     return Date.now() - Date.parse(message.createdAt) + NEAR_REMOVAL_MS < maxAgeMs;
   }
 
-  /** Takes a job for a batch, so that the keeper no longer releases it. Returns false if the job must not start. */
+  /**
+   * Marks a job as part of a batch, so that the keeper no longer releases it for waiting too long. Returns false if the
+   * job must not start.
+   */
   hold({ cells, index }: Delivery): boolean {
     return cells[index] === HELD || Atomics.compareExchange(cells, index, WAITING, HELD) === WAITING;
   }
@@ -145,6 +152,7 @@ export class KeeperClient {
       // The call fails if the handler has outlived its worker. The job then learns that its lease is lost.
       if (!isOutput(request))
         return this.channel.call('step', leaseId, index, ...request).catch(() => ({ status: 'lost' }));
+      // Nothing waits for a log line or a value. The job is running, so its cell gives the keeper its policy.
       delivery.hasOutput = true;
       this.channel.notify('addOutput', leaseId, index, cells[index]!, ...request);
       return NO_RESPONSE;
@@ -152,8 +160,8 @@ export class KeeperClient {
   }
 
   /**
-   * Passes a job's outcome to the keeper. Unless the job has completed, the jobs `rest` are released with it. With
-   * `refill`, the ack's request also pops a job.
+   * Passes a job's outcome to the keeper. `rest` are the later jobs of its ordered partition, which are released
+   * unless it has completed. With `refill`, the ack's request also pops a job.
    *
    * A *plain* completion only sets the job's cell, and one `collect` message serves many of them. Returns false if the
    * keeper has withdrawn the job, as it does when it abandons a handler after its timeout.
@@ -167,15 +175,21 @@ export class KeeperClient {
   ): boolean {
     times[2 * index + 1] = durationMs;
     const cell = cells[index]!;
+    // A cell cannot carry a result, emitted messages, the need to check for unread mail, or a pop. It could also
+    // overtake the job's output. `??` finds the first of these that is present.
     const needsMessage = outcome.result ?? outcome.emits ?? outcome.hasMail ?? refill ?? hasOutput;
+    // The cell is `ENDED` already if `take` has marked the job as ending without a run.
     const plain = cell !== ENDED && outcome.status === 'completed' && !needsMessage;
     const ended = plain ? DONE : ENDED;
+    // The jobs of a batch are `HELD`, and only such a job becomes `REVOKED`, after a cancellation or a lost lease.
     const isInBatch = cell === HELD || cell === REVOKED;
-    if (isInBatch) Atomics.store(cells, index, ended); // the keeper does not end the job of a batch
+    if (isInBatch) Atomics.store(cells, index, ended); // the keeper never ends such a job, so there is no race
+    // For any other job, a negative cell means that the keeper has withdrawn it. The keeper may also do so at this very
+    // moment, and then the exchange fails.
     const isWithdrawn =
       !isInBatch && cell !== ENDED && (cell < 0 || Atomics.compareExchange(cells, index, cell, ended) !== cell);
     if (isWithdrawn) {
-      this.channel.notify('returnedLate', leaseId, index);
+      this.channel.notify('returnedLate', leaseId, index); // the keeper has sent the job's ack itself
       return false;
     }
     if (refill) {
@@ -188,7 +202,8 @@ export class KeeperClient {
       const released = outcome.status === 'completed' ? [] : rest.map((each) => each.index);
       this.channel.notify('finish', leaseId, index, outcome, released);
     } else if (!this.#collecting) {
-      // If a handler blocks the event loop before this message is sent, the keeper's next tick finds the cell.
+      // `collect` makes the keeper acknowledge all `DONE` cells. If a handler blocks the event loop before this message
+      // is sent, the keeper's periodic check finds them.
       this.#collecting = true;
       setImmediate(() => {
         this.#collecting = false;

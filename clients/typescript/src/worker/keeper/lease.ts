@@ -3,6 +3,9 @@
 // This runs in the *keeper*, the worker's thread for leases and acks. The *host*, which is the application's thread,
 // starts and ends the jobs. A lease follows that through each job's *cell* in shared memory (see protocol.ts). It
 // renews itself, measures timeouts, releases jobs that wait too long, and passes each outcome to the ack queue.
+//
+// A positive cell means that the job is running, and is the id of its handler's *policy*, which has the timeout. The
+// shared array `times` has a job's start time at `2 * index`, or 0 before its start, and its duration after that.
 import { describe } from '../../base/errors.js';
 import { now } from '../../base/time.js';
 import type { PoppedMessage } from '../../jobs/attempt.js';
@@ -78,9 +81,12 @@ export interface Context {
   readonly transport: Transport;
   /** The policies of handlers, by the id in a running job's cell. */
   readonly policies: ReadonlyMap<number, Policy>;
-  /** How long a job keeps its lease after its timeout, before it is abandoned. */
+  /**
+   * How long a job keeps its lease after its timeout: the grace period. The job is then *abandoned*, which means that
+   * it fails although its handler still runs. With child processes, which are killed instead, this is infinite.
+   */
   readonly holdMs: number;
-  /** Whether acks may wait for `gatherMs`. */
+  /** Whether acks may wait for the option `gatherMs`, to share a request. It is false once the worker stops. */
   readonly gathers: boolean;
   /** Whether a write of a step is overdue or being resent, as in an outage of the broker. */
   readonly hasOverdueSteps: boolean;
@@ -117,8 +123,8 @@ export class Lease {
   readonly times: Float64Array;
   readonly receivedAt = now();
   /**
-   * The earliest time at which the lease can expire. The estimate `#expiresAt` counts from the pop's response, so it is
-   * wrong if that response has waited for a paused worker.
+   * The earliest time at which the lease can expire, which counts from the pop's request. `#expiresAt` counts from the
+   * response instead. It is therefore too late if the process was suspended while that response waited.
    */
   readonly certainUntil: number;
   /**
@@ -133,7 +139,7 @@ export class Lease {
   readonly lostValues = new Map<number, Outcome>();
   /** How often the broker has rejected the transaction of a single job because the lease no longer held that job. */
   rejections = 0;
-  /** How many jobs have an ack that is not yet confirmed or given up, or no outcome. At 0, the lease is dropped. */
+  /** How many jobs have no outcome yet, or an ack that is still on its way. At 0, the keeper drops the lease. */
   unacknowledged: number;
 
   readonly #context: Context;
@@ -197,9 +203,14 @@ export class Lease {
     );
   }
 
-  /** Whether a workflow is running and may still save a step, while the lease's renewal is overdue or has failed. */
+  /**
+   * Whether a workflow is running and may still save a step, while the lease's renewal is overdue or has failed. The
+   * worker then makes no pop in this queue (see `Context.hasStepsToSave`).
+   */
   get endangersSteps(): boolean {
     const { holdMs, policies } = this.#context;
+    // A renewal is due after a third of the lease, so it is overdue after half. Once the lease is lost, running steps
+    // have only the grace period to finish.
     const isAtRisk = now() > this.#expiresAt - this.lengthMs / 2 && now() < this.#lostAt + holdMs;
     return isAtRisk && this.running.some((index) => policies.get(this.cells[index]!)?.isWorkflow);
   }
@@ -216,7 +227,7 @@ export class Lease {
       if (this.cells[index] === DONE && !this.#follows(index)) this.finish(index, COMPLETED);
   }
 
-  /** The indexes of the jobs whose handlers are running. */
+  /** The indexes of the jobs whose handlers are running. The host writes a start time just after the cell. */
   get running(): number[] {
     return [...this.#open].filter((index) => this.cells[index]! > 0 && this.times[2 * index]);
   }
@@ -237,7 +248,7 @@ export class Lease {
     return this.#request.ordered;
   }
 
-  /** Returns the worker's `gatherMs` if the ack of this job may wait that long after a success, or else 0. */
+  /** Returns the worker's `gatherMs` if this job's ack may wait that long for others after a success, or else 0. */
   gatherMsOf(index: number): number {
     return this.#summary.gathers?.[index] && this.#context.gathers ? this.#request.gatherMs : 0;
   }
@@ -247,6 +258,7 @@ export class Lease {
     while (this.#continues(++index)) this.stopped.add(index);
   }
 
+  /** Returns the name of a job's task. It comes from the ack's members, because the keeper keeps no payloads. */
   taskOf(index: number): string | undefined {
     return (JSON.parse(`{${this.ackMembers(index)}}`) as { taskName?: string }).taskName;
   }
@@ -269,15 +281,17 @@ export class Lease {
     const job = `${labels[labelIndexes[index]!]},"offset":${offsets[index]}`;
     const startedAt = this.times[2 * index];
     const { reportsTasks, reportsDurations, refunds } = this.#request;
+    // With `started: false`, the broker does not count the job against the queue's rate limit.
     if (!startedAt) return refunds ? `${job},"started":false` : job;
     if (!reportsDurations) return job;
+    // `waitMs` is the job's time in the queue. Only a first start has one, and `queuedAt` is otherwise 0.
     const wait = reportsTasks && queuedAt[index] ? `,"waitMs":${Math.max(startedAt - queuedAt[index], 0)}` : '';
     return `${job},"durationMs":${Math.round(this.times[2 * index + 1]!)}${wait}`;
   }
 
   /**
-   * Returns the outcome with which the worker releases a job. One that has started is marked as interrupted, so that it
-   * cannot expire in its next delivery.
+   * Returns the outcome with which the worker releases a job. One that has started is marked as interrupted. Its next
+   * worker then knows that it started in time, and does not let it expire.
    */
   releaseOf(index: number): Outcome {
     return this.times[2 * index] && this.#request.reportsInterruptions ? { ...RELEASED, interrupted: true } : RELEASED;
@@ -296,6 +310,7 @@ export class Lease {
    * Such a partition has one lease at a time, so a seek must have ended this one.
    */
   yieldTo(newer: Lease): void {
+    // The leases of one subscription share their ack queue.
     if (newer.#acks !== this.#acks || this.#open.size === 0) return;
     for (const [partitionId, first] of this.#summary.firsts) {
       if (!newer.#summary.firsts.has(partitionId)) continue;
@@ -311,17 +326,19 @@ export class Lease {
     if (time >= this.#renewAt) void this.#renew();
     this.collect();
     const expired = time >= this.#expiresAt;
-    // Keep waiting jobs while acks are being sent. If those do not get through, a released job would run neither here
-    // nor elsewhere.
+    // Release no job for its long wait while acks are being sent. In an outage, the release would not get through
+    // either, and the job would run neither here nor in another worker.
     const canRelease = !this.#acks.isSending;
     for (const index of this.#open) {
       const cell = this.cells[index]!;
       if (cell > 0) {
         this.#watch(index, cell, time);
       } else if (cell === HELD || cell === REVOKED) {
+        // The job belongs to a batch, so only the host may end it. `REVOKED` keeps it out of the batch's next call.
         if (expired || this.#cancelled.has(index)) Atomics.compareExchange(this.cells, index, HELD, REVOKED);
       } else if (this.#continues(index)) {
-        if (expired) this.#withdraw(index); // the host releases it after the jobs before it
+        // The job waits behind another of its ordered partition. It is released only with or after that one.
+        if (expired) this.#withdraw(index);
       } else {
         // A last delivery is not released for waiting, because it may have to wait until it can run alone.
         const stale = canRelease && time >= this.#staleAt && !this.messages[index]!.lastDelivery;
@@ -348,7 +365,10 @@ export class Lease {
     return this.#summary.continues[index] === 1;
   }
 
-  /** Whether the job's ack must wait for that of the job before it, which may have emitted messages. */
+  /**
+   * Whether the job's ack must wait, because the job before it in its ordered partition has no outcome yet. That
+   * outcome may still be on its way from the host, with emitted messages that must be stored first.
+   */
   #follows(index: number): boolean {
     return this.#continues(index) && this.#open.has(index - 1);
   }
@@ -367,10 +387,11 @@ export class Lease {
     const policy = this.#context.policies.get(policyId);
     if (!policy) return; // the host's `define` has not arrived yet
     const startedAt = this.times[2 * index]!;
+    // The timeout counts from the first tick that sees this run.
     if (this.#runs.get(index)?.startedAt !== startedAt) {
       this.#runs.set(index, { startedAt, deadline: time + policy.timeoutMs, reported: new Set() });
-      // Until a job of this pop ends, each start shows that the host is still filling free slots. The other jobs may
-      // therefore wait longer.
+      // While no job of this pop has ended, a start cannot be in a slot that one of them has freed. The host is thus
+      // still filling free slots, and the other jobs may wait longer.
       if (this.#open.size === this.#summary.offsets.length) this.#staleAt = time + MAX_WAIT_MS;
     }
     const { deadline, overrun, reported } = this.#runs.get(index)!;
@@ -384,6 +405,7 @@ export class Lease {
     if (time >= deadline) report('timeout');
     // No job is abandoned while saves are overdue, because its handler may only be waiting for the broker.
     if (time < deadline + this.#context.holdMs || this.#context.hasOverdueSteps) return;
+    // The exchange fails if the handler has just returned. A batch's job goes back to the host, which splits the batch.
     if (Atomics.compareExchange(this.cells, index, policyId, policy.batch ? HELD : WITHDRAWN) !== policyId) return;
     this.times[2 * index + 1] = Math.max(Date.now() - this.times[2 * index]!, 0);
     if (!policy.batch) this.#endSequence(index, stillRunning(policy, this.messages[index]!.failures ?? 0, overrun));
@@ -405,7 +427,7 @@ export class Lease {
         urgent: true,
         signal: state.closed.signal,
       });
-      this.#expiresAt = success ? sentAt + this.lengthMs : -Infinity;
+      this.#expiresAt = success ? sentAt + this.lengthMs : -Infinity; // without success, the lease has ended
       renewAt = sentAt + this.lengthMs / 3;
       for (const position of cancelled) this.cancel(position);
     } catch (error) {
@@ -415,6 +437,7 @@ export class Lease {
     }
     if (now() < this.#expiresAt) return void (this.#renewAt = renewAt);
     this.#lostAt = now();
+    // `#watch` sees only the first job of a batch's call, which may have another lease. The host finds such calls.
     if (this.#request.hasBatches) this.#context.host.notify('lost', this.id);
   }
 }

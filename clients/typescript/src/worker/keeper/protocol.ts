@@ -16,7 +16,7 @@ import type { HealthOptions } from '../common/options.js';
 
 // Each job of a pop has a *cell*: an integer in shared memory, which the threads change by compare-and-exchange.
 // Starting and completing a job therefore need no message of their own. A positive value means that the job is running,
-// and is the id of its policy (see `define`). The other values follow.
+// and is the id of its *policy*: the options of its handler, such as the timeout. The other values follow.
 
 /** The job has not started. The host may start it, or the keeper may withdraw it. */
 export const WAITING = 0;
@@ -26,7 +26,10 @@ export const DONE = -1;
 export const ENDED = -2;
 /** The keeper has taken the job from the host: it must not start, or its handler has been abandoned. */
 export const WITHDRAWN = -3;
-/** The job belongs to a batch, and only the host ends it. During a call, the call's first job is running instead. */
+/**
+ * The job belongs to a batch, and only the host ends it. During a call of the batch's handler, the call's first job has
+ * the id of the policy instead, so that the keeper can time the call.
+ */
 export const HELD = -4;
 /** A job that was `HELD` has been cancelled, or its lease has ended, so it must not start. */
 export const REVOKED = -5;
@@ -79,7 +82,10 @@ export interface PopRequest {
   readonly waitMs: number;
   /** How long the broker may hold the pop of a busy queue to collect more jobs. Its acks may wait as long. */
   readonly gatherMs: number;
-  /** Whether other jobs may be waiting for these acks, even without ordering, so that they must not wait long. */
+  /**
+   * Whether the acks must not wait for `gatherMs`, even without ordering. For example, with a limit for each key, the
+   * next job of a key starts only after the ack of the previous one.
+   */
   readonly needsPromptAcks: boolean;
 }
 
@@ -98,11 +104,14 @@ export interface PopBody {
 export interface PopResult {
   /** The JSON of a `PopBody`. Parsing it is cheaper than copying objects between threads. */
   readonly text: string;
-  /** Set if the keeper has not parsed the text. The host then calls `adopt` before it starts a job. */
+  /**
+   * Set if the keeper has not parsed the text, because it is long. The host must parse it
+   * anyway, and passes this number and a `Summary` to `adopt` before it starts a job.
+   */
   readonly ticket?: number;
   /** The cell of each job. */
   readonly cells: Int32Array;
-  /** Two numbers in shared memory for each job that has started: `Date.now()` at its start, and its duration. */
+  /** Two numbers in shared memory for each job: `Date.now()` at its start, or 0 before that, and its duration. */
   readonly times: Float64Array;
   /** How long the response took to arrive, from its headers to its end. */
   readonly transferMs: number;
@@ -114,7 +123,10 @@ export interface PopResult {
  */
 export interface Summary {
   readonly leaseId: string;
-  /** JSON members for acks, which name a partition, the lease and a task. Consecutive jobs share one string. */
+  /**
+   * JSON members for acks, such as `"partitionId":"…","leaseId":"…","taskName":"resize"`. Consecutive jobs with the
+   * same members share one string.
+   */
   readonly labels: string[];
   /** The position of the job's string in `labels`. */
   readonly labelIndexes: Uint32Array;
@@ -154,7 +166,10 @@ export interface KeeperApi {
   describe(description: Description): void;
   /** Makes a job's request for its steps or its progress. */
   step(leaseId: string, index: number, ...request: StepRequest): Promise<StepResponse>;
-  /** Takes a log line or a value of a job, to be stored in the background. */
+  /**
+   * Takes a log line or a value of a job, to be stored in the background. The policy gives the job's retry if a value
+   * cannot be stored.
+   */
   addOutput(leaseId: string, index: number, policyId: number, ...request: StepRequest): void;
   /** Resolves when the acks so far, or those of one subscription, have been confirmed or given up. */
   flush(only?: Pick<PopRequest, 'queue' | 'group'>): Promise<void>;
@@ -182,7 +197,10 @@ export interface HostApi {
    * The host must end the jobs of a batch itself.
    */
   abandoned(leaseId: string, index: number): void;
-  /** Reports that a lease has ended whose jobs may be in batches. */
+  /**
+   * Reports that a lease has ended whose jobs may be in batches. The keeper sees only the first job of a batch's call,
+   * so the host must find the calls to interrupt.
+   */
   lost(leaseId: string): void;
   /** Returns the consumer groups of each queue, for the next heartbeat. */
   groups(): Map<string, GroupReport[]>;

@@ -22,7 +22,7 @@ export class ChildPipe {
    * line of a synchronous loop.
    */
   post(message: object): void {
-    if (process.send!(message) || this.#isFull) return;
+    if (process.send!(message) || this.#isFull) return; // `send` returns false if it has queued too much
     this.#isFull = true;
     // Learn when the pipe has room again: the callback of this empty message runs when the earlier ones have been
     // written. The supervisor ignores the message.

@@ -58,7 +58,8 @@ export interface SupervisorApi {
 
 /**
  * The program of a thread that kills the child's process group if the supervisor has died, or if the memory limit is
- * exceeded. It needs a thread, because a handler may block the event loop in either case.
+ * exceeded. It needs a thread, because a handler may block the event loop in either case. The signal 0 only tests
+ * whether a process exists, and throws if not. A negative pid names a process group, which Windows lacks.
  */
 const WATCHDOG = `
 const { supervisor, maxBytes } = require('node:worker_threads').workerData;
@@ -82,10 +83,12 @@ export function isChild(): boolean {
 export async function serveSupervisor(app: Internals, maxMemoryMb: number): Promise<never> {
   const { registry, producer, log } = app;
   const maxBytes = maxMemoryMb * 2 ** 20;
+  // The application's loaders and instrumentation must not be loaded in the watchdog's thread.
   const env = { ...process.env, NODE_OPTIONS: '' };
   new Thread(WATCHDOG, { eval: true, workerData: { supervisor: supervisorPid, maxBytes }, execArgv: [], env });
   // Ignore the stop signals. A service manager may signal every process, but the supervisor decides when a job ends.
   for (const signal of STOP_SIGNALS) process.on(signal, () => undefined);
+  // The callback of an empty write runs when the earlier output has been written, so the exit cuts none of it off.
   const exit = (status: number) => process.stdout.write('', () => process.stderr.write('', () => process.exit(status)));
 
   let current: Attempt | undefined;
@@ -104,6 +107,7 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number): Prom
     return api.stop();
   };
   const forward: StepLink = (kind, text) => {
+    // A log line and a value of `job.write` need no response.
     if (kind === 'line') pipe.addLine(text);
     else if (kind === 'value') supervisor.notify('step', kind, text);
     else {
@@ -116,7 +120,7 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number): Prom
   };
   const api: ChildApi = {
     async run(data, group) {
-      if (hasCrashed) return { outcome: RELEASED, isSpent: true };
+      if (hasCrashed) return { outcome: RELEASED, isSpent: true }; // the job has not started, so it does not fail
       supervisor.notify('received');
       // A handler may outlive its job, and must not write to the next one.
       const link: StepLink = (...request) =>
@@ -147,7 +151,7 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number): Prom
   const supervisor = new Channel<SupervisorApi>((envelope) => pipe.post(envelope), api);
   process.on('message', (message) => supervisor.receive(message));
   try {
-    registry.isInUse = true;
+    registry.isInUse = true; // a schedule or queue that is declared from now on gets a warning
     started = await registry.start();
     registry.onCrash.add(crash);
     supervisor.notify('ready');

@@ -28,7 +28,10 @@ class Child {
   readonly ended: Promise<string>;
   /** The job that the child has been given. */
   job?: Attempt;
-  /** Whether the child has ended a job, and has not confirmed the next. If it dies then, that job is not the cause. */
+  /**
+   * Whether the child has ended a job, and has not yet confirmed that it has received the next. If it dies then, the
+   * next job cannot be the cause, and is released without a failure.
+   */
   isBetweenJobs = false;
   /** The timer that kills the child if its interrupted handler does not return. */
   killTimer?: NodeJS.Timeout;
@@ -37,16 +40,16 @@ class Child {
   constructor(api: SupervisorApi, maxMemoryMb?: number) {
     const child = (this.#process = fork(process.argv[1]!, process.argv.slice(2), {
       env: { ...process.env, [SUPERVISOR_VARIABLE]: `${process.pid}` },
-      stdio: ['ignore', 'inherit', 'inherit', 'ipc', 'pipe'],
+      stdio: ['ignore', 'inherit', 'inherit', 'ipc', 'pipe'], // the last is `MEMORY_FD`
       // The child gets a process group of its own, so that the programs that a handler starts end with it.
       detached: process.platform !== 'win32',
     }));
     // A message is lost only if the child has died, which `ended` reports.
     this.channel = new Channel((envelope) => child.send(envelope, () => undefined), api);
     child.on('message', (message) => this.channel.receive(message));
-    let full = false;
+    let full = false; // whether the child has reported that it exceeds its memory limit
     child.stdio[MEMORY_FD]?.on('data', () => (full = true)).on('error', () => undefined);
-    child.on('exit', () => this.kill());
+    child.on('exit', () => this.kill()); // ends the programs that it has left behind
     this.ended = new Promise<string>((resolve) => {
       child.on('error', (error) => resolve(`has failed: ${describe(error)}`));
       child.on('close', (status, signal) => {
@@ -70,7 +73,7 @@ class Child {
   /** Kills the child, with the programs that it has started. */
   kill(): void {
     try {
-      process.kill(-this.#process.pid!, 'SIGKILL');
+      process.kill(-this.#process.pid!, 'SIGKILL'); // a negative pid names the process group
     } catch {
       this.#process.kill('SIGKILL'); // the group has ended, or the system has none
     }
@@ -132,7 +135,8 @@ export class Supervisor implements Runner {
         clearTimeout(child.killTimer);
         child.job = child.killTimer = undefined;
         child.isBetweenJobs = true;
-        // Offer the child before `done`, so that other queues get their turn before this job's pool takes it again.
+        // A spent child has died or used too much memory, and is replaced. Any other is offered before `done`, so that
+        // other queues get their turn before this job's pool takes it again.
         if (isSpent) void child.stop();
         else this.#offer(child);
         done(outcome);
@@ -140,7 +144,7 @@ export class Supervisor implements Runner {
   }
 
   askToStop(job: Attempt, reason: Interruption): void {
-    job.askToStop(reason);
+    job.askToStop(reason); // the child has its own copy of the job
     this.#childOf(job)?.channel.notify('askToStop', reason);
   }
 
@@ -176,7 +180,7 @@ export class Supervisor implements Runner {
     const state = this.#state;
     let failedStarts = 0;
     while (!state.stopped) {
-      failedStarts++;
+      failedStarts++; // the start counts as failed until the child is ready
       const ready = () => {
         failedStarts = 0;
         this.#offer(child);
@@ -189,6 +193,7 @@ export class Supervisor implements Runner {
       this.#children.delete(child);
       this.#idle.delete(child);
       if (state.stopped) return;
+      // While the worker starts, a failure probably means that the program is broken, so there is no second try.
       if (failedStarts >= (this.#started || child.endedByStopSignal ? MAX_FAILED_STARTS : 1)) {
         throw new QueenError(`a child process ${cause} before it was ready`);
       }

@@ -26,13 +26,15 @@ export async function sendAcks(context: Context, batch: Ack[], retryUntil?: numb
   try {
     type Result = { success: boolean; error: string | null };
     type Response = Result[] | { results: Result[]; next: PopBody | null } | undefined;
-    // These acks each ask for a new job. One pop serves them all.
+    // An ack with `next` asks for a new job for its slot, and one pop serves them all. There is no pop while steps wait
+    // to be saved: it could receive their job again after an outage, and the broker would reject the save.
     const askers = state.stopped ? [] : batch.filter(({ next, lease }) => next && !context.hasStepsToSave(lease.queue));
     const next = askers.at(-1)?.next;
     const head = members({
       consumerGroup: first.lease.group ?? null,
       next: next && popOf(context, next.request, askers.length),
     });
+    // The response is a list with a result for each ack or, with a pop, an object that has that list in `results`.
     const isList = listOf(batch.length, 'success');
     const response = await transport.request<Response>('ack/batch', {
       body: `{${head},"acknowledgments":[{${batch.map(encodeAck).join('},{')}}]}`,
@@ -43,7 +45,7 @@ export async function sendAcks(context: Context, batch: Ack[], retryUntil?: numb
       signal,
     });
     const { results, next: popped } = response && 'results' in response ? response : { results: response };
-    // The last asker gets all popped jobs, so that the slots of the others are already free when the jobs arrive.
+    // The last of these acks gets all popped jobs. The others resolve first, so their slots are free by then.
     for (const ack of askers) ack.next!.resolve(ack.next === next ? (popped ?? undefined) : undefined);
     results?.forEach(({ success, error }, index) => {
       const ack = batch[index]!;
@@ -54,6 +56,7 @@ export async function sendAcks(context: Context, batch: Ack[], retryUntil?: numb
     if (hasStatus(error, 400, 413)) {
       if (batch.length > 1) return sendHalves(batch, (half) => sendAcks(context, half));
       if (first.outcome.result) {
+        // The result may be the cause, so the ack is sent again without it. A completed job becomes a dead letter.
         state.log.error(`the result of ${describeJob(first)} was rejected: ${describe(error)}`);
         return sendAcks(context, [{ ...first, outcome: withoutResult(first.outcome, error) }]);
       }
@@ -90,8 +93,10 @@ function allSucceeded(text: string): boolean {
  */
 export function encodeAck({ lease, index, outcome }: Ack): string {
   const job = lease.ackMembers(index);
+  // `releaseOf` marks a job that has started as interrupted, so that it cannot expire in its next delivery.
   const release = isRelease(outcome) ? lease.releaseOf(index) : undefined;
   const ack = outcome.status === 'completed' ? job : `${job},${members({ ...outcome, ...release, result: undefined })}`;
+  // The result is JSON already, so `members` must not encode it again.
   return outcome.result ? `${ack},"result":${outcome.result}` : ack;
 }
 

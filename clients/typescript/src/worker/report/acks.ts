@@ -49,7 +49,7 @@ export class Acks implements AckQueue {
     return this.#pending + this.#mailChecks;
   }
 
-  /** Whether a request is in flight, or about to be sent. */
+  /** Whether a request is in flight, or about to be sent. Acks that wait for the option `gatherMs` do not count. */
   get isSending(): boolean {
     return this.#pending > 0 && !this.#gathering.isWaitingLong;
   }
@@ -65,7 +65,8 @@ export class Acks implements AckQueue {
   }
 
   add(ack: Ack): void {
-    this.#gathering.ended(ack.outcome.status !== 'completed', longWaitOf(ack));
+    const isUrgent = ack.outcome.status !== 'completed';
+    this.#gathering.ended(isUrgent, longWaitOf(ack));
     this.#unsent.push(ack);
     if (++this.#pending === 1) void this.#run();
   }
@@ -78,22 +79,25 @@ export class Acks implements AckQueue {
     await setImmediate(); // collects the acks of this turn of the event loop
     while (this.#unsent.length > 0) {
       const gathered = this.#gathering.wait();
-      if (!this.isSending) this.#context.state.notify();
+      if (!this.isSending) this.#context.state.notify(); // the keeper's `flush` waits for this
       await gathered;
       const batch = takeBatch(this.#unsent, lengthOf);
       const hasRest = this.#unsent.length > 0; // those acks have waited already, so they are flushed below
       await this.#writers.progress.flush(batch);
       await this.#writers.output.flush(batch);
+      // An outcome with `wait` suspends its job, as for a sleep or a signal.
       const waits = batch.some(({ outcome }) => outcome.wait);
       let acks = waits ? (await Promise.all(batch.map((ack) => this.#suspend(ack)))).flat() : batch;
       if (acks.some(({ lease }) => lease.lostValues.size > 0)) acks = acks.map(unlessValuesAreLost);
       this.#warnOfMissingKey(acks);
+      // `stopped` has the jobs of an ordered partition behind one whose emitted messages may not have been stored.
+      // `commitEmits` releases those.
       const involvesEmits = acks.some(({ outcome, lease }) => outcome.emits ?? lease.stopped.size);
       if (involvesEmits) acks = await commitEmits(this.#context, acks);
       if (acks.length > 0) await sendAcks(this.#context, acks);
       for (const { lease, next } of batch) {
         lease.unacknowledged--;
-        next?.resolve();
+        next?.resolve(); // if this ack asked for a new job and has got none, its slot must not wait any longer
       }
       for (const ack of acks) if (ack.outcome.hasMail) void this.#checkMail(ack);
       if (hasRest) this.flush();
@@ -112,6 +116,7 @@ export class Acks implements AckQueue {
 
   /** Warns if a job is postponed because the broker cannot decrypt its data. */
   #warnOfMissingKey(acks: Ack[]): void {
+    // A handler's own error could have the same type, but its outcome would have an error text.
     const ack = acks.find(({ outcome }) => outcome.errorType === UNDECRYPTABLE.errorType && !outcome.error);
     if (!ack || now() < this.#warnedAt + WARNING_INTERVAL_MS) return;
     this.#warnedAt = now();
@@ -141,6 +146,7 @@ function unlessValuesAreLost(ack: Ack): Ack {
 
 /**
  * Returns how long an ack may wait for others beyond the usual short wait: `gatherMs` if nothing depends on it, or 0.
+ * Emitted messages depend on their ack, and so does a slot whose `next` job is popped with it.
  */
 function longWaitOf({ lease, index, outcome, next }: Ack): number {
   if (outcome.status !== 'completed') return 0;

@@ -28,6 +28,7 @@ export async function commitEmits(context: Context, batch: Ack[]): Promise<Ack[]
   for (const ack of batch) {
     const { lease, index, outcome } = ack;
     if (lease.stopped.has(index)) {
+      // `stopAfter` has marked this job, because an earlier one of its ordered partition has not committed.
       rest.push({ ...ack, outcome: RELEASED });
     } else if (lease.rejections >= MAX_REJECTIONS) {
       rest.push(outcome.emits ? { ...ack, outcome: RELEASED } : ack);

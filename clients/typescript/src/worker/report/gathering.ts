@@ -3,21 +3,23 @@
 //
 // The ack of a failed or postponed job does not wait. Most completions have a *short* wait. On a busy queue, a
 // completion that nothing depends on has a *long* wait, which is the option `gatherMs`.
-import { clearTimeout, setTimeout } from 'node:timers';
+import { clearTimeout, setTimeout } from 'node:timers'; // in the keeper's thread, these equal the globals
 
 /**
- * The short wait, which is about the duration of a request. A longer one would leave more of a queue's limit unused.
+ * The short wait, which is about the duration of a request. A job counts against its queue's limit on running jobs
+ * until its ack, so a longer wait would leave more of that limit unused.
  */
 const SHORT_WAIT_MS = 3;
 /** This many acks are sent without a further wait, because the fixed cost of a request no longer matters. A guess. */
 const ENOUGH = 100;
 
 /**
- * Times the next request of one ack queue. It is sent when the first wait ends, or when no other job is left to wait
- * for. A lone job therefore does not wait, and long jobs cause a short wait only once.
+ * Times the next request of one ack queue. The request is sent when the wait of any ack ends, or when no other job is
+ * left to wait for, so a lone job does not wait. A job that runs for a minute delays the acks beside it by a short wait
+ * only once, and then counts as *slow*.
  *
- * A long wait begins when its job ends. A short one begins after the previous request, so that the jobs which that
- * request has popped can join it.
+ * A long wait begins when its job ends. A short wait begins only after the previous request. That request may have
+ * popped new jobs, whose acks can then join the next one.
  */
 export class Gathering {
   /** How many popped jobs have no outcome yet. */
@@ -45,7 +47,7 @@ export class Gathering {
   /** Counts a job's ack. An `urgent` one does not wait. `longWaitMs` is its long wait, or 0 if it has none. */
   ended(urgent: boolean, longWaitMs = 0): void {
     const waitMs = urgent ? 0 : Math.max(longWaitMs, SHORT_WAIT_MS);
-    this.#slow = Math.min(this.#slow, --this.#open);
+    this.#slow = Math.min(this.#slow, --this.#open); // the job that has ended may have been a slow one
     this.#gathered++;
     this.#waitMs = Math.min(this.#waitMs, waitMs);
     if (this.#waitMs > SHORT_WAIT_MS) this.#longTimer ??= setTimeout(() => this.flush(), waitMs);
@@ -60,6 +62,7 @@ export class Gathering {
 
   /** Resolves when the next request should be sent. */
   async wait(): Promise<void> {
+    // While all acks may wait long, `#longTimer` limits the wait. The short wait begins with the first that may not.
     await this.#until(() => this.#isComplete || this.#waitMs <= SHORT_WAIT_MS);
     if (!this.#isComplete) {
       const before = this.#gathered;
@@ -82,6 +85,7 @@ export class Gathering {
 
   /** Whether the request should go out now, because an ack is due or a further wait would gain nothing. */
   get #isComplete(): boolean {
+    // A long wait is for all open jobs, and a short one only for those that are not slow.
     const awaited = this.#waitMs > SHORT_WAIT_MS ? this.#open : this.#open - this.#slow;
     return this.#waitMs === 0 || awaited === 0 || this.#gathered === 0 || this.#gathered >= ENOUGH;
   }

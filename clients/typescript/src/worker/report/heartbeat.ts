@@ -30,6 +30,7 @@ export class Heartbeat {
   #description?: Description;
   #groups = new Map<string, GroupReport[]>();
   #loop?: Promise<void>;
+  /** The time between two reports. Each response of the broker replaces this first value. */
   #intervalMs = 8000;
   /** Whether the last report has failed. Only the first failure in a row is logged. */
   #failing = false;
@@ -41,8 +42,9 @@ export class Heartbeat {
 
   /** Sets the worker's description, shortened to the broker's limits. The first call starts the reports. */
   describe({ queues, ...rest }: Description): void {
+    // Each queue gets an equal share of the bytes, and lists the tasks that it has room for.
     const listed = queues.slice(0, MAX_QUEUES).map(({ name, tasks, ...load }, _, { length }) => {
-      const size = (text: string) => Buffer.byteLength(JSON.stringify(text)) + 1;
+      const size = (text: string) => Buffer.byteLength(JSON.stringify(text)) + 1; // 1 for the comma
       let room = MAX_QUEUE_BYTES / length - size(name);
       const fitting = tasks.filter((task) => (room -= size(task)) >= 0);
       return { name, ...load, tasks: fitting, moreTasks: fitting.length < tasks.length || undefined };
@@ -62,15 +64,16 @@ export class Heartbeat {
     while (!signal.aborted) {
       const updated = this.#context.host.call('groups').then((groups) => (this.#groups = groups));
       await within(HOST_TIMEOUT_MS, updated);
-      await this.#send(false);
+      await this.#send(/* stopped */ false);
       await pause(this.#intervalMs, signal);
     }
-    await this.#send(true);
+    await this.#send(/* stopped */ true);
   }
 
   async #send(stopped: boolean): Promise<void> {
     const { transport, state, consumerId: id } = this.#context;
     const running = [...this.#leases.values()].flatMap((lease) =>
+      // `times` has two numbers for each job, and the first is its start time.
       lease.running.map((index) => ({ lease, index, at: lease.times[2 * index]! })),
     );
     // List the longest-running jobs. Queues take turns, so that the long jobs of one do not hide those of another.
@@ -93,7 +96,7 @@ export class Heartbeat {
       const run = { startedAt: new Date(at), timeoutMs: lease.timeoutOf(index) };
       return { queue: lease.queue, taskName: lease.taskOf(index), jobId, partitionId, offset, ...run };
     });
-    const activity = supportedActivity(queues, jobs);
+    const activity = supportedActivity(queues, jobs); // without the fields that an older broker rejects
     const origin = {
       id,
       host: hostname(),
@@ -105,6 +108,7 @@ export class Heartbeat {
       const { intervalMs } = await transport.request<{ intervalMs: number }>('workers', {
         body: JSON.stringify({ ...origin, ...this.#description, ...activity, running: running.length, stopped }),
         expect: objectWith('intervalMs'),
+        // A report is repeated until the next is due. The last one gets a single attempt, so that the worker can exit.
         deadline: now() + (stopped ? 0 : this.#intervalMs),
         signal: state.closed.signal,
       });

@@ -16,17 +16,22 @@ import { keyOf, type Context, type Held } from '../keeper/lease.js';
 
 /** How long output is collected before it is sent, unless it is flushed. */
 const PAUSE_MS = 50;
-// How often a request is tried, and the units in which its deadline and its pause grow with each try. These are
-// guesses.
+// How often a request is tried, and the units in which its deadline and its pause grow with each try. Values get more
+// tries, because their loss fails the job. These are guesses.
 const TRIES = { lines: 2, values: 5 };
 const TRY_MS = 2000;
 const BACKOFF_MS = 1000;
+/** Stands in if a job's policy is unknown, so that the queue's retry options apply. Its timeout is never read. */
+const NO_POLICY: Policy = { timeoutMs: 0 };
 
 /** The output of one job that waits to be sent. */
 interface Unsent extends Held {
   readonly policy?: Policy;
   readonly lines: UnsentLines;
-  /** The values, in runs of the same step. `restarts` means that the step has begun again. */
+  /**
+   * The values, grouped by the step that has written them. `step` is JSON. `restarts` means that the step has begun
+   * again, so that these values replace its earlier ones.
+   */
   readonly groups: { readonly step: string; readonly restarts: boolean; readonly values: string[] }[];
 }
 
@@ -64,7 +69,7 @@ export class OutputWriter {
     this.#context = context;
   }
 
-  /** Takes a line or a value, in the format of `StepRequest`. `policy` gives the retry if values are lost. */
+  /** Takes a log line or a value. `policy` has the handler's retry options, for the failure if values are lost. */
   add({ lease, index }: Held, policy: Policy | undefined, [kind, text]: StepRequest): void {
     const key = keyOf({ lease, index });
     let job = this.#unsent.get(key);
@@ -72,6 +77,7 @@ export class OutputWriter {
     if (kind === 'line') {
       job.lines.add(text);
     } else {
+      // The text has two lines of JSON: the step, and the value. A text without a value says that the step restarts.
       const [step = '', value] = text.split('\n');
       if (!value || job.groups.at(-1)?.step !== step) job.groups.push({ step, restarts: !value, values: [] });
       if (value) job.groups.at(-1)!.values.push(value);
@@ -94,7 +100,7 @@ export class OutputWriter {
   async #sendAll(): Promise<void> {
     clearTimeout(this.#timer);
     this.#timer = this.#nextRound = undefined;
-    [this.#sending, this.#unsent] = [this.#unsent, this.#sending];
+    [this.#sending, this.#unsent] = [this.#unsent, this.#sending]; // the last round has left `#sending` empty
     const items = [...this.#sending.values()].flatMap((job) => this.#itemsOf(job));
     while (items.length > 0) await this.#send(takeBatch(items, ({ text }) => text.length));
     this.#sending.clear();
@@ -105,10 +111,10 @@ export class OutputWriter {
     const add = (members: string, hasValues: boolean) =>
       items.push({ job, hasValues, text: `{${job.lease.fenceOf(job.index)},"seq":${++this.#seq},${members}}` });
     const lines = job.lines.take();
-    while (lines.length > 0) add(`"lines":[${takeItem(lines).join()}]`, false);
+    while (lines.length > 0) add(`"lines":[${takeItem(lines).join()}]`, /* hasValues */ false);
     for (const { step, restarts, values } of job.groups) {
-      if (restarts) add(`"step":${step},"restart":true,"values":[]`, true);
-      while (values.length > 0) add(`"step":${step},"values":[${takeItem(values).join()}]`, true);
+      if (restarts) add(`"step":${step},"restart":true,"values":[]`, /* hasValues */ true);
+      while (values.length > 0) add(`"step":${step},"values":[${takeItem(values).join()}]`, /* hasValues */ true);
     }
     return items;
   }
@@ -118,8 +124,10 @@ export class OutputWriter {
     const batch = items.filter(({ hasValues, job }) => !(hasValues && job.lease.lostValues.has(job.index)));
     if (batch.length === 0) return;
     try {
+      // An unstored item without an error belongs to a job that has lost its lease, and needs no warning.
       for (const { index, error } of await this.#request(batch)) if (error) this.#giveUp(batch[index]!, error);
     } catch (error) {
+      // One invalid or oversized item fails the whole request, so the batch is halved until that item is alone.
       if (hasStatus(error, 400, 413) && batch.length > 1) return sendHalves(batch, (half) => this.#send(half));
       for (const item of batch) this.#giveUp(item, isUnknownRoute(error) ? tooOldFor('output') : describe(error));
     }
@@ -151,7 +159,7 @@ export class OutputWriter {
   }
 
   /** Drops an item, and logs the cause. If the item has values, its job's attempt will fail. */
-  #giveUp({ job: { lease, index, policy = { timeoutMs: 0 } }, hasValues }: Item, cause: string): void {
+  #giveUp({ job: { lease, index, policy = NO_POLICY }, hasValues }: Item, cause: string): void {
     const { jobId, failures = 0 } = lease.messages[index]!;
     const error = `the job's values cannot be stored: ${cause}`;
     if (hasValues) lease.lostValues.set(index, failure(error, 'StepError', policy, failures));

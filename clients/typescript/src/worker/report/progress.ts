@@ -37,8 +37,8 @@ export class Progress {
   }
 
   /**
-   * Takes a job's progress. With the kind `write`, the result is the broker's response to this value, or to a later one
-   * that replaces it. Otherwise it resolves at once.
+   * Takes a job's progress. The kind is `write` if the handler has asked to wait for the broker. The result is then the
+   * response to this value, or to a later one that replaces it. With the kind `progress`, it resolves at once.
    */
   add(job: Held, ...[kind, write]: StepRequest): Promise<StepResponse> {
     const key = keyOf(job);

@@ -48,7 +48,10 @@ export class StepRequests {
     this.#output = output;
   }
 
-  /** Whether a write is overdue or being resent, as in an outage. The worker then makes no pop. */
+  /**
+   * Whether a write is overdue or being resent, as in an outage. The worker then makes no pop. If a lease has expired
+   * meanwhile, a pop could receive the same job again, and the broker would then reject the save.
+   */
   get overdue(): boolean {
     return this.#failing > 0 || now() > this.#oldest + OVERDUE_MS;
   }
@@ -56,34 +59,38 @@ export class StepRequests {
   /** Makes a job's request, and returns the response. It never rejects: a failure is a response too. */
   send(lease: Lease, index: number, ...[kind, text]: StepRequest): Promise<StepResponse> {
     if (kind === 'overrun') {
+      // A step has not stopped after its own timeout, so its whole attempt times out. The broker is not involved.
       lease.timeOut(index, text);
       return Promise.resolve({});
     }
     const deadline = now() + lease.lengthMs; // after a lease without the broker, the job must run again anyway
     if (kind === 'read') return this.#read(lease, index, text, deadline);
     const item = `{${lease.fenceOf(index)},${text}}`;
-    if (kind === 'create') return this.#request(deadline, 'steps/children', 'status', item);
+    if (kind === 'create') return this.#request(deadline, 'steps/children', 'status', item); // child jobs
     const written = this.#add(lease, index, item);
-    if (!text.endsWith(RENEW)) return written; // only the saves of a workflow end like that
+    // Only the saves of a workflow end with `RENEW`, the member that gives a job its retries back.
+    if (!text.endsWith(RENEW)) return written;
     return written.then((response) => (mayPass(response) ? this.#resend(lease, index, item, response) : response));
   }
 
   /**
-   * Reads a job's steps or children. The request names only the job's id, so after the end of the lease it may show a
-   * later run or another job.
+   * Reads a job's steps or children or, with an empty `suffix` of the path, its status.
    *
-   * A late read therefore confirms the lease with a write that changes nothing: the release of a wait that does not
-   * exist. A broker that lacks `release` rejects that write. The read then counts, because such a broker has no
-   * continuations either.
+   * The request names only the job's id. After the end of the lease, that id may belong to another job, or to the job's
+   * next run after `continueWith`. A read that ends after the lease may have expired therefore confirms the lease, with
+   * a write that changes nothing: the release of a wait that does not exist.
    */
   async #read(lease: Lease, index: number, suffix: string, deadline: number): Promise<StepResponse> {
     const path = jobPath(lease.queue, lease.messages[index]!.jobId!) + suffix;
     const read = await this.#request(deadline, path, suffix ? 'children' : 'state');
+    // Only a failed read has a `status`. Until `certainUntil`, the lease cannot have expired.
     if (read.status !== undefined || now() <= lease.certainUntil) return read;
     const item = `{${lease.fenceOf(index)},${members({ op: 'release', name: `$lease ${lease.id}` })}}`;
     const response = await this.#request(now() + lease.lengthMs, 'steps', 'results', `{"items":[${item}]}`);
     const result = response.results?.[0] ?? response;
+    // The job has been cancelled, so the read may show a new job with the same id.
     if (result.status === 'cancelled') return { ...read, holderCancelled: true };
+    // An older broker rejects `release`. The read then counts, because such a broker has no `continueWith` either.
     return result.status === 'saved' || result.status === 'rejected' ? read : result;
   }
 
@@ -117,12 +124,12 @@ export class StepRequests {
     this.#sending = true;
     while (this.#unsent.length > 0) {
       this.#oldest = this.#unsent[0]!.arrivedAt;
-      // The jobs of the previous request are about to write again. The host sends those writes before it responds to
-      // a later ping. Without this wait, the jobs would split into two groups that take turns.
+      // The jobs of the previous request are about to write again, so wait for them. Otherwise the jobs would split
+      // into two groups that take turns. The host sends those writes before it responds to a later ping.
       await setImmediate();
       await within(GATHER_MS, this.#context.host.call('ping'));
       const batch = takeBatch(this.#unsent, ({ item }) => item.length);
-      await this.#output.flush(batch);
+      await this.#output.flush(batch); // a step's output must be stored before its save
       for (const write of batch.filter(lacksValues))
         write.resolve({ status: 'failed', code: LOST_VALUES, error: write.lease.lostValues.get(write.index)!.error });
       if (!batch.every(lacksValues)) await this.#write(batch.filter((write) => !lacksValues(write)));
@@ -139,7 +146,7 @@ export class StepRequests {
     const body = `{"items":[${batch.map(({ item }) => item).join()}]}`;
     const response = await this.#request(Infinity, 'steps', 'results', body);
     // One bad item can fail the whole request, so a failed batch is halved until that item is alone.
-    const hasFailed = response.error !== undefined || lacksKey(response);
+    const hasFailed = response.error !== undefined || lacksKey(response); // `lacksKey`: the broker cannot decrypt
     if (hasFailed && batch.length > 1) return sendHalves(batch, (half) => this.#write(half));
     batch.forEach((write, index) => write.resolve(response.results?.[index] ?? response));
   }
@@ -170,10 +177,14 @@ export class StepRequests {
 function lacksValues({ lease, index, item }: Write): boolean {
   if (!lease.lostValues.has(index)) return false;
   const { op, kind } = JSON.parse(item) as { op: string; kind?: string };
+  // The kind `interrupted` only records that a step was cut off. That step still runs again.
   return op === 'save' && kind !== 'interrupted';
 }
 
-/** Whether a request has had an error that may go away, such as 500 or 403, which says nothing about its content. */
+/**
+ * Whether a request has had an error that may go away soon, such as 500 or 403, which says nothing about its content. A
+ * missing decryption key and lost output values are not such errors.
+ */
 function mayPass(response: StepResponse): boolean {
   return response.status === 'failed' && !lacksKey(response) && response.code !== LOST_VALUES;
 }

@@ -26,11 +26,12 @@ export async function runAtMostOnce(job: Attempt, log: Logger, run: () => Promis
   const write = (value: string | null, attempts: number) =>
     job.link('write', members({ op: 'save', kind: 'attempt', name: START_RECORD, value, attempts }));
 
-  // Each write of the record raises its `attempts` by one. A first delivery without steps has no record to read.
+  // The record's `attempts` is its version, which each write raises by one.
   let version = 0;
+  // A first delivery without steps has no record to read.
   if (job.jobId !== undefined && (job.hasSteps || job.attempt > 1)) {
     const listing = await job.link('read', job.dialect.listingPath);
-    if (!listing.pending) return notStarted(job, log, listing);
+    if (!listing.pending) return notStarted(job, log, listing); // only a failed read lacks this list
     const record = listing.pending.find(({ name }) => name === START_RECORD);
     if (record?.value === job.messageId) return INTERRUPTED;
     version = record?.attempts ?? 0;
@@ -38,9 +39,11 @@ export async function runAtMostOnce(job: Attempt, log: Logger, run: () => Promis
   const response = await write(job.messageId, version + 1);
   if (response.status !== 'saved') return notStarted(job, log, response);
 
+  // The job may have been interrupted during the write, as by a cancellation or a shutdown.
   const starts = !job.interruption;
   const outcome = starts ? await run() : RELEASED;
   // Clear the record if the job may start again: it has not run, or its handler has postponed or suspended it.
+  // `RELEASED` has the same status, but comes from a handler that was interrupted and must not run again.
   const asksToReturn = outcome.status === 'postponed' && outcome !== RELEASED;
   if (asksToReturn || !starts) await write(null, version + 2);
   return outcome;
@@ -49,11 +52,11 @@ export async function runAtMostOnce(job: Attempt, log: Logger, run: () => Promis
 /** Returns the outcome of a job whose record could not be read or written. */
 function notStarted(job: Attempt, log: Logger, response: StepResponse): Outcome {
   const { status, error } = response;
-  if (lacksKey(response)) return UNDECRYPTABLE;
+  if (lacksKey(response)) return UNDECRYPTABLE; // the broker lacks the decryption key, so the job waits
   if (status === 'rejected') {
     return { status: 'dlq', error: `the job's start cannot be recorded: ${error}`, errorType: 'StepError' };
   }
-  if (error === undefined) return RELEASED;
+  if (error === undefined) return RELEASED; // the job is cancelled, or its lease is lost
   log.warn(`cannot record the start of ${job.toString()} yet: ${error}`);
   return LATER;
 }

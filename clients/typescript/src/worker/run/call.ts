@@ -6,7 +6,7 @@ import type { Delivery, Sequence } from '../common/delivery.js';
 
 /** One call of a handler, with a single job or with a batch. It takes one slot. */
 export interface Call {
-  /** The job's message or, for a batch, that of its first job. The keeper names the call by it. */
+  /** The job's message or, for a batch, that of its first job. The thread that renews leases names the call by it. */
   readonly delivery: Delivery;
   /** The later jobs of the same ordered partition, which wait for this one to complete. */
   readonly rest: Sequence;
@@ -15,10 +15,10 @@ export interface Call {
   readonly startedAt: number;
   /** The jobs that a batch handler is called with. It is removed once they have an outcome. */
   batch?: BatchCall;
-  /** Whether the worker has given up waiting for the handler, which still takes its slot. */
+  /** Whether the handler has ignored its timeout for so long that nothing waits for it. It still takes its slot. */
   isStuck: boolean;
-  /** Whether another job has throttled the queue, so that `rest` must not start. */
+  /** Set if another job has throttled the whole queue during this call. The jobs behind the call are then released. */
   held?: true;
-  /** The timer that interrupts a workflow which was asked to stop after its running steps. */
+  /** After a cancellation or a lost lease, a workflow may finish its running steps. This timer ends that time. */
   grace?: NodeJS.Timeout;
 }

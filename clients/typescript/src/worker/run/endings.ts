@@ -1,4 +1,4 @@
-// Decides how a job ends once its call is over, and passes that outcome to the keeper, which sends the ack.
+// Decides how a job ends once its call is over, and passes that outcome to the keeper, the thread that sends acks.
 //
 // The outcome starts as the handler's own (see results.ts), and a timeout can replace it. If a call with several jobs
 // fails, none is acknowledged: they run again in smaller calls, until the bad job fails alone.
@@ -15,6 +15,9 @@ import type { Queue } from '../common/queue.js';
 import type { KeeperClient, Refill } from '../keeper/client.js';
 import type { Call } from './call.js';
 import { FailureLog } from './failure-log.js';
+
+/** The count of failures for an outcome that is only logged. It would set the retry's delay, which the log omits. */
+const ANY_FAILURES = 0;
 
 /** Ends the jobs of one subscription. */
 export class Endings {
@@ -43,8 +46,10 @@ export class Endings {
 
   /** Takes the handler's own outcome, and returns the one that counts. */
   decide({ job, policy }: Call, own: Outcome): Outcome {
-    // A handler that completes after its timeout has still done its work.
+    // A handler that completes after its timeout has still done its work. Any other outcome becomes a timeout.
     const isLate = job.interruption === 'timeout' && own.status !== 'completed';
+    // `overrun` is the error of a step that has ignored its own timeout. `withLeastDelay` applies an error's lower
+    // bound for the delay of the retry, as from an endpoint's `Retry-After`.
     const outcome = isLate
       ? timedOut(policy, job.failures, job.overrun)
       : withLeastDelay(own, job.failures, this.#queue.settings);
@@ -52,11 +57,15 @@ export class Endings {
     return outcome;
   }
 
-  /** Ends a single job. Returns false if the keeper has abandoned it, and has therefore acknowledged it already. */
+  /**
+   * Ends a single job. With `refill`, its ack also pops a job for its slot. Returns false if the keeper has *abandoned*
+   * the job: its handler has ignored its timeout, so the keeper has already sent a failure.
+   */
   endJob({ delivery, rest, job, policy }: Call, outcome: Outcome, durationMs: number, refill?: () => Refill): boolean {
     const isInTime = this.#keeper.finish(delivery, outcome, rest, durationMs, refill);
     if (isInTime) this.#afterAck(job, outcome);
-    else if (!job.interruption) this.#failures.failed(job, timedOut(policy, 0)); // it blocked the event loop until now
+    // The handler has blocked the event loop until now, so this thread has neither seen nor logged its timeout.
+    else if (!job.interruption) this.#failures.failed(job, timedOut(policy, ANY_FAILURES));
     return isInTime;
   }
 
@@ -67,6 +76,8 @@ export class Endings {
     call.batch = undefined;
     this.#keeper.endCall(call.delivery);
     const durationMs = Math.round(now() - call.startedAt);
+    // The gate counts the handler's failing calls, and returns an outcome for each job. During a possible outage, it
+    // turns the failure of a last retry into a postponement.
     const outcomes = this.#batches.gate.leave(batch, outcome);
     if (jobs.length > 1 && isFailure(outcome)) {
       this.#failures.failed(call.job, outcome);
@@ -74,12 +85,15 @@ export class Endings {
     }
     // In a cumulative queue, the first postponement ends its partition's lease. The other jobs there are only released.
     const postponesOnce = outcome.status === 'postponed' && isCumulative(settings);
-    const stopped = new Set<string>();
+    const stopped = new Set<string>(); // the partitions whose further jobs must not run
     jobs.forEach((job, index) => {
       const isReleased = postponesOnce && stopped.has(job.partition);
+      // `keepingRetries` sees to it that the leases which the job's batches have lost cost it no retry.
       const own = isReleased ? RELEASED : keepingRetries(outcomes[index]!, job, call.policy, settings);
       this.#batches.noteEnd(plan, deliveries[index]!, own);
-      this.#keeper.finish(deliveries[index]!, own, [], Math.floor((durationMs + index) / jobs.length));
+      // Adding the index spreads the remainder, so that the shares add up to the call's duration.
+      const shareMs = Math.floor((durationMs + index) / jobs.length);
+      this.#keeper.finish(deliveries[index]!, own, /* rest */ [], shareMs);
       this.#afterAck(job, outcome.each?.[index] ?? outcome); // the error is logged even if the gate only postpones
       if (stopsPartition(job, own)) stopped.add(job.partition);
     });
@@ -90,8 +104,8 @@ export class Endings {
   endAbandoned(call: Call): void {
     const { job, policy, batch } = call;
     // The jobs of a batch run singly, because each half with the job that never returns would take another slot.
-    if (batch) this.endBatch(call, batch, timedOut(policy, job.failures), 1);
-    else this.#failures.failed(job, stillRunning(policy, 0, job.overrun));
+    if (batch) this.endBatch(call, batch, timedOut(policy, job.failures), /* partSize */ 1);
+    else this.#failures.failed(job, stillRunning(policy, ANY_FAILURES, job.overrun));
   }
 
   #afterAck(job: Attempt, outcome: Outcome): void {
@@ -100,7 +114,7 @@ export class Endings {
   }
 }
 
-/** Whether the later jobs of this job's partition must not run now. */
+/** Whether the later jobs of this job's partition must not run now. An outcome has `hold` if its job is throttled. */
 function stopsPartition(job: Attempt, outcome: Outcome): boolean {
   return outcome.hold !== undefined || (job.isOrdered && outcome.status !== 'completed');
 }

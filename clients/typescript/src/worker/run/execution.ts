@@ -21,6 +21,7 @@ export type Done = (outcome: Outcome, error?: unknown) => void;
 
 /** Runs a job that a broker has delivered, in the asynchronous context that the start hooks have left. */
 export function execute(app: Internals, { context }: Started, job: Attempt, handler: Handler, done: Done): void {
+  // `runInAsyncScope` takes a function, its `this`, and then its arguments.
   const call = (end: Done) => context.runInAsyncScope(callIsolated, undefined, app, job, handler, end);
   if (handler.atMostOnce) void runAtMostOnce(job, app.log, () => new Promise(call)).then(done);
   else call(done);
@@ -31,6 +32,7 @@ export function execute(app: Internals, { context }: Started, job: Attempt, hand
  * new resource, because before Node 24, `AsyncLocalStorage.enterWith` writes to the current one.
  */
 export function callIsolated(app: Internals, job: Attempt, handler: Handler, done: Done): void {
+  // Only a tracked job, which has a `jobId`, has a stored log. The broker must have the feature too.
   const storesLog = app.storesLogs && job.jobId !== undefined && !job.batch && job.features.includes('output');
   const call = storesLog ? callLogged : callHandler;
   new AsyncResource('queen-broker.job').runInAsyncScope(call, undefined, app, job, handler, done);
@@ -40,6 +42,7 @@ export function callIsolated(app: Internals, job: Attempt, handler: Handler, don
 function callLogged(app: Internals, job: Attempt, handler: Handler, done: Done): void {
   const output = job[OUTPUT];
   const end: Done = (outcome, error) => {
+    // The worker turns such an outcome into a timeout (see endings.ts), and the stored log must agree.
     const isLate = job.interruption === 'timeout' && outcome.status !== 'completed';
     output.endAttempt(isLate ? 'failed' : endingOf(outcome));
     done(outcome, error);
@@ -58,6 +61,7 @@ function callHandler(
   const { workflow } = handler;
   job.prepare(log, handler, warnOfGuess);
   const end: Done = (ending, error) => {
+    // A job with steps ends only when those have ended. They may replace the outcome, as with a suspension.
     if (job.steps) void job.steps.finish(ending, error).then((outcome) => done(outcome, error));
     else done(ending, error);
   };
@@ -66,11 +70,13 @@ function callHandler(
     // A handler that stops because it is interrupted has not failed.
     end(job.interruption ? RELEASED : failureOf(job, handler, error), error);
   };
+  // For a batch, `job` stands for the whole call, and `job.batch` lists its jobs.
   const complete = (result: unknown): Outcome =>
     job.batch
       ? { status: 'completed', each: outcomesOf(job.batch, handler, result) }
       : completion(job, handler, result);
-  // Whether the handler has returned a generator that no middleware has iterated. Only `run` sets this.
+  // Whether the handler has returned a generator that no middleware has iterated, so that none of its code has run. It
+  // stays undefined if `start` calls the handler directly, and the result then decides.
   let hasUnusedGenerator: boolean | undefined;
   const succeed = (result: unknown) => {
     if (hasUnusedGenerator ?? isGeneratorObject(result)) {
@@ -94,10 +100,12 @@ function callHandler(
       if (job.emitted ?? job.batch) await encodeEmitted(producer, job); // in the middleware's context
       return result;
     } catch (error) {
+      // A wait ends its attempt by halting it with a postponement. `end` gets that outcome from the steps.
       if (job.steps?.replay.halted?.outcome?.status !== 'postponed') throw error;
       return undefined;
     }
   };
+  // `aroundRun` is the middleware. A task without any is called directly.
   const start = () => (aroundRun.isEmpty && !workflow ? handler.run(job) : aroundRun.call(job, run));
   try {
     Promise.resolve(job.hasSteps ? job.steps!.load().then(start) : start()).then(succeed, fail);

@@ -29,13 +29,17 @@ export class FailureLog {
     else this.#log.warn(`${failed}: ${error}`);
   }
 
-  /** Logs why a job has ended without running. `COMPLETED` means that a failure notice has been dropped. */
+  /**
+   * Logs why a job has ended without running. The only such job that completes is a failure notice of an unknown task,
+   * which is dropped after a day.
+   */
   refused(job: Attempt, outcome: Outcome): void {
     if (outcome.errorType === UNKNOWN_TASK) this.#unknownTask(job);
     else if (outcome === COMPLETED) this.#log.warn(`dropped ${job.toString()}: no worker has known its task for a day`);
     else if (outcome.error !== undefined) this.failed(job, outcome);
   }
 
+  /** Warns of an unknown task. A failure notice has no task of its own, so the warning names that of the failed job. */
   #unknownTask({ payload, task = failedTaskOf(payload), queue }: Attempt): void {
     if (now() - this.#unknownTasksSince > UNKNOWN_TASK_WARNING_MS) {
       this.#unknownTasks.clear();

@@ -1,8 +1,10 @@
 // Stops the running calls of one subscription that must not go on.
 //
 // The causes are a timeout, a cancellation, a lost lease and the worker's shutdown. The keeper's thread notices the
-// first three, and names the call by its lease and its index in that pop. A handler that ignores its timeout is
-// *abandoned* after the grace period: its job is acknowledged, and its slot stays taken until it returns.
+// first three, and names the call by its lease and its index in that pop.
+//
+// If a handler still runs a grace period after its timeout, its call is *abandoned*: the job fails without waiting for
+// the handler. The slot stays taken until the handler returns.
 import { QueenError } from '../../base/errors.js';
 import { MAX_TIMER_MS, now } from '../../base/time.js';
 import { INTERRUPT_MS, type Attempt } from '../../jobs/attempt.js';
@@ -42,16 +44,21 @@ export class Interruptions {
     if (!call) return;
     const { job, policy } = call;
     const { runner, graceMs } = this.#worker;
-    // The timeout may be that of an earlier call of the same batch, which began with the same job.
+    // The keeper names a batch's call by its first job, and the first half of a split batch begins with the same job. A
+    // timeout that comes too early is therefore that of the previous call.
     const isPremature = interruption === 'timeout' && now() < call.startedAt + policy.timeoutMs;
     if (policy.batch && isPremature) return;
     this.#log(call, interruption);
+    // `finishesSteps` is true for a workflow that is not `interruptible`.
     if (!job.finishesSteps || interruption === 'timeout') return runner.interrupt(job, interruption);
     runner.askToStop(job, interruption);
     call.grace ??= setTimeout(() => this.#endGrace(job, interruption), Math.min(graceMs, MAX_TIMER_MS));
   }
 
-  /** Interrupts the batches with a job of a lost lease. The keeper itself names those whose first job has the lease. */
+  /**
+   * Interrupts the calls of batches that have a job of a lost lease. A batch can have jobs of several leases, and the
+   * keeper watches only its first job. If that job has the lost lease, the keeper calls `interrupt` itself.
+   */
   onLostLease(leaseId: string): void {
     for (const { batch, delivery } of this.#slots.running) {
       const isAffected = delivery.leaseId !== leaseId && batch?.deliveries.some((each) => each.leaseId === leaseId);
@@ -65,6 +72,7 @@ export class Interruptions {
     if (!call) return;
     const { state, turns } = this.#worker;
     this.#onAbandoned(call);
+    // The handler gets a last few seconds to return. If it does, its call leaves the slots, and the mark has no effect.
     setTimeout(() => {
       call.isStuck = true;
       if (this.#slots.areStuck || turns.isStuck) {
@@ -96,8 +104,9 @@ export class Interruptions {
     if (interruption === 'lease_lost') state.log.warn(`${job.toString()} has lost its lease`);
     if (interruption === 'timeout') {
       const kept = `; it keeps its slot until its handler returns, and its lease for at most ${graceMs / 1000} s`;
+      // `overrun` is the error of a step that has ignored its own timeout, which times the whole job out.
       const cause = job.overrun ? `must end: ${job.overrun}` : `timed out after ${policy.timeoutMs / 1000} s`;
-      state.log.warn(`${job.toString()} ${cause}${runner.kills ? '' : kept}`);
+      state.log.warn(`${job.toString()} ${cause}${runner.kills ? '' : kept}`); // a child process is killed instead
     }
   }
 }

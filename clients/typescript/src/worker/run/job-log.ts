@@ -24,6 +24,8 @@ export class JobLog {
 /** Returns the words for an outcome in a log line, such as "was postponed". A job's stored log uses them too. */
 export function endingOf({ status, wait, delayMs }: Outcome): string {
   if (status !== 'postponed') return status === 'completed' ? status : 'failed';
+  // A postponed job with `wait` is suspended. The operation `continue` is that of `continueWith`, which starts its next
+  // run.
   if (wait) return wait.op === 'continue' ? 'continued' : 'began to wait';
   return delayMs === undefined ? 'was released' : 'was postponed';
 }

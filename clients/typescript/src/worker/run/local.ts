@@ -12,7 +12,7 @@ export function localRunner(app: Internals): Runner {
   let starting: Promise<void> | undefined;
   let started: Started | undefined;
   return {
-    free: true,
+    free: true, // the event loop can always take another call
     kills: false,
     start: () => (starting = app.registry.start().then((result) => void (started = result))),
     run: (_, job, handler, done) => execute(app, started!, job, handler, done),

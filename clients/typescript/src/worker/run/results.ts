@@ -7,13 +7,14 @@ import type { Handler } from '../../jobs/job.js';
 import { COMPLETED, completedWith, outcomeOf, RELEASED, withSavedError, type Outcome } from '../../jobs/outcome.js';
 
 /**
- * Passes the emitted messages of a job or a batch through the producer's middleware, and keeps the JSON of each. A
- * repeated call handles only the messages that are new.
+ * Passes the emitted messages of a job or a batch through the producer's middleware, and keeps the JSON of each in its
+ * `item`. A repeated call handles only the messages that are new.
  */
 export async function encodeEmitted(producer: Producer, call: Attempt): Promise<void> {
   for (const job of call.batch ?? [call]) {
-    if (!job.emitted || job.failure) continue;
-    job.requireNoSteps();
+    if (!job.emitted || job.failure) continue; // a batch's job that has failed by `job.fail` emits nothing
+    job.requireNoSteps(); // a later attempt would skip a saved step, and lose the messages that it has emitted
+    // With a `source`, the producer warns if the target queue is not encrypted too.
     const source = job.isEncrypted ? job.queue : undefined;
     for (const emitted of job.emitted.filter(({ item }) => item === undefined)) {
       const id = randomUUID();
@@ -28,6 +29,7 @@ export async function encodeEmitted(producer: Producer, call: Attempt): Promise<
 
 /** Returns the outcome of a job whose handler has returned `result`. Call `encodeEmitted` first. */
 export function completion(job: Attempt, { storesResult }: Handler, result: unknown): Outcome {
+  // Only a tracked job, which has a `jobId`, can store a result. The parent of an invoked job always needs it.
   const keepsResult = (storesResult && job.jobId !== undefined) || job.isInvoked;
   const outcome = keepsResult ? completedWith(result) : COMPLETED;
   if (!job.emitted?.length || outcome.status !== 'completed') return outcome;
@@ -45,6 +47,7 @@ export function failureOf(job: Attempt, handler: Handler, error: unknown): Outco
  * that does not complete are released. Throws unless a tracked task has returned nothing, or a result for each job.
  */
 export function outcomesOf(jobs: readonly Attempt[], handler: Handler, returned: unknown): Outcome[] {
+  // The handler has not received the jobs that are left out, as for invalid arguments, so those have no result.
   const isList = Array.isArray(returned) && returned.length === jobs.filter((job) => !job.isLeftOut).length;
   const isInvalid = !isList && returned != null && handler.storesResult;
   if (isInvalid) throw new TypeError('a tracked batch must return nothing, or a result for each job');

@@ -7,9 +7,9 @@ import type { Call } from './call.js';
 export class Slots {
   /** The calls whose handlers have not returned. */
   readonly running = new Set<Call>();
-  /** The sequences that are between two of their jobs. Each keeps its slot. */
+  /** The remaining jobs of each ordered partition that is between two of its jobs. Each partition keeps its slot. */
   readonly continuing: Sequence[] = [];
-  /** How many slots are kept for a job that is being popped with the ack of their last one. */
+  /** How many slots wait for a *refill*: a job that is popped in the same request as the ack of the slot's last job. */
   refilling = 0;
   readonly #queue: Queue;
 
@@ -26,7 +26,7 @@ export class Slots {
     return this.#queue.concurrency - this.taken - this.refilling;
   }
 
-  /** How many of the taken slots have a handler that may never return. */
+  /** How many of the taken slots have a *stuck* handler, which has ignored its timeout and may never return. */
   get stuck(): number {
     return [...this.running].filter(({ isStuck }) => isStuck).length;
   }
@@ -42,7 +42,10 @@ export class Slots {
     return false;
   }
 
-  /** Returns the latest call that begins with this message. An abandoned call of its batch may still be running. */
+  /**
+   * Returns the latest call whose first job is this one. There can be two: if a batch's handler ignores its timeout,
+   * the jobs run again while that call still has its slot.
+   */
   find(leaseId: string, index: number): Call | undefined {
     return [...this.running].reverse().find(({ delivery }) => delivery.index === index && delivery.leaseId === leaseId);
   }

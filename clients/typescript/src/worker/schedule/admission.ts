@@ -31,11 +31,14 @@ interface Circumstances {
   readonly features?: Features;
   /** Whether the job has run in this delivery, in a batch that has failed. */
   readonly hasStarted?: boolean;
-  /** The unknown tasks whose notices need not wait for another worker. */
+  /** The unknown tasks for which no worker has a failure hook, so that their notices need not wait for one. */
   readonly hookless?: Tasks;
 }
 
-/** Returns a message's job, with its handler if it may run, and otherwise with its outcome. */
+/**
+ * Returns a message's job, with its handler if it may run, and otherwise with its outcome. The job sends its steps and
+ * output through `link`.
+ */
 export function admit(
   subscription: Subscription,
   message: PoppedMessage,
@@ -47,7 +50,8 @@ export function admit(
   const job = createJob(match, settings, features, link);
   if (message.undecryptable) return { job, outcome: UNDECRYPTABLE };
   if (!match.handler) return { job, outcome: match.refusal ?? unknownTask(subscription, message) };
-  // A deadline applies only to a job's first start.
+  // A deadline applies only to a job's first start. A job has started before if it has failed or saved steps, if a
+  // worker has interrupted and released it, or if it was in a batch's failed call.
   const mayExpire = job.failures === 0 && !message.hasSteps && !message.interrupted && !hasStarted;
   const expiry = mayExpire ? expiryOf(message, match.envelope, match.handler.policy.expiresMs) : undefined;
   return expiry ? { job, outcome: expiry } : { job, handler: match.handler };
@@ -80,12 +84,15 @@ function createJob(match: ReturnType<typeof findHandler>, settings: QueueSetting
   const { subscription, message, task, handler, envelope, hasRetryDelay } = match;
   const retries = handler?.policy.retries;
   const attempt = message.deliveryAttempt;
+  // A pop omits `failures` if it is 0. An older broker does not count them, so every earlier delivery is taken as one.
   const failures = message.failures ?? (countsFailures(features, settings) ? 0 : attempt - 1);
-  // A lease that a batch has lost does not count against the retries of its jobs.
+  // The deliveries that count. A batch may have lost leases to another job's crash, so only failures count there.
   const used = handler?.policy.batch ? failures + 1 : attempt;
+  // A failure under the handler's own `retries` does not count towards the queue's `maxDeliveries`, where 0 is no
+  // limit.
   const outOfDeliveries = retries === undefined && settings.maxDeliveries > 0 && used >= settings.maxDeliveries;
   const data = {
-    id: message.originalTransactionId ?? message.transactionId,
+    id: message.originalTransactionId ?? message.transactionId, // a replayed dead letter keeps its first id
     origin: originOf(message),
     jobId: message.jobId,
     messageId: message.transactionId,
@@ -94,6 +101,7 @@ function createJob(match: ReturnType<typeof findHandler>, settings: QueueSetting
     partition: message.partition,
     offset: message.offset,
     payload: message.data,
+    // A failure hook sees the headers of the failed job, which are in the notice's payload.
     headers: (subscription.noticesOf ? (message.data as Notice | null)?.headers : message.headers) ?? NO_HEADERS,
     enqueued: typeof envelope.enqueuedAt === 'number' ? envelope.enqueuedAt : message.createdAt,
     attempt,
@@ -116,8 +124,9 @@ function ageOf({ createdAt }: PoppedMessage): number {
 }
 
 /**
- * Returns the outcome of a job whose task this worker does not know. The job is postponed for a newer worker, and the
- * delay is its age, which doubles each time without a counter. A notice is dropped after a day.
+ * Returns the outcome of a job whose task this worker does not know. The job is postponed for a newer worker. The delay
+ * is the job's age, so it doubles each time without a counter: a job that is 10 s old returns at 20 s, and then at 40
+ * s. A notice is dropped after a day, by completing it.
  */
 function unknownTask({ noticesOf }: Subscription, message: PoppedMessage): Outcome {
   const ageMs = ageOf(message);

@@ -50,10 +50,11 @@ export class HooklessTasks {
   async updateFor(sequences: readonly Sequence[]): Promise<void> {
     const subscription = this.#subscription;
     const { queue, noticesOf, hasAppHooks } = subscription;
+    // In a subscription of failure hooks, `queue` has the notices, and `noticesOf` names the queue of the failed jobs.
     const runsAppHooks = noticesOf !== undefined && hasAppHooks;
     if (!runsAppHooks || now() < this.#readAt + MAX_AGE_MS) return;
     if (!sequences.flat().some(({ message }) => subscription.lacksTaskOf?.(message.data))) return;
-    this.#names = new Set();
+    this.#names = new Set(); // if the requests fail, every notice of an unknown task waits
     try {
       // List the readers of the notices last. A worker that starts between the two requests could otherwise seem to run
       // its tasks without reading their notices.
@@ -67,6 +68,7 @@ export class HooklessTasks {
 
   #list(queue: string): Promise<Report[]> {
     const request = { expect: objectWith('workers'), signal: this.#state.stopping.signal };
+    // With this deadline, a request is not resent, so an outage does not hold the notices up.
     return listWorkers(queue, (path) => this.#transport.request(path, { ...request, deadline: now() }));
   }
 }
@@ -75,6 +77,8 @@ export class HooklessTasks {
 function hookless(runners: readonly Report[], readers: readonly Report[]): Set<string> {
   const readerIds = new Set(readers.map(({ id }) => id));
   const live = runners.filter(({ state }) => state === 'live');
+  // A reader knows the tasks that it runs, which it lists with their queue, and those for which it has only hooks,
+  // which it lists with the queue of notices.
   const ofReaders = [...runners, ...readers].filter(({ id }) => readerIds.has(id)).flatMap(({ queues }) => queues);
   // A reader may have a hook for any task if its list is cut off, or if its library does not report hooks.
   const mayKnowAny =

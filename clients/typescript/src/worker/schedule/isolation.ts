@@ -11,12 +11,14 @@ import type { Pool } from './pool.js';
 import type { Shared } from './shared.js';
 
 /** How long a suspect waits for the other jobs of its queue to end, before it starts anyway. A guess. */
-const MAX_WAIT_MS = 10_000;
+const OTHER_JOBS_WAIT_MS = 10_000;
+/** How long the next last delivery waits until the broker has the ack of the previous one. A guess. */
+const ACK_WAIT_MS = 10_000;
 
 /** Serves all pools of a worker. */
 export class Isolation {
   readonly #shared: Shared;
-  /** Two last deliveries never run together, or one could make the other a dead letter. */
+  /** Whether a last delivery runs in any queue. Two never run together, or one's crash would make both dead letters. */
   #lastDeliveryRuns = false;
 
   constructor(shared: Shared) {
@@ -31,6 +33,7 @@ export class Isolation {
       this.#shared.keeper.release(sequences.flat().filter((each) => each !== suspect));
       return this.#runJob(pool, suspect);
     }
+    // The plan has the calls in which the suspects of a lost batch run next. It may have none.
     const plan = subscription.hasBatches && batches.suspects.screen(sequences, batches.isCutShort);
     return plan ? this.#runBatch(pool, plan) : undefined;
   }
@@ -43,12 +46,14 @@ export class Isolation {
     scheduler.isIsolating = true;
     scheduler.releaseWaiting();
     await this.#letOthersEnd(pool);
+    // Several pools may wake together, and only the first may go on, so each checks again.
     while (this.#lastDeliveryRuns && !state.stopped) await state.until(() => state.stopped || !this.#lastDeliveryRuns);
     if (state.stopped) return keeper.release([delivery]);
     this.#lastDeliveryRuns = true;
     scheduler.add([[delivery]]);
     await state.until(() => state.stopped || !isOpen());
-    if (!state.stopped) await within(MAX_WAIT_MS, keeper.channel.call('flush'));
+    // `flush` waits for the job's ack. If the next suspect crashed the worker before that, this job would die too.
+    if (!state.stopped) await within(ACK_WAIT_MS, keeper.channel.call('flush'));
     this.#lastDeliveryRuns = scheduler.isIsolating = false;
     state.notify();
   }
@@ -63,6 +68,7 @@ export class Isolation {
     const first = plan.parts[0]?.[0];
     scheduler.isIsolating = true;
     scheduler.releaseWaiting();
+    // Only a job that has already crashed a worker in a call of its own waits for the queue's running jobs.
     if (first && batches.suspects.excessLosses(first) >= CRASHED_ALONE) {
       state.log.warn(`${nameOf(pool, first)} keeps losing its lease and will run alone`);
       await this.#letOthersEnd(pool);
@@ -70,20 +76,21 @@ export class Isolation {
     while (!state.stopped) {
       await keeper.channel.call('flush', { queue, group });
       if (mustEnd() || plan.parts.length === 0) break;
-      batches.resume(plan);
+      batches.resume(plan); // makes the plan's next call due
       scheduler.fill();
       await state.until(() => !isOpen());
     }
     scheduler.isIsolating = false;
     if (mustEnd()) plan.release();
-    else scheduler.add(plan.tails);
+    else scheduler.add(plan.tails); // the jobs behind the suspects in their ordered partitions
     state.notify();
   }
 
+  /** Waits until the pool's other jobs have ended and the broker has their acks, but only for a limited time. */
   async #letOthersEnd(pool: Pool): Promise<void> {
     const { state, keeper } = this.#shared;
     const emptied = state.until(() => state.stopped || pool.idle).then(() => keeper.channel.call('flush'));
-    await within(MAX_WAIT_MS, emptied);
+    await within(OTHER_JOBS_WAIT_MS, emptied);
   }
 }
 

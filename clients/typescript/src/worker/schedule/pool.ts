@@ -28,7 +28,10 @@ export class Pool implements Starter {
   readonly batches: Batches;
   readonly interruptions: Interruptions;
   readonly endings: Endings;
-  /** Returns the means to pop a job with the ack of this call, if that is worth it. The fetcher sets it. */
+  /**
+   * Set by the fetcher. If the ack of this call should also pop the next job for its slot, this returns the function
+   * that prepares that pop.
+   */
   refillAfter?: (call: Call, outcome: Outcome) => (() => Refill) | undefined;
   readonly #shared: Shared;
 
@@ -43,6 +46,7 @@ export class Pool implements Starter {
     this.scheduler = new Scheduler(shared, queue, this.slots, this);
     this.batches = this.scheduler.batches;
     this.interruptions = new Interruptions(shared, this.slots, (call) => this.#endAbandoned(call));
+    // A throttled job can hold its partition or the whole queue. The jobs that wait there are then released.
     const onHold = (partition?: string) => this.scheduler.releaseThrottled(partition);
     this.endings = new Endings(shared.keeper, queue, this.batches, shared.state.log, onHold);
   }
@@ -53,6 +57,7 @@ export class Pool implements Starter {
     return !(this.scheduler.hasJobsToStart || expectsJobs || this.slots.areWorking);
   }
 
+  /** Starts the first job of a sequence, which has the jobs of one ordered partition, or a single job. */
   start(sequence: Sequence, startedAt: number): void {
     const { state, keeper } = this.#shared;
     const delivery = sequence[0]!;
@@ -62,6 +67,7 @@ export class Pool implements Starter {
       const tails = sequence.length > 1 ? [sequence.slice(1)] : [];
       return this.startBatch(new Plan(keeper, handler, [delivery], tails), startedAt);
     }
+    // `take` fails if the keeper's thread has withdrawn the job, as after a long wait, a cancellation or a lost lease.
     if (state.stopped || !keeper.take(delivery, handler?.policy)) {
       keeper.release(sequence);
       return this.scheduler.noteWithdrawal();
@@ -71,10 +77,12 @@ export class Pool implements Starter {
     this.#run({ delivery, rest: sequence, job, policy: handler.policy, startedAt, isStuck: false }, handler);
   }
 
+  /** Starts the next call of a batch. Its `Plan` has several once a failed call has been split. */
   startBatch(plan: Plan, startedAt: number): void {
     if (this.#shared.state.stopped) return plan.release();
     const batch = plan.nextCall(this.#admit.bind(this), this.endings.refuse.bind(this.endings));
     const { deliveries, jobs, handler } = batch;
+    // There is no call if none of its jobs can run, or if the gate postpones them because calls keep failing.
     if (!handler || !this.batches.gate.enter(batch)) return this.scheduler.continueBatch(plan);
     const { policy } = handler;
     this.#shared.keeper.startCall(deliveries, policy);
@@ -90,6 +98,7 @@ export class Pool implements Starter {
   #admit(delivery: Delivery): Admission {
     const { message, times, index } = delivery;
     const { settings, features } = this.queue;
+    // `times` has two numbers for each job. The first is its start time, which is set if it was in a failed call.
     const known = { features, hasStarted: times[2 * index]! > 0, hookless: this.hookless.names };
     return admit(this.subscription, message, settings, this.#shared.keeper.linkOf(delivery), known);
   }
@@ -103,7 +112,7 @@ export class Pool implements Starter {
 
   /** Ends a call whose handler has returned, and passes its slot on. */
   #end(call: Call, own: Outcome): void {
-    if (!this.slots.running.delete(call)) return;
+    if (!this.slots.running.delete(call)) return; // `releaseRunning` has ended the call already
     clearTimeout(call.grace);
     const { batch } = call;
     const outcome = this.endings.decide(call, own);
@@ -113,7 +122,8 @@ export class Pool implements Starter {
       this.endings.endBatch(call, batch, outcome);
       this.scheduler.continueBatch(batch.plan, call.held);
     } else if (!call.policy.batch) {
-      this.#endJob(call, outcome, durationMs); // the jobs of an abandoned batch have their outcomes already
+      // The condition skips an abandoned call of a batch, which has lost its `batch` because its jobs have ended.
+      this.#endJob(call, outcome, durationMs);
     }
     this.scheduler.offerSlots();
     this.#shared.state.notify();
@@ -121,12 +131,13 @@ export class Pool implements Starter {
 
   #endJob(call: Call, outcome: Outcome, durationMs: number): void {
     const isInTime = this.endings.endJob(call, outcome, durationMs, this.refillAfter?.(call, outcome));
-    // After any other outcome, the keeper releases the rest with the job's ack.
+    // `rest` has the later jobs of the ordered partition. Unless this job has completed, the keeper releases them.
     const hasCompleted = isInTime && outcome.status === 'completed';
     if (hasCompleted && call.rest.length > 0) this.scheduler.continueSequence(call, call.startedAt + durationMs);
     this.scheduler.prefetch.record(durationMs);
   }
 
+  /** Ends the jobs of an *abandoned* call, whose handler has ignored its timeout. The call keeps its slot. */
   #endAbandoned(call: Call): void {
     const { batch } = call;
     this.endings.endAbandoned(call);

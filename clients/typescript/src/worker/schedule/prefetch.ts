@@ -12,7 +12,10 @@ const WEIGHT = 0.1;
 export class Prefetch {
   #meanMs?: number;
 
-  /** Returns how many jobs should wait. That is 0 for slow jobs, and until one has ended. */
+  /**
+   * Returns how many jobs should wait for a slot. With 10 slots and jobs of 5 ms, that is 200. It is 0 for slow jobs,
+   * and until the first job has ended.
+   */
   target(concurrency: number): number {
     if (this.#meanMs === undefined) return 0;
     return Math.min(Math.floor((concurrency * HORIZON_MS) / this.#meanMs), MAX_PREFETCH);

@@ -40,9 +40,12 @@ export class Scheduler implements Member {
   readonly prefetch = new Prefetch();
   /** Whether a job that is suspected of a crash runs alone. `Isolation` sets it. */
   isIsolating = false;
-  /** Whether a pop will probably find jobs, so that shared slots are kept for it. */
+  /**
+   * Whether a pop will probably find jobs, so that shared slots are kept for it. *Shared* slots are the limit for all
+   * queues together, which `Turns` divides. Without them, this is always false.
+   */
   hasBacklog: boolean;
-  /** How often the subscription has been paused. */
+  /** How often the subscription has been paused. A drain compares it, to see whether a pause has cancelled a pop. */
   pauses = 0;
   readonly #shared: Shared;
   readonly #queue: Queue;
@@ -52,7 +55,9 @@ export class Scheduler implements Member {
   /** How many acks that throttle the whole queue the broker has not confirmed. */
   #queueHolds = 0;
   #paused?: 'endpoint';
+  /** The timer that cancels the open pop shortly after a pause has begun. */
   #linger?: NodeJS.Timeout;
+  /** Whether `during` is awaiting a request, which is usually a pop. */
   #isRequesting = false;
   #isFilling = false;
   #yieldedAt = 0;
@@ -65,7 +70,7 @@ export class Scheduler implements Member {
   ) {
     this.subscription = queue.subscription;
     this.batches = new Batches(shared.keeper, queue, () => this.#onBatchDue());
-    this.hasBacklog = shared.turns.isShared;
+    this.hasBacklog = shared.turns.isShared; // any queue may have one until its first pop
     this.#shared = shared;
     this.#queue = queue;
     this.#starter = starter;
@@ -82,7 +87,10 @@ export class Scheduler implements Member {
     return this.#paused;
   }
 
-  /** How many more jobs could start if they were popped now. Each needs a slot of its own, and a shared one. */
+  /**
+   * How many more jobs could start if they were popped now. Each needs a slot of its own, and a shared one. The
+   * `refilling` slots do not count, because a job for each is already being popped with an ack.
+   */
   get room(): number {
     return Math.min(this.slots.free, Math.max(this.#shared.turns.freeFor(this) - this.slots.refilling, 0));
   }
@@ -91,6 +99,7 @@ export class Scheduler implements Member {
     return this.waiting.length + this.slots.continuing.length > 0 || this.batches.dueAt < Infinity;
   }
 
+  /** How many more slots the subscription could use now, or after one pop. `Turns` keeps shared slots for them. */
   get wanted(): number {
     const ready = this.#couldPopNow ? Infinity : this.waiting.length + Number(this.batches.isDue);
     return Math.max(Math.min(ready, this.slots.free), 0);
@@ -143,17 +152,24 @@ export class Scheduler implements Member {
     }
   }
 
-  /** Schedules or releases the jobs that have waited behind a completed one. */
+  /**
+   * Schedules or releases the jobs that have waited behind a completed one. `held` means that another job has throttled
+   * the queue meanwhile.
+   */
   continueSequence({ rest, held }: Call, time: number): void {
     const { state, keeper } = this.#shared;
     const mustEnd = this.isIsolating || this.#paused || state.stopped || held;
     if (mustEnd) keeper.release(rest);
     else if (this.batches.handlerOf(rest[0]!)) this.batches.add([rest]);
+    // A seek may have made the jobs obsolete during a long wait, and only a new pop would show that.
     else if (keeper.isStale(rest[0]!, time, this.#queue.settings.maxAgeMs)) keeper.release(rest);
     else this.slots.continuing.push(rest);
   }
 
-  /** Schedules the next call of a batch or, after its last, the jobs that wait behind it. See `Call` for `held`. */
+  /**
+   * Schedules the next call of a batch (its `parts`) or, after the last, the jobs that wait behind it (its `tails`).
+   * `held` means that another job has throttled the queue meanwhile.
+   */
   continueBatch(plan: Plan, held = false): void {
     const { state } = this.#shared;
     if (held) plan.release();
@@ -231,7 +247,7 @@ export class Scheduler implements Member {
         await setImmediate();
         this.#yieldedAt = now();
       } else {
-        await Promise.resolve();
+        await Promise.resolve(); // lets a handler that has already returned report its outcome
       }
     }
     this.#isFilling = false;
@@ -250,6 +266,7 @@ export class Scheduler implements Member {
     this.#shared.state.notify();
   }
 
+  /** Starts a batch that is due. If it finds no slot, it competes for a shared one, and is released after a while. */
   #onBatchDue(): void {
     this.fill();
     if (this.batches.isDue) this.#waitForTurn();
@@ -258,7 +275,10 @@ export class Scheduler implements Member {
     this.#shared.state.notify();
   }
 
-  /** Keeps competing for a shared slot after releasing jobs, unless an open pop gets them again. */
+  /**
+   * Keeps the subscription competing for a shared slot when it releases jobs, which are then a backlog in the broker.
+   * An open pop makes that needless, because it gets those jobs again.
+   */
   #waitForTurn(): void {
     this.hasBacklog ||= this.#shared.turns.isShared && !this.#isRequesting;
   }

@@ -17,6 +17,9 @@ export interface Member {
   fill(): void;
 }
 
+/** The rank of failure hooks that have no slot. It is better than any queue's, so their first slot comes first. */
+const IDLE_HOOKS_RANK = -1;
+
 export class Turns {
   /** Whether subscriptions compete for slots at all. */
   readonly isShared: boolean;
@@ -39,22 +42,23 @@ export class Turns {
     return [...this.line].reduce((sum, { slots }) => sum + slots.stuck, 0) >= this.slots;
   }
 
-  /**
-   * Returns how many shared slots a member may take, after those kept for the others. A better rank keeps all that it
-   * wants, except that idle failure hooks keep only their first slot. The same rank keeps enough to draw level.
-   */
+  /** Returns how many shared slots a member may take, after those that are kept for the others. It may be negative. */
   freeFor(member: Member): number {
     const { taken } = member.slots;
     if (!this.isShared) return this.slots - taken;
     const rank = this.#rank(member);
     let free = this.slots;
-    let isAhead = true;
+    let isAhead = true; // whether `other` comes before `member` in the line
     for (const other of this.line) {
       const theirs = this.#rank(other);
       isAhead &&= other !== member;
       free -= other.slots.taken;
+      // How many slots `other` gets first if it has the same rank: enough to draw level, and one more if it wins the
+      // tie.
       const lead = taken - other.slots.taken + Number(isAhead);
-      if (theirs < rank) free -= theirs >= 0 ? other.wanted : Math.min(other.wanted, 1);
+      // A better rank keeps all the slots that it wants. Idle hooks keep only one, because that ends their special
+      // rank.
+      if (theirs < rank) free -= theirs === IDLE_HOOKS_RANK ? Math.min(other.wanted, 1) : other.wanted;
       else if (theirs === rank && lead > 0) free -= Math.min(other.wanted, lead);
       if (free <= 0) break;
     }
@@ -77,9 +81,12 @@ export class Turns {
     for (const member of [...this.line]) member.fill();
   }
 
-  /** A lower number is better. Failure hooks get their first slot before any job does. */
+  /**
+   * Returns a member's rank, where a lower number is better. The queues that the order does not name share the last. A
+   * subscription with `noticesOf` runs failure hooks. Once it has a slot, it has the rank of the queue of their jobs.
+   */
   #rank({ subscription, slots }: Member): number {
-    if (subscription.noticesOf !== undefined && slots.taken === 0) return -1;
+    if (subscription.noticesOf !== undefined && slots.taken === 0) return IDLE_HOOKS_RANK;
     return this.#ranks.get(sourceOf(subscription)) ?? this.#ranks.size;
   }
 }

@@ -1,4 +1,5 @@
-// Keeps the popped jobs of one subscription that wait for a slot, in the order of their arrival.
+// Keeps the popped jobs of one subscription that wait for a slot, in the order of their arrival. They wait in
+// *sequences*: the jobs that a pop took from one ordered partition or, without ordering, a single job.
 import type { Delivery, Sequence } from '../common/delivery.js';
 
 export class Waiting {
