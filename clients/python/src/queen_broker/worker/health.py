@@ -34,8 +34,9 @@ class Probes:
         self._control: Control | None = None
         self._cleanup = AsyncExitStack()
         self._has_ping = False
-        """Whether a callback has been sent to the handlers' loop, and has not run yet."""
+        """Whether a *ping*, a callback that clears this flag, waits in the handlers' loop."""
         self._blocked_since = 0.0
+        """The monotonic time of the last check at which the handlers' loop was not at fault."""
 
     @property
     def are_wanted(self) -> bool:
@@ -60,6 +61,7 @@ class Probes:
         """Returns the liveness, and sends the handlers' loop a new ping if it has run the last."""
         if not (control := self._control):
             return True
+        # A handler may block the loop for as long as its timeout allows (`is_working`).
         if not self._has_ping or control.is_working:
             self._blocked_since = monotonic()
         if not self._has_ping and control.needs_event_loop:
@@ -73,15 +75,15 @@ class Probes:
             if self._is_alive() and self._file:
                 self._file.touch()
         except OSError as error:
-            # Before that, the error is ignored, because a start hook may yet create the folder.
+            # Until `follow`, the error is ignored, because a start hook may yet create the folder.
             if self._control:
                 self._control.state.fail(QueenError(f"cannot write the health file: {error}"))
 
     async def _keep_checking(self) -> None:
         """Checks every second, and removes the health file once the worker has failed.
 
-        This also runs without a file, so that a blocked loop is timed however rare the requests
-        are.
+        This also runs without a file. Otherwise only a request to the health port would send a
+        ping, and rare requests would notice a blocked loop late.
         """
         while not (self._control and self._control.state.failure):
             self._touch()
@@ -106,7 +108,7 @@ class Probes:
         self._cleanup.push_async_callback(runner.cleanup)
         try:
             await web.TCPSite(runner, self._options.health_host, self._options.health_port).start()
-        except (OSError, OverflowError) as error:
+        except (OSError, OverflowError) as error:  # a port above 65535 overflows
             raise QueenError(f"cannot listen on the health port: {error}") from None
 
 

@@ -49,30 +49,32 @@ class Heartbeat:
         while True:
             interval = _INTERVAL
             try:
+                # An older broker is asked for its features each time, because it may be upgraded.
                 self._features = await after_upgrade(self._state.transport, self._features)
-                if response := await self._send(False):
+                if response := await self._send(stopped=False):
                     interval = max(response["intervalMs"] / 1000, 1)
             except QueenError as error:
                 if isinstance(error, BrokerError) and error.status in (400, 403):
-                    self._features = frozenset()
+                    self._features = frozenset()  # without features, `stop` sends nothing either
                     return log.warning("operators will not see this worker: %s", error)
             await asyncio.sleep(interval)
 
     async def stop(self) -> None:
         """Sends the last heartbeat, which says that the worker has stopped."""
         try:
-            await self._send(True)
+            await self._send(stopped=True)
         except QueenError as error:
             log.info("cannot report that the worker has stopped: %s", error)
 
     async def _send(self, stopped: bool) -> Any:
+        """Sends one heartbeat. Returns the response, or None if the broker is too old for it."""
         running = sorted((call for pool in self._pools for call in pool.slots.running),
                          key=lambda call: call.created_at)
         # Queues take turns, so that the long jobs of one do not hide those of another.
         by_queue = [[call for call in running if call.job.queue == queue]
                     for queue in dict.fromkeys(call.job.queue for call in running)]
         longest = [call for turn in zip_longest(*by_queue) for call in turn if call]
-        # The worker's total of slots leaves out the pools that run failure hooks.
+        # The worker's total of slots leaves out the pools with a `source`, which run failure hooks.
         of_jobs = [pool for pool in self._pools if not pool.subscription.source]
         report = {
             **self._fields, "stopped": stopped, "running": len(running), "queues": self._queues(),
@@ -85,6 +87,7 @@ class Heartbeat:
                      for call in longest[:_MAX_JOBS]]}
         if takes_labels(self._features):
             report["labels"] = self._state.options.label_text
+        # With a deadline of now, each broker is tried only once.
         return await report_worker(self._state.transport, self._features, report, monotonic())
 
     def _slots(self, pools: list[Pool]) -> int:
@@ -98,8 +101,8 @@ class Heartbeat:
         """Describes each queue, with as many names of its tasks as fit in the heartbeat."""
         names: dict[str, list[str]] = {}
         for each in (pool.subscription for pool in self._pools[:_MAX_QUEUES]):
-            # A queue of failure notices lists only the tasks for which this worker has hooks, but
-            # which it does not run.
+            # A queue of failure notices belongs to the queue `source`. It lists only the tasks for
+            # which this worker has nothing but hooks, because the others are listed under `source`.
             run = set(names.get(each.source, ())) if each.source else ()
             names.setdefault(each.queue, []).extend(
                 name for name in each.handlers if name not in run)
@@ -107,6 +110,7 @@ class Heartbeat:
         room = _MAX_TASK_BYTES
         for name, tasks in names.items():
             sizes = list(accumulate(len(to_json(task).encode()) for task in tasks))
+            # `sizes` has running totals, so this keeps the first names that fit in `room` together.
             listed = tasks[:bisect(sizes, room)]
             room -= sizes[len(listed) - 1] if listed else 0
             queues.append({"name": name, "tasks": listed, "moreTasks": len(listed) < len(tasks),

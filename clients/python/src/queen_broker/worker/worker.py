@@ -42,6 +42,8 @@ class Worker:
         self, brokers: Brokers, registry: Registry, options: WorkerOptions,
         in_test_mode: Callable[[], bool] = lambda: False,
     ) -> None:
+        # A subscription that runs failure hooks pops a queue of notices. The options refer to it by
+        # its `source`, which is the queue whose jobs have failed.
         known = {each.source or each.queue for each in registry.subscriptions}
         if unknown := set(options.queue_order or ()) - known:
             raise ValueError(f"queue {min(unknown)} of the queue order has no task or consumer")
@@ -117,15 +119,19 @@ class Worker:
                 if probes.are_wanted and not self._in_test_mode():
                     stack.push_async_callback(_call_in, loop, probes.close)
                     await _call_in(loop, probes.open)
+                # Entering the local runner calls the start hooks. With `processes`, each child
+                # calls them instead, and `_control` creates the runner.
                 runner = None if self._options.processes else await stack.enter_async_context(
                     local_runner(self._registry, loop))
                 _check_gevent(self._options)
             except Exception as error:
                 log.error("the worker cannot start: %s", describe(error))
                 raise
+            # While this count is positive, the App warns of declarations that come too late.
             self._registry.workers += 1
             control = self._control(subscriptions, runner, probes, self._in_test_mode(), started_at)
             self._ended = asyncio.run_coroutine_threadsafe(control, loop)
+            # The start has succeeded, so the clean-up moves from this block to `__aexit__`.
             self._cleanup = stack.pop_all()
         return self
 
@@ -137,7 +143,7 @@ class Worker:
         self._ended.result()
 
     async def _join(self) -> None:
-        """A cancellation ends this wait, but not the control loop."""
+        """Waits until the control loop has ended. Cancelling this wait does not stop that loop."""
         ended = asyncio.wrap_future(self._ended)
         # Retrieve the error, or asyncio would log it as unnoticed. `__aexit__` raises it.
         ended.add_done_callback(lambda _: ended.cancelled() or ended.exception())
@@ -147,6 +153,7 @@ class Worker:
         self, subscriptions: list[Subscription], runner: Runner | None, probes: Probes,
         in_test_mode: bool, started_at: float,
     ) -> None:
+        """Runs in the control loop for the worker's whole life. Raises the error that stops it."""
         self._state = state = WorkerState(Transport(self._brokers), self._options, started_at)
         steps = StepRequests(state)
         if self._stop_requested:
@@ -155,7 +162,8 @@ class Worker:
             stack.push_async_callback(state.close)
             stack.callback(steps.close)
             stack.push_async_callback(probes.close)
-            # The test of a web server also starts its embedded worker.
+            # A test that starts a web server also starts the worker that is embedded in it. That
+            # worker must not reach a broker, so it idles until its stop. A drain ends at once.
             if in_test_mode:
                 log.warning("the worker takes no jobs, because it has started in the test mode")
                 return await state.until(lambda: state.stopped or state.options.drain)
@@ -168,9 +176,11 @@ class Worker:
             raise state.failure
 
     def _exit_unless(self, resumed: threading.Event) -> None:
-        # This runs in a thread of its own, and waits for the control loop to end. If the
-        # application's loop does not resume after that, only an exit can end the process.
-        failure = self._ended.exception()
+        """Ends the process if `run` has not set `resumed` soon after the control loop has ended.
+
+        That happens if a handler blocks the application's loop, so this has a thread of its own.
+        """
+        failure = self._ended.exception()  # waits for the end of the control loop
         if not resumed.wait(CLEANUP_TIME):
             log.error("exiting at once, because a handler blocks the event loop")
             exit_now(1 if failure else 0)

@@ -9,6 +9,9 @@ the other parts of the folder:
 - The `Gate` holds calls back while they keep failing.
 - `Suspects` finds the job of a batch that crashes its worker.
 - `Pacing` delays the pops of an ordered queue, so that a batch can fill in the broker.
+
+A *sequence* has the popped jobs of one ordered partition, or else a single job. It is stored in
+reverse, so its next job is `[-1]`, and its last is `[0]`.
 """
 import asyncio
 import math
@@ -95,6 +98,8 @@ class Batches:
         if not self._pops_at <= monotonic() < self.due_at:
             return 0
         wanted = min(free_slots * self._jobs_per_slot, self._max_pop or _FIRST_POP)
+        # The jobs that are collected already count towards `wanted`. `max_jobs` is set only during
+        # the search for a crashing job.
         held = round(sum(each.fill for each in self._collectors.values()) * self._jobs_per_slot)
         return max(min(wanted - held, self.suspects.max_jobs or wanted), 1)
 
@@ -104,6 +109,7 @@ class Batches:
         A pop is limited to about the `max_bytes` of one batch, which bounds the memory that each
         slot holds. `requested` is the number of jobs that this pop asked for.
         """
+        # `slots` is how many calls these jobs would fill, and `most` how many fit in `max_bytes`.
         slots, most, jobs = 0.0, math.inf, sum(map(len, sequences))
         for sequence in sequences:
             if handler := self.handler_of(job := sequence[-1]):
@@ -114,8 +120,9 @@ class Batches:
                 slots += len(sequence)
         self.is_cut_short = not self._max_pop and jobs >= _FIRST_POP
         per_slot = self._jobs_per_slot = round(jobs / slots)
+        # The limit is rounded down to a whole number of calls, and is at least one call.
         self._max_pop = max(int(min(most, MAX_POP)) // per_slot, 1) * per_slot
-        if pacing := self._pacing_of(job):
+        if pacing := self._pacing_of(job):  # any job of the pop would do
             is_full = jobs >= requested or len(sequences) == self.suspects.max_partitions
             pacing.note_pop([each[-1] for each in sequences], is_full)
 
@@ -225,14 +232,14 @@ class Batches:
         return self._pacing if job._settings.ordered and not job.lease.is_limited else None
 
     def _has_waited(self, job: Delivery) -> bool:
-        """Whether a job must not wait for its batch to fill, because it has waited already.
-
-        That holds for a job that has been delivered before, and for those of a pop that the pacing
-        has delayed. It also holds for the small first pop of an ordered queue, whose lease would
-        keep a backlog waiting.
-        """
-        return (job.attempt > 1 or job.offset <= self._returned.get(job.partition_id, -1)
-                or job.failures > 0 or self.is_cut_short and job._settings.ordered
+        """Whether a job must not wait for its batch to fill, because it has waited already."""
+        # A release does not raise `attempt`, so only `_returned` shows a job that was released.
+        was_delivered_before = (job.attempt > 1 or job.failures > 0
+                                or job.offset <= self._returned.get(job.partition_id, -1))
+        # If the small first pop was full, its lease keeps the partition's further jobs waiting.
+        blocks_backlog = self.is_cut_short and job._settings.ordered
+        # The jobs of a pop that the pacing has delayed have waited in the broker.
+        return (was_delivered_before or blocks_backlog
                 or bool(self._pacing and self._pacing.has_waited(job.lease.granted_at)))
 
     def _note_return(self, job: Delivery) -> None:
@@ -268,6 +275,7 @@ class Batches:
         if self._timer:
             self._timer.cancel()
         now = monotonic()
+        # A batch that is due already waits for a slot. After `MAX_WAIT`, `on_due` may release it.
         time = self.due_at if self.due_at > now else now + MAX_WAIT
         if self._pacing and self._pacing.next_pop > now:
             time = min(time, self._pacing.next_pop)

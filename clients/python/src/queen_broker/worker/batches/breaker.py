@@ -27,11 +27,15 @@ Clock = Callable[[], float]
 
 
 class _FailingJobs:
-    """Counts the jobs that have failed alone in a call. Time and successes lower the count."""
+    """Counts the jobs that have failed alone in a call. Time and successes lower the count.
+
+    The count falls by one every `_MEMORY` seconds. It is stored as the time at which it will reach
+    0, so that it needs no timer.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._zero_at = 0.0  # when the count will be 0, unless another job fails or completes
+        self._zero_at = 0.0
         self._seen: set[tuple[str, int]] = set()
 
     @property
@@ -68,9 +72,10 @@ class Breaker:
         self._paused_until = 0.0
         """The time before which no further spared call starts, because one has just failed."""
         self._tested_partition: str | None = None
-        """In an ordered queue, the id of the one partition whose first job was not spared, as a
-        test. A failing job blocks its partition, so only its death lets another job run. If that
-        one completes, the sink works, and the failing jobs are bad.
+        """The id of the partition that serves as a test, in an ordered queue. There, a spared job
+        blocks its partition, so no new job might ever show that the sink works. One job is
+        therefore allowed to die. If the job behind it completes, the test is *passed*: the sink
+        works, and the failing jobs are bad.
         """
         self._is_test_void = False
         """Whether a retry has completed since the test began. The failures then came from an
@@ -80,17 +85,17 @@ class Breaker:
     def must_wait(self, jobs: list[Delivery], slots: int) -> bool:
         """Whether these jobs must be postponed without a call."""
         is_paused = self._clock() < self._paused_until
-        return self._has_its_share(slots) or is_paused and all(map(self._may_spare, heads(jobs)))
+        # The pause holds back only the jobs that would be spared. Any other job may show that the
+        # sink works again.
+        return self._has_its_share(slots) or (is_paused and all(map(self._may_spare, heads(jobs))))
 
     def delay(self) -> float:
-        """Returns the seconds for which to postpone a job. They grow while calls keep failing.
-
-        The delay is random, so that the same bad job does not always return first. In a drain, all
-        delays end at the same moments instead, because a drain ends only after a second without
-        jobs.
-        """
+        """Returns the seconds for which to postpone a job. They grow while calls keep failing."""
         now = self._clock()
         longest = min(max(now - self._failing_since, _PAUSE), _LONGEST_DELAY)
+        # The delay is random, from half of `longest` to all of it, so that the same bad job does
+        # not always return first. A drain ends only after a second without jobs, which scattered
+        # delays would prevent. There, all delays end together, at the next multiple of `longest`.
         return longest - now % longest if self._drains else longest * (1 + self._random()) / 2
 
     def start_call(self, jobs: list[Delivery]) -> bool:
@@ -129,19 +134,17 @@ class Breaker:
         return job.last_attempt and job.failures > 0 and self._failing.count > _FEW
 
     def _note_success(self, firsts: list[Delivery]) -> None:
-        """Lowers the count of failing jobs after a call has completed. `firsts` are its `heads`.
-
-        Only first attempts lower it, because retries also complete in a sink that is down part of
-        the time. A passed test in an ordered queue resets it.
-        """
+        """Lowers the count of failing jobs after a call has completed. `firsts` are its `heads`."""
         self._failed_in_a_row = 0
         self._paused_until = 0
+        # Only jobs that have never failed lower the count, because retries also complete in a sink
+        # that is down part of the time.
         self._failing.subtract(sum(not job.failures for job in firsts))
         if self._tested_partition is not None:
             self._is_test_void |= any(job.failures for job in firsts)
             has_passed = any(job.partition_id == self._tested_partition for job in firsts)
             if has_passed and not self._is_test_void:
-                self._failing.subtract(self._failing.count)
+                self._failing.subtract(self._failing.count)  # no job is spared any more
         if self._failing.count < 1:
             self._tested_partition, self._is_test_void = None, False
 
@@ -162,4 +165,5 @@ def heads(jobs: list[Delivery]) -> list[Delivery]:
     """Returns the first job of each ordered partition or, without ordering, all jobs."""
     if not jobs[0]._settings.ordered:
         return jobs
+    # A dictionary keeps the last value for a key, which in reverse order is the first job.
     return list({job.partition_id: job for job in reversed(jobs)}.values())

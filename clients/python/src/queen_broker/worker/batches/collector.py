@@ -3,8 +3,9 @@
 A batch is *due* when it is full, when its first job has waited for the option `wait`, or when a
 longer wait would be useless or would endanger a job. `Batches` has a collector for each handler.
 
-The jobs arrive in sequences (see `Sequence`). If a batch takes only the start of a sequence, the
-rest is a *tail*, which runs after that batch.
+The jobs arrive in *sequences*: the popped jobs of one ordered partition, or else a single job. A
+sequence is stored in reverse, so its next job is `[-1]`. If a batch takes only the start of a
+sequence, the rest is a *tail*, which runs after that batch.
 """
 import math
 from collections import Counter, deque
@@ -72,13 +73,15 @@ class Collector:
         `due_at` still describe this batch until the caller calls `reschedule`.
         """
         jobs: list[Delivery] = []
-        # `room` is the free fraction of the batch, with a margin for rounding errors.
+        # Jobs differ in their `size_for`, so each takes 1 / size of the batch. `room` is the free
+        # fraction, with a margin for rounding errors, and `size * room` jobs still fit.
         tails, room, sequences = [], 1.000001, self.sequences
         while sequences and (size := self.size_for(sequences[0][-1])) * room >= 1:
             sequence, before = sequences.popleft(), len(jobs)
             if len(self._known_partitions) <= self.batch.size:
                 self._known_partitions.add(sequence[0].partition)
             for _ in range(min(len(sequence), int(size * room))):
+                # Tasks can share a partition. A consumer gets all messages, so it needs no check.
                 if self.handler.task and handler_of(sequence[-1]) is not self.handler:
                     break
                 jobs.append(sequence.pop())
@@ -101,7 +104,8 @@ class Collector:
         return [each for each in old if partition_id in (None, each[0].partition_id)]
 
     def _update(self, new: Iterable[Sequence]) -> None:
-        """Updates `fill` and `due_at` after a change. `due_at` does not yet cover `new`."""
+        """Updates `fill` and `due_at`. `new` has the sequences that `due_at` does not cover yet."""
+        # Without the rounding, ten tenths of a batch could add up to less than 1.
         self.fill = round(sum(len(each) / self.size_for(each[-1]) for each in self.sequences), 6)
         now, is_ready = monotonic(), self.fill >= 1 or not self.wait
         if not self.sequences:
@@ -111,12 +115,14 @@ class Collector:
         else:
             for sequence in new:
                 job = sequence[-1]
+                # `since` is when the job's wait began, which is normally at its pop.
                 since = -math.inf if self._has_waited(job) else job.lease.granted_at
                 # In a blocked partition, the wait counts from the push, because the job may have
                 # waited in the broker behind the last batch.
                 if job.partition in blocked:
                     since = min(since, now - job.time_in_queue)
-                # The wait ends when any job has used half of its lifetime.
+                # A job must not expire while it waits, so the wait ends when any job has used half
+                # of the time from its push to its expiry. `spare` has the seconds until then.
                 spare = min(lifetime(each, self.handler) / 2 - each.time_in_queue
                             for each in sequence)
                 self.due_at = min(self.due_at, max(min(since + self.wait, now + spare), now))
@@ -124,7 +130,8 @@ class Collector:
     def _blocked(self) -> set[str]:
         """Returns the partitions that deliver no more jobs while the collected ones are leased.
 
-        An ordered partition allows one lease, and a limit on each key allows that many jobs.
+        An ordered partition allows one lease, so one sequence blocks it. Without ordering, each
+        sequence is one job, and `max_in_flight` of them reach the queue's limit for a partition.
         """
         settings = self.sequences[0][0]._settings
         if not (most := 1 if settings.ordered else settings.max_in_flight):
@@ -134,5 +141,7 @@ class Collector:
 
     def _blocks_all(self, blocked: set[str]) -> bool:
         """Whether exactly the known partitions are blocked, so that no further job is expected."""
+        # Before the first batch, assume only "Default", the partition of a push that names none.
+        # A collected job of any other partition shows that more jobs can still arrive there.
         return blocked == (self._known_partitions or {"Default"}) and all(
             each[0].partition in blocked for each in self.sequences)

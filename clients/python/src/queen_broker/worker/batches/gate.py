@@ -1,8 +1,10 @@
 """Applies the `Breaker` of each batch handler to that handler's calls.
 
-The pool calls `enter` before each call of a batch, and `Endings` calls `leave` after it. The
-breaker only decides. The gate postpones the jobs that must wait, and those that are *spared*: their
-last retry has failed, but the cause may be an outage.
+A *breaker* notices that a handler's calls keep failing, as in an outage of the database to which it
+writes. It then decides that some calls must wait, and that some jobs are *spared*: if their last
+retry fails, they do not become dead letters. The gate postpones the jobs in both cases.
+
+The pool calls `enter` before each call of a batch, and `Endings` calls `leave` after it.
 """
 import random
 from collections import defaultdict
@@ -38,19 +40,22 @@ class Gate:
     def enter(self, plan: Plan, jobs: list[Delivery]) -> bool:
         """Returns whether a call may start, and otherwise postpones its jobs.
 
-        The calls that search for a job that crashes its worker (see `suspects`) always start.
+        An isolated plan searches for a job that crashes its worker, and its calls always start.
         """
         breaker = self._breakers[plan.handler]
         if not plan.is_isolated and breaker.must_wait(jobs, self._slots()):
             self._postpone(plan, jobs, breaker.delay())
             return False
         plan.is_spared = breaker.start_call(jobs)
-        # A spared job will run again, so its handler must not take this for the last attempt.
+        # A spared call has a single job. That job will run again after a failure, so its handler
+        # must not take this for the last attempt.
         jobs[0].last_attempt &= not plan.is_spared
         return True
 
     def leave(self, plan: Plan, jobs: list[Delivery], outcome: Outcome) -> list[Outcome]:
         """Takes the outcome of a call, and returns that of each of its jobs."""
+        # A handler that has returned has an outcome for `each` job. Any other outcome applies to
+        # all.
         outcomes = outcome.get("each", [outcome] * len(jobs))
         if plan.is_spared is None:  # a last delivery, which runs without the gate
             return outcomes
@@ -76,7 +81,8 @@ class Gate:
         In an ordered partition, only the first job gets the delay. The others are released, and
         wait behind it.
         """
-        firsts = set(heads(jobs))
+        firsts = set(heads(jobs))  # without ordering, these are all the jobs
+        # A drain does not wait for retries, so it awaits these jobs only if one has never failed.
         if not all(job.failures for job in firsts):
             self._longest_delay = max(self._longest_delay, delay)
         for job in jobs:
@@ -86,4 +92,5 @@ class Gate:
                 self._on_postponed(plan, job, outcome)
             else:
                 self._acks.release([job])
+        # The batch's later calls must not overtake the postponed jobs of an ordered partition.
         plan.release({job.partition_id for job in firsts if job._settings.ordered})

@@ -27,7 +27,7 @@ class Pacing:
         self.next_pop = -math.inf
         """The time until which the next pop is delayed, unless a partition is expected."""
         self._emptied_at = -math.inf
-        """The arrival of the last batch that left no jobs in the broker."""
+        """The time at which the last batch arrived that left no jobs in the broker."""
         self._batches = 0.0
         """How many batches' worth of jobs have arrived since `_emptied_at`."""
         self._backlogs: set[str] = set()
@@ -59,23 +59,28 @@ class Pacing:
     def note_batch(self, jobs: list[Delivery], fill: float, lifetime: float) -> None:
         """Sets `next_pop` when a batch is cut. `fill` is 1 for a full batch, and less otherwise.
 
-        A full batch or a backlog causes no delay. Otherwise the delay is at most `wait`, half of a
-        job's `lifetime`, and the time that a batch takes to fill at the recent rate.
+        `lifetime` is the number of seconds from a job's push until it expires or is removed.
         """
         arrived_at = min(job.lease.granted_at for job in jobs)
         self._batches += fill
         # Partitions that have been leased for long may have gathered more jobs meanwhile.
         if monotonic() - arrived_at > _SLACK:
             self._backlogs.update(job.partition_id for job in jobs)
+        # After a full batch or with a backlog, more jobs are probably ready, so no pop is delayed.
         if fill >= 1 or any(job.partition_id in self._backlogs for job in jobs):
             self.next_pop = min(self.next_pop, monotonic())
             return
+        # Wait no longer than a batch takes to fill at the recent rate: if half a batch has arrived
+        # in 1 s, that is 2 s. A job also keeps half of its lifetime, so that it does not expire.
         time_to_fill = (arrived_at - self._emptied_at) / self._batches
         self.next_pop = arrived_at + min(self.wait, lifetime / 2, time_to_fill)
         self._emptied_at, self._batches = arrived_at, 0
 
     def expect(self, partition: str, delay: float = 0) -> None:
-        """Delays no pop until this partition has delivered. It should after `delay` seconds."""
+        """Marks a partition as expected, because it should have jobs ready in `delay` seconds.
+
+        The mark ends when the partition delivers, or shortly after that time.
+        """
         self._expected[partition] = max(
             self._expected.get(partition, 0), monotonic() + delay + _SLACK)
 
@@ -86,5 +91,6 @@ class Pacing:
         may_have_more = status != "completed" or job.attempt > 1 or partition in self._backlogs
         if may_have_more:
             self._backlogs.discard(partition)
+            # Without a delay of its own, a failed job has the queue's, and any other job has none.
             delay = outcome.get("delayMs", 1000 * _QUEUE_RETRY_DELAY * (status == "failed")) / 1000
             self.expect(partition, delay)

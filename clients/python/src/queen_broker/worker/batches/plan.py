@@ -29,12 +29,14 @@ class Plan:
         self.parts = [jobs] if jobs else []
         """The jobs of each call that has yet to start. The next call is at the end of the list."""
         self.tails = tails
-        """The later jobs of the batch's ordered partitions, which run after the batch."""
+        """The later jobs of the batch's ordered partitions, which run after the batch. There is one
+        list for each partition, with its next job at the end.
+        """
         self.is_isolated = False
         """Whether the jobs are suspected of a crash, so that the pool runs nothing else."""
         self.is_spared: bool | None = None
-        """Whether a failure of the running call only postpones its job. `Gate` sets this, so it is
-        None for a call that has not passed the gate.
+        """Whether a failure of the running call only postpones its job, because many jobs are
+        failing. `Gate` sets this. It stays None for a last delivery, which runs without the gate.
         """
         self._acks = acks
 
@@ -58,12 +60,13 @@ class Plan:
                 break
             else:
                 self._acks.add(job, outcome)
-                stopped.update([job.partition_id] * job._settings.ordered)
+                stopped.update([job.partition_id] * job._settings.ordered)  # only if it is ordered
         self.release(stopped)
         return jobs
 
     def split(self, jobs: list[Delivery], size: int) -> None:
-        """Schedules the jobs of a failed call again, with fresh payloads, in calls of `size`."""
+        """Schedules the jobs of a failed call again, in calls of `size`."""
+        # The handler may have changed the payloads, so each job is read again as it arrived.
         jobs = [job.renewed() for job in jobs]
         self.parts += reversed([jobs[start:start + size] for start in range(0, len(jobs), size)])
 
@@ -74,6 +77,7 @@ class Plan:
 
         if partition_ids == set():
             return
+        # Both are stored in reverse, and the acks must go in the order of the jobs.
         for jobs in (*reversed(self.parts), *(tail[::-1] for tail in self.tails)):
             self._acks.release(filter(is_released, jobs))
         kept = ([job for job in part if not is_released(job)] for part in self.parts)

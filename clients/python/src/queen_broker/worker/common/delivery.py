@@ -27,8 +27,13 @@ class Delivery(Job):
         self, queue: str, message: dict[str, Any], lease: Lease, settings: QueueSettings
     ) -> None:
         attempt = message["deliveryAttempt"]
+        # These are the producer's and the broker's id of the job's first message. They stay the
+        # same when an operator retries a dead job, which creates a new message.
         chosen_id, origin = first_ids(message)
-        super().__init__(  # by position, which is faster
+        # The arguments go by position, which is faster. None and False are `task` and
+        # `last_attempt`, which `assign` sets later. A broker omits `failures` if it is 0. If the
+        # broker is too old to count them, every earlier delivery is taken for a failure.
+        super().__init__(
             chosen_id, queue, message["partition"], message["data"],
             message.get("headers", {}), attempt, message.get("jobId"), None,
             message.get("failures", 0 if settings.counts_failures else attempt - 1),
@@ -44,10 +49,12 @@ class Delivery(Job):
         self.first_delivered_at: str | None = message.get("firstDeliveredAt")
         self.lease = lease
         self.run_fields = unstarted_fields(settings.features)
-        """The ack's JSON fields that say whether and how long the job ran, each after a comma."""
+        """The ack's JSON fields that say whether and how long the job ran, each after a comma.
+        Until `measure`, they say that it has not started, so that the broker refunds its rate.
+        """
         self.has_started: bool = message.get("interrupted", False)
         """Whether the job counts as started, so that it cannot expire. Its handler has run, here or
-        in a worker that gave the job up, or the job was due and `Gate` has postponed it.
+        in a worker that gave the job up, or the job was due and `batches/gate` has postponed it.
         """
 
     @property
@@ -71,14 +78,15 @@ class Delivery(Job):
 
     @property
     def needs_prompt_ack(self) -> bool:
-        """Whether the job's ack must not be delayed for the option `gather`.
-
-        A caller may await a tracked job. With ordering, keys or limits, another job may wait for
-        the ack. A redelivered job would lose yet another lease if a crash lost its ack.
-        """
+        """Whether the job's ack must not be delayed for the option `gather`."""
         settings = self._settings
-        return bool(self.job_id or self.attempt > 1 or self.last_delivery or self.lease.is_limited
-                    or settings.ordered or settings.keyed or settings.max_in_flight)
+        # A redelivered job would lose yet another lease if a crash lost its ack.
+        is_redelivered = self.attempt > 1 or self.last_delivery
+        # With limits, ordering or keys, another job may be unable to start before this ack.
+        may_block_others = (self.lease.is_limited or settings.ordered or settings.keyed
+                            or settings.max_in_flight)
+        # A job with a `job_id` is tracked, so a caller may be waiting for its result.
+        return bool(self.job_id or is_redelivered or may_block_others)
 
     def renewed(self) -> "Delivery":
         """Returns a copy for another call of a batch handler, with the payload as it arrived."""
@@ -94,8 +102,10 @@ class Delivery(Job):
         # A failure hook sees the headers of the failed job, which are in the notice's payload.
         if handler.is_hook and isinstance(headers := self.payload.get("headers"), dict):
             self.headers = headers
-        # A lease that a batch has lost does not count against the retries of its jobs.
-        self._count(handler, self.failures, self.failures + 1 if handler.batch else self.attempt)
+        # `_count` sets `last_attempt`. A batch can lose its lease through the crash of another job,
+        # so for its jobs only the failed deliveries and this one count.
+        deliveries = self.failures + 1 if handler.batch else self.attempt
+        self._count(handler, self.failures, deliveries)
 
     @property
     def time_in_queue(self) -> float:
@@ -109,6 +119,7 @@ class Delivery(Job):
         """
         self.has_started = True
         self.run_fields = f',"durationMs":{duration_ms}'
+        # A job with saved steps has run before, even if its `attempt` is 1.
         is_first_start = self.attempt == 1 and not self.has_steps
         if self.task and is_first_start:
             wait = max(self.time_in_queue - (monotonic() - started_at), 0)

@@ -19,6 +19,7 @@ _NEAR_REMOVAL = 3600  # seconds before the maximum age; a guess
 
 def expiry_of(job: Delivery, handler: Handler) -> str | None:
     """Returns the text of the error if the job has expired. One that has ever started cannot."""
+    # Only the payload of a task is the library's own, so only it can have these two fields.
     has_own = job.task and ("expiresAt" in job.payload or "expiresInMs" in job.payload)
     if handler.expires is None and not has_own:
         return None
@@ -30,6 +31,8 @@ def expiry_of(job: Delivery, handler: Handler) -> str | None:
         return f"the job expired, because it did not start within {handler.expires:g} s"
     if not has_own:
         return None
+    # `_time_in_payload` converts the field to seconds, and returns None if it is missing or
+    # invalid.
     if (at := job._time_in_payload("expiresAt")) is not None and at < start:
         return "the job expired, because it did not start in time"
     within = job._time_in_payload("expiresInMs")
@@ -41,7 +44,7 @@ def expiry_of(job: Delivery, handler: Handler) -> str | None:
 def lifetime(job: Delivery, handler: Handler) -> float:
     """Returns the seconds from the job's entry into its queue to its expiry or removal, or inf."""
     limits = [job._settings.max_age, math.inf if handler.expires is None else handler.expires]
-    if handler.task:
+    if handler.task:  # `time_in` reads a field of the payload, in seconds
         if (at := time_in(job.payload, "expiresAt")) is not None:
             limits.append(at - timestamp(job._created_at))
         if (within := time_in(job.payload, "expiresInMs")) is not None:
@@ -71,5 +74,5 @@ def _due_at(job: Delivery) -> float:
     """
     try:
         return timestamp((job._message_id or "").rpartition("@")[2])
-    except ValueError:
+    except ValueError:  # the id does not end with a time, so no schedule has created the job
         return timestamp(job._created_at)

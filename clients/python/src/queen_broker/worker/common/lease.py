@@ -42,8 +42,8 @@ class Lease:
         read that.
         """
         self.stale_at = monotonic() + MAX_WAIT
-        """The time after which a job that has waited behind another of its partition is released
-        and popped again, because a seek may have made it obsolete.
+        """From this time on, a job that has waited behind another of its partition does not start,
+        but is released. A seek may have moved the group past it, which only a new pop would show.
         """
         self.cancelled: set[tuple[str, int]] = set()
         """The partition id and offset of each job that the broker has reported as cancelled."""
@@ -60,8 +60,8 @@ class Lease:
         self.is_limited: bool = response.get("limited", False)
         """Whether the queue has a limit on its running jobs or its rate."""
         self.is_busy: bool = response.get("gather", False)
-        """Whether the broker lets acks wait for the option `gather`. It does while jobs arrive
-        often, and the consumer group has no backlog.
+        """Whether acks may be delayed, by up to the option `gather`, to share a request. The broker
+        allows that while jobs arrive often, and the consumer group has no backlog.
         """
         self._text: str = response.get("text", "")
         self._originals: dict[tuple[str, int], str] = {}
@@ -72,7 +72,7 @@ class Lease:
         self._state = state
         self._on_change = on_change
         self._tracked = tracked
-        self._messages = len(response["messages"])
+        self._messages = len(response["messages"])  # those that are not yet acknowledged
         self._expires_at = granted_at + seconds  # an estimate; the database's clock decides
         self._renewal = state.spawn(self._keep())
         if any("jobId" in message for message in response["messages"]):
@@ -99,7 +99,7 @@ class Lease:
 
         This works only for a subscription with batches.
         """
-        if self._text:
+        if self._text:  # the first call splits the pop's response into the JSON of each message
             for each in parse(self._text)["messages"]:
                 self._originals[each["partitionId"], each["offset"]] = to_json(each)
             self._text = ""
@@ -123,6 +123,7 @@ class Lease:
     async def _keep(self) -> None:
         """Renews the lease until it is lost, and then calls `on_change`."""
         while self.live:
+            # Sleep until two thirds of the lease are left.
             await asyncio.sleep(self._expires_at - self.seconds * 2 / 3 - monotonic())
             sent_at = monotonic()
             try:

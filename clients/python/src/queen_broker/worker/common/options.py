@@ -57,7 +57,7 @@ class Processes:
                 raise ValueError(f"{name}-memory must be positive, and needs Linux")
         if self.max_jobs is not None and self.max_jobs < 1:
             raise ValueError(f"max-jobs must be positive, not {self.max_jobs}")
-        seconds("kill-after", self.kill_after)
+        seconds("kill-after", self.kill_after)  # raises if the duration is invalid
 
 
 @dataclass(frozen=True)
@@ -88,7 +88,7 @@ class WorkerOptions:
             raise ValueError(f"concurrency must be positive, not {self.concurrency}")
         if self.ready_path is not None and (self.health_port is None or self.ready_path[:1] != "/"):
             raise ValueError("a ready path must begin with a slash, and needs a health port")
-        limit("grace", self.grace)
+        limit("grace", self.grace)  # raises if the duration is invalid
         if self.gather_seconds > _MAX_GATHER:
             raise ValueError(f"gather must be at most 1s, such as 25ms, not {self.gather}")
         for label in (self.labels or {}).items():
@@ -108,4 +108,5 @@ class WorkerOptions:
 
     @property
     def grace_seconds(self) -> float:
+        """The grace period. Unlike `seconds`, `limit` also accepts an infinite duration."""
         return limit("grace", self.grace)

@@ -53,22 +53,26 @@ class _Listener:
 
     def __call__(self, number: int, frame: FrameType | None) -> None:
         if self.ended:
+            # The time for copies is over, so this is a new signal for the previous handler.
             if not self.ignores(number) and self._handles(number):
                 signal.signal(number, self.previous(number))
                 signal.raise_signal(number)
-            # `signal.raise_signal` has no audit event, so it is recognized by the calling code.
+            # The audit hook of `_watch_own_signals` cannot see `signal.raise_signal`. That call is
+            # recognized instead by its name in the function that the signal has interrupted.
             elif frame and "raise_signal" in frame.f_code.co_names:
                 self.raise_later(number)
             return
         self._stop()
         self.ignores_until.setdefault(number, monotonic() + _COPY_TIME)
+        # With `share`, the host gets the signal too, so that it also stops.
         if self._share and self._has_host and callable(handler := self.previous(number)):
             handler(number, frame)
         # A second Ctrl-C ends the process at once.
         elif number == signal.SIGINT and not self.ignores(number):
             signal.signal(number, signal.SIG_DFL)
             signal.raise_signal(number)
-            # Process 1 of a container survives a signal that has no handler.
+            # Process 1 of a container survives a signal that has no handler. It exits with the
+            # status by which a shell reports that signal.
             os._exit(128 + number)
 
     def previous(self, number: int) -> Any:
@@ -82,15 +86,16 @@ class _Listener:
     def end(self) -> None:
         """Restores the previous handlers when the worker ends, except where a copy may still come.
 
-        A host always gets its handlers back. After a SIGTERM, the time for copies begins again.
+        A host always gets its handlers back.
         """
+        # After a SIGTERM, the time for copies begins again, which protects the program's clean-up.
         if signal.SIGTERM in self.ignores_until:
             self.ignores_until[signal.SIGTERM] = monotonic() + _COPY_TIME
         self.ended = True
         for number in STOP_SIGNALS:
             if self._handles(number) and (self._has_host or not self.ignores(number)):
                 signal.signal(number, self.previous(number))
-            elif self._handles(number):
+            elif self._handles(number):  # this listener stays installed
                 _watch_own_signals()
 
     def raise_later(self, number: int) -> None:
@@ -127,6 +132,8 @@ def _watch_own_signals() -> None:
             return
         target, number = arguments
         group = os.getpgrp() if hasattr(os, "getpgrp") else 0
+        # The targets that include this process. 0 is its own group, and `os.kill` takes a group as
+        # a negative number.
         own = (0, group) if event == "os.killpg" else (0, os.getpid(), -group)
         is_own = number in STOP_SIGNALS and (event == "signal.pthread_kill" or target in own)
         if is_own and isinstance(listener := signal.getsignal(number), _Listener):
@@ -139,7 +146,7 @@ def _current(handler: Any, number: int) -> Any:
     """Returns a handler or, if it belongs to a worker that has ended, the one that it replaced."""
     if isinstance(handler, _Listener) and handler.ended:
         return handler.previous(number)
-    return handler or signal.SIG_DFL
+    return handler or signal.SIG_DFL  # a handler that Python has not installed is None
 
 
 @contextmanager
@@ -172,7 +179,10 @@ def ignore_repeats_until_exit() -> None:
 
 @atexit.register
 def _ignore_copies() -> None:
-    """Has the system ignore copies at the exit, because Python removes its own handlers early."""
+    """Tells the operating system to ignore the signals of which a copy may still come.
+
+    Python removes its signal handlers early in its exit, and a copy would then kill the process.
+    """
     for number in STOP_SIGNALS:
         if isinstance(listener := signal.getsignal(number), _Listener) and listener.ignores(number):
             signal.signal(number, signal.SIG_IGN)
@@ -189,7 +199,7 @@ def default_signals_in_forks() -> Iterator[None]:
     try:
         yield
     finally:
-        del _workers[-1:]
+        del _workers[-1:]  # unlike `pop`, this accepts the empty list of a forked child
 
 
 def _before_fork() -> None:

@@ -26,7 +26,7 @@ from .timers import Timers
 
 log = worker_logger("declarations")
 
-_DECLARATIONS_PER_RETENTION = 5
+_DECLARATIONS_PER_RETENTION = 5  # a guess; a worker thus stays live if a few of them fail
 _STOP_TIMEOUT = 3  # seconds; a guess
 
 
@@ -38,8 +38,7 @@ class Declarations:
     ) -> None:
         """`consumed` has the names of the queues that the worker pops from.
 
-        The worker also declares the App's other queues that have options, unless it `is_restricted`
-        by the option `queues`.
+        `is_restricted` says whether the option `queues` limits the worker to some of the App's.
         """
         self._transport = transport
         self._registry = registry
@@ -47,8 +46,10 @@ class Declarations:
         if not 0 < self._retention < math.inf:
             raise ValueError("QUEEN_SCHEDULE_RETENTION must be a positive number of seconds")
         self._retention_ms = math.ceil(self._retention * 1000)
+        # The worker declares the queues that it consumes, unless the code says nothing about them.
+        # An unrestricted worker also declares every other queue to which `App.queue` gives options.
         self._queues = [each for name, each in registry.queues.items() if not each.is_empty and (
-            name in consumed or each.options is not None and not is_restricted)]
+            name in consumed or (each.options is not None and not is_restricted))]
         self._worker = str(uuid4())
         """The worker's id in declarations. It is random, because containers may share a host name
         and a process id.
@@ -85,16 +86,20 @@ class Declarations:
         while True:
             await asyncio.sleep(interval)
             try:
+                # An older broker is asked for its features each time, because it may be upgraded. A
+                # deadline of now, here and below, means that each broker is tried only once.
                 self._features = await compat.after_upgrade(self._transport, self._features,
                                                             monotonic())
                 await asyncio.gather(*map(self._repeat, self._queues))
-                if (now := monotonic()) - latest > 2 * interval:
+                if (now := monotonic()) - latest > 2 * interval:  # a whole round has been missed
                     since = now
-                stale = await self._timers.repeat(self._features, now - since >= self._retention)
+                # `stale` has the queues whose options no worker of the App declares any more.
+                stale = await self._timers.repeat(
+                    self._features, removes=now - since >= self._retention)
                 latest = now
                 await asyncio.gather(*map(self._withdraw, stale))
             except QueenError as error:
-                latest = -math.inf
+                latest = -math.inf  # an error counts as a gap
                 log.warning("cannot declare the schedules, so old ones stay: %s", error)
 
     async def stop(self) -> None:
@@ -102,7 +107,7 @@ class Declarations:
 
         If that fails, they end after the retention period.
         """
-        if not compat.knows_live_workers(self._features):
+        if not compat.knows_live_workers(self._features):  # an older broker has no such request
             return
         bodies = [to_json(dict(self._identity(each.queue), stopped=True)) for each in self._queues]
         requests = asyncio.gather(self._timers.stop(), *(
@@ -130,14 +135,16 @@ class Declarations:
         Returns False if the broker has no versions, or if the worker's role is too low for its
         first declaration.
         """
+        # `options` come from `App.queue`. `defaults` are the library's for a queue of tasks, and
+        # `implied` has what follows from the other values, such as individual acks.
         queue, keyed = declared.queue, {"keyed": True} if declared.keyed else {}
         fields = {
             **self._identity(queue), "retentionMs": self._retention_ms,
             "defaults": {**declared.defaults, **declared.implied, **keyed},
             "options": None if declared.options is None else {**declared.options, **keyed}}
         response = await compat.declare_version(self._transport, self._features, fields,
-                                                math.inf if is_first else monotonic())
-        if not response or is_first and response["status"] == "forbidden":
+                                                deadline=math.inf if is_first else monotonic())
+        if not response or (is_first and response["status"] == "forbidden"):
             return False
         if response["applied"]:
             log.info("queue %s has new values for %s", queue, ", ".join(response["applied"]))
@@ -149,7 +156,8 @@ class Declarations:
     async def _withdraw(self, queue: str) -> None:
         """Removes the App's declaration of a queue that none of its workers declares any more."""
         declared = self._registry.queues.get(queue)
-        # If the code still has the options, the queue's workers are only down, so they stay.
+        # If this worker's code has options for the queue, they are not obsolete. The workers that
+        # declare them are only down.
         if declared and declared.options is not None:
             return
         path = f"declarations/{quote(queue, safe='')}/{quote(self._registry.name or '', safe='')}"

@@ -50,10 +50,7 @@ class Timers:
         """Whether the broker has the route for declarations. Without it, timers are only set."""
 
     async def start(self, features: compat.Features) -> None:
-        """Declares and sets the timers, and warns of likely mistakes.
-
-        It also sets the unchanged timers, so that they take the queue's current encryption.
-        """
+        """Declares and sets the timers, and warns of likely mistakes."""
         self._features = features
         for key, schedule in list(self._schedules.items()):
             if schedule.cron and not schedule.timezone and (zone := self._registry.local_zone):
@@ -61,17 +58,19 @@ class Timers:
                             schedule.name, zone)
             if not await self._is_allowed(schedule):
                 del self._schedules[key]
+        # The broker lists the timers of these queues that have no owner, in `unowned`.
         queues = sorted({*self._queues, *(queue for queue, _ in self._schedules)})
         try:
-            response = await self._declare(math.inf, {}, queues=queues)
+            response = await self._declare(deadline=math.inf, message_ids={}, queues=queues)
         except BrokerError as error:
             response, self._can_declare = {}, not compat.lacks_route(error)
-            if self._registry.name:
+            if self._registry.name:  # an App without a name never removes old schedules anyway
                 log.warning("cannot declare the schedules, so old ones stay: %s", error)
         for queue, name in map(_key, response.get("unowned", ())):
             if name.startswith(KEY_PREFIX) and (queue, name) not in self._schedules:
                 log.warning("queue %s has the timer %s, which this App does not declare; it has no "
                             "owner, so it stays until you cancel it", queue, name)
+        # The unchanged timers are set too, so that they take their queue's current encryption.
         await self._set_all(key for key in self._schedules if key not in self._waiting)
 
     async def repeat(self, features: compat.Features, removes: bool) -> list[str]:
@@ -84,8 +83,9 @@ class Timers:
         if not self._repeats():
             return []
         fields = {"removeAfterMs": self._retention_ms} if removes and owner else {}
-        # The request is not repeated, because a repeat after an outage must not remove anything.
-        response = await self._declare(monotonic(), {}, **fields)
+        # With a deadline of now, the request is not repeated. If it arrived just after an outage,
+        # it would remove the timers that other workers have had no time to declare again.
+        response = await self._declare(deadline=monotonic(), message_ids={}, **fields)
         for queue, name in map(_key, response.get("removed", ())):
             log.info("removed %s of queue %s, which no worker declares", name, queue)
         await self._set_all(map(_key, response["missing"]))
@@ -94,16 +94,17 @@ class Timers:
     async def stop(self) -> None:
         """Ends this worker's declaration, so that older versions can apply at once."""
         if self._repeats() and compat.knows_live_workers(self._features):
-            await self._declare(monotonic(), {}, stopped=True)
+            await self._declare(deadline=monotonic(), message_ids={}, stopped=True)
 
     def _repeats(self) -> bool:
         """Whether the broker has a use for further declarations of this App's timers."""
         return self._can_declare and compat.repeats_timers(self._features, self._registry.name,
-                                                           bool(self._schedules))
+                                                           has_timers=bool(self._schedules))
 
     async def _is_allowed(self, schedule: Schedule) -> bool:
         """Whether the worker's token may use the schedule's queue. Warns if it may not."""
         try:
+            # Reading the settings tests the token. A consumed queue is tested by its fetcher.
             if schedule.queue not in self._queues:
                 await load_settings(self._transport, self._registry.queue(schedule.queue))
         except BrokerError as error:
@@ -118,7 +119,7 @@ class Timers:
     ) -> Any:
         """Sends the versions of all timers, updates `_waiting`, and returns the response.
 
-        `message_ids` confirms the timers that have just been set.
+        `message_ids` confirms the timers that have just been set, with the ids from `_set`.
         """
         timers = [{"queue": key[0], "timerKey": key[1], "version": _version(schedule),
                    "messageId": message_ids.get(key)} for key, schedule in self._schedules.items()]
@@ -139,12 +140,12 @@ class Timers:
         message_ids = {key: await self._set(self._schedules[key]) for key in keys}
         try:
             if message_ids and self._can_declare:
-                await self._declare(math.inf, message_ids)
+                await self._declare(deadline=math.inf, message_ids=message_ids)
         except BrokerError as error:
             log.info("cannot confirm the schedules, so they will be set again: %s", error)
 
     async def _set(self, schedule: Schedule) -> str:
-        """Sets a timer, and returns its message id. If unchanged, it keeps its next occurrence."""
+        """Sets a timer, and returns its message id. An unchanged timer keeps its next due time."""
         # Create a missing queue as it is declared, because the timer would create an ordered one.
         settings = await load_settings(self._transport, self._registry.queue(schedule.queue))
         timer = compat.supported_timer(self._features, settings.is_current, _to_timer(schedule))

@@ -20,7 +20,10 @@ _MAX_CHECKED = 1000  # the broker's limit of leases in one request
 
 
 async def watch_cancellations(state: WorkerState, tracked: set[Lease]) -> None:
-    """Checks only the leases that outlast an interval, so short jobs cause no request."""
+    """Runs until the worker ends. `tracked` has the leases with tracked jobs, and keeps changing.
+
+    Only the leases that outlast an interval are checked, so short jobs cause no request.
+    """
     while True:
         await state.until(lambda: tracked)
         old = set(tracked)
@@ -29,10 +32,11 @@ async def watch_cancellations(state: WorkerState, tracked: set[Lease]) -> None:
         for start in range(0, len(leases), _MAX_CHECKED):
             body = to_json({"leaseIds": list(leases)[start:start + _MAX_CHECKED]})
             try:
+                # With a deadline of now, each broker is tried only once.
                 response = await state.transport.request(
                     "lease/check", body, expect="cancelled", deadline=monotonic())
             except QueenError as error:
-                if lacks_route(error):
+                if lacks_route(error):  # the broker is too old
                     log.info("cancellations are noticed only when leases are renewed: %s", error)
                     return
                 break

@@ -26,7 +26,9 @@ class Drain:
         self._deliveries = 0
         """How many pops, of any pool, have returned jobs."""
         self._empty_after: dict[Pool, int | None] = dict.fromkeys(pools)
-        """The value of `_deliveries` before each pool's last pop, if the worker was idle then."""
+        """The value of `_deliveries` before each pool's last pop, or None if that pop does not
+        count. While the two are equal, no pop has returned jobs since, not even that one.
+        """
 
     @property
     def finished(self) -> bool:
@@ -38,7 +40,11 @@ class Drain:
 
     @contextmanager
     def observe(self, pool: Pool, waits: bool) -> Iterator[None]:
-        """Surrounds a pop. An empty one counts only if it `waits` for jobs."""
+        """Surrounds a pop. `waits` says whether the broker holds the pop until a job arrives.
+
+        Only such a pop counts, and only if the worker is idle, because a running job may enqueue
+        another.
+        """
         before = self._deliveries if self._has_no_work() and waits else None
         yield
         self._empty_after[pool] = before
@@ -48,12 +54,14 @@ class Drain:
         await asyncio.gather(*(_warn(transport, pool.subscription) for pool in self._pools))
 
     def _has_no_work(self) -> bool:
+        """Whether all jobs are acknowledged, and no postponed job of a batch is about to return."""
         pools = self._pools
         return all(pool.idle for pool in pools) and not any(
             pool.batches.gate.expects_jobs() for pool in pools)
 
 
 async def _warn(transport: Transport, subscription: Subscription) -> None:
+    """Warns if a subscription has due jobs. The request's deadline of now allows no repeat."""
     queue, group = subscription.queue, subscription.group or ""
     path = f"{queue_path(queue)}/depth?{urlencode({'group': group, 'limit': 1})}"
     try:
@@ -61,7 +69,8 @@ async def _warn(transport: Transport, subscription: Subscription) -> None:
     except QueenError as error:
         return log.info("cannot count the jobs that are left in queue %s: %s", queue, error)
     if (due := depth["pending"] - depth.get("delayed", 0)) > 0:
-        # In a cumulative queue, the count includes the messages that wait for a retry.
+        # A consumer group may read a cumulative queue. There, `delayed` leaves out the messages
+        # that wait for a retry, so the warning does not call them due.
         kind = "unfinished message" if group else "due job"
         log.warning("the drain leaves %d %s in queue %s%s; `queenctl why` shows the cause",
                     due, kind if due == 1 else f"{kind}s", queue, group and f" for group {group}")

@@ -1,7 +1,8 @@
 """Pops the jobs of one subscription whenever its pool has room, and hands them to the scheduler.
 
-A pop normally waits in the broker until a job arrives. With shared slots and a known backlog, it
-does not wait, because a slot is kept free for it meanwhile.
+A pop normally waits in the broker until a job arrives. If queues share their slots and the last pop
+was full, the queue has a known *backlog*, and slots are *reserved* for its next pop. That pop does
+not wait, because the other queues cannot use those slots meanwhile.
 """
 import asyncio
 from collections.abc import Iterator
@@ -48,6 +49,7 @@ class Fetcher:
         drain: Drain | None,
     ) -> None:
         self.has_started = False
+        """Whether the queue's settings have been read and checked, so that pops can begin."""
         self._shared = shared
         self._state = shared.state
         self._pool = pool
@@ -63,15 +65,18 @@ class Fetcher:
         self._max_batch = MAX_SIZE
         """The most jobs of a pop. A slow network lowers it."""
         self._responded_at = 0.0
+        """The monotonic time at which the response to the last pop began to arrive."""
         self._lacks_group = False
-        """Whether the next pop creates a group of only new messages. It waits for no slot,
-        because the group skips every message that arrives before it."""
+        """Whether the consumer wants only new messages, and its group does not exist yet. The first
+        pop creates the group. It is sent even without a free slot, because the group may skip the
+        messages that arrive before it.
+        """
         pool.acks.with_pop = self._acknowledge_and_pop
         pool.acks.requests.pop_must_wait = self._has_steps_to_save
         pool.acks.may_gather = self._may_delay_acks
 
     async def run(self) -> None:
-        """Returns when the worker stops."""
+        """Pops until the worker stops."""
         state, drain = self._state, self._drain
         await self._start()
         while True:
@@ -84,10 +89,10 @@ class Fetcher:
                     with self._limit_reservation():
                         await self._fetch((_DRAIN_WAIT if drain else _WAIT) if waits else 0)
             except QueenError as error:
-                if drain:
+                if drain:  # a drain would otherwise wait for ever for an empty pop
                     raise
                 log.error("cannot pop from queue %s: %s", self._queue, error)
-                self._scheduler.note_backlog(False)
+                self._scheduler.note_backlog(has_backlog=False)
                 await asyncio.sleep(_ERROR_PAUSE)
             state.notify()
 
@@ -106,7 +111,8 @@ class Fetcher:
         return demand(self._pool, self._is_limited)
 
     def _must_pop(self) -> bool:
-        """A limited queue sends no pop of its own beside acks, whose request can carry one."""
+        """Whether to send a pop now."""
+        # In a limited queue, the request of the acks that are on their way can carry the pop.
         pops_with_acks = self._is_limited and self._pool.acks.sending
         return self._lacks_group or (not pops_with_acks and self._demand > 0)
 
@@ -115,13 +121,17 @@ class Fetcher:
 
         A limited queue has no prefetched jobs, so each slot would otherwise idle for a round trip.
         """
+        # A shared slot may go to another queue, and batches need the text of a pop's own response.
         if self._scheduler.turns.is_shared or self._subscription.has_batches:
             return False
         return self._is_limited and self._demand > 0 and not self._has_steps_to_save()
 
     def _may_delay_acks(self) -> bool:
-        """Whether acks may wait for the worker's `gather`. No pop or hook must depend on them."""
+        """Whether acks may be delayed, by up to the option `gather`, to share a request."""
+        # The next pop depends on the acks if they free the queue's limit, or if it is meant to take
+        # back the jobs that this pool has released for lack of a shared slot.
         pop_waits = self._is_limited or self._scheduler.has_released
+        # A subscription with a `source` runs failure hooks, whose acks are never delayed.
         return self._scheduler.accepts_jobs and not (pop_waits or self._subscription.source)
 
     def _has_steps_to_save(self) -> bool:
@@ -130,15 +140,17 @@ class Fetcher:
         If a lease has expired during an outage, a pop could receive the same job again, and the
         broker would then reject the save.
         """
-        if self._shared.steps.overdue:
+        if self._shared.steps.is_held_up:
             return True
+        # A running workflow will soon save a step, and its lease is `at_risk` if a renewal is late.
+        # Workflows are tracked, so without `tracked_leases` there is no need to search for one.
         return bool(self._shared.tracked_leases) and any(
             call.handler.is_workflow and call.job.lease.at_risk and not call.job.interruption
             for call in self._pool.slots.running)
 
     @contextmanager
     def _limit_reservation(self) -> Iterator[None]:
-        """Surrounds a request, and leaves the shared slots to other queues if it takes long."""
+        """Surrounds a request. If it takes long, ends the reservation by clearing the backlog."""
         scheduler = self._scheduler
         timer = scheduler.has_backlog and self._state.loop.call_later(
             _MAX_RESERVATION, scheduler.note_backlog, False)
@@ -149,18 +161,19 @@ class Fetcher:
                 timer.cancel()
 
     async def _fetch(self, wait: float) -> None:
+        """Makes one pop, which the broker may hold for `wait` seconds, and passes its jobs on."""
         subscription = self._subscription
-        start = subscription.start
+        start = subscription.start  # the parameters that say where a new consumer group begins
         if self._lacks_group:
             start = await first_start(self._state.transport, self._state.started_at)
         sent_at = monotonic()
         with self._pop() as pop:
             if any(each.is_workflow for each in subscription.handlers.values()):
                 # A pop that is still open when a lease expires in an outage would receive that
-                # lease's job again, before this worker has saved its step.
+                # lease's job again, before this worker has saved its step. A quarter is a guess.
                 wait = min(wait, pop["leaseSeconds"] / 4)
             query = {**pop, **start, "wait": "true", "timeout": round(wait * 1000)}
-            if wait:
+            if wait:  # the broker may hold a waiting pop a little longer, to return more jobs
                 gather = self._state.options.gather_seconds
                 query |= compat.gather_query(self._settings.current.features, gather)
             if subscription.group:
@@ -175,12 +188,14 @@ class Fetcher:
             self._pool.batches.flush()
             self._scheduler.fill()
         try:
+            # For failure notices of unknown tasks, this asks whether any worker has their hooks.
             await self._pool.hookless.update_for(response.get("messages", ()))
-        finally:  # a stopping worker must release the jobs
+        finally:  # a shutdown may cancel that request, and `_receive` must then release the jobs
             self._receive(response, pop, sent_at, self._responded_at)
-        self._scheduler.note_backlog(len(response.get("messages", ())) >= pop["batch"])
+        self._scheduler.note_backlog(has_backlog=len(response.get("messages", ())) >= pop["batch"])
 
     async def _acknowledge_and_pop(self, send: Send) -> None:
+        """Sends acks through `send`, whose argument has further JSON fields for their request."""
         if not self._may_pop_with_acks():
             await send("")
             return
@@ -193,7 +208,8 @@ class Fetcher:
     def _pop(self) -> Iterator[dict[str, Any]]:
         """Yields the parameters of a pop, and keeps other pops from asking for the same slots."""
         settings, batch = self._settings.current, min(max(self._demand, 1), self._max_batch)
-        # Under these conditions a partition may deliver only one job, so a pop needs many.
+        # With keys, a limit or batches, each partition may deliver only one job, so a full pop
+        # needs many partitions. `max_partitions` is set only during the search for a crashing job.
         needs_many = settings.keyed or self._is_limited or self._subscription.has_batches
         partitions = min(batch, MAX_POP if needs_many else _MAX_PARTITIONS,
                          self._pool.batches.suspects.max_partitions or batch)
@@ -212,14 +228,16 @@ class Fetcher:
     def _receive(
         self, response: dict[str, Any], pop: dict[str, Any], sent_at: float, responded_at: float
     ) -> None:
-        for damage in response.get("errors", []):
+        """Starts the renewals of a pop's lease, and passes its jobs to the pool."""
+        for damage in response.get("errors", []):  # stored messages that the broker cannot read
             log.error("%s", damage["detail"])
         if not (messages := response.get("messages")):
             return
         if self._drain:
             self._drain.note_delivery()
         self._is_limited = response.get("limited", False)
-        # A lease cannot be renewed while its jobs are arriving, so a slow network gets fewer.
+        # The first renewal is due after a third of the lease, but cannot be sent until the response
+        # is complete. If that took longer, the next pop is halved. Otherwise it may grow again.
         is_slow = monotonic() - responded_at > pop["leaseSeconds"] / 3
         self._max_batch = (max(len(messages) // 2, 1) if is_slow
                            else min(2 * self._max_batch, MAX_SIZE))
@@ -238,6 +256,7 @@ class Fetcher:
             pool.batches.note_pop(sequences, requested)
         if not self._scheduler.accepts_jobs:
             pool.acks.release(jobs)
+        # If the pop has a job that is suspected of a crash, `screen` takes over the whole pop.
         elif not (self._isolation and self._isolation.screen(pool, jobs, sequences)):
             self._scheduler.add(sequences, lease)
 

@@ -26,7 +26,8 @@ async def first_start(transport: Transport, started_at: float) -> Mapping[str, s
     Date header allows. If the local clock were ahead, the group would otherwise skip messages that
     are yet to come.
     """
-    # When the broker reads its clock, the worker is between `least` and `most` seconds old.
+    # When the broker reads its clock, the worker is between `least` and `most` seconds old. The
+    # header is too coarse to help a worker that is younger than its resolution.
     if (least := monotonic() - started_at) < _RESOLUTION:
         return ONLY_NEW
     headers: list[Mapping[str, str]] = []
@@ -36,5 +37,7 @@ async def first_start(transport: Transport, started_at: float) -> Mapping[str, s
     except (BrokerError, ValueError):
         return ONLY_NEW
     most = monotonic() - started_at
+    # The header is rounded down. By the broker's clock, the worker has therefore started between
+    # `date - most` and `date + _RESOLUTION - least`. By the local one, at `time() - most`.
     start = min(max(time() - most, date - most), date + _RESOLUTION - least)
     return {"subscriptionFrom": datetime.fromtimestamp(start, timezone.utc).isoformat()}

@@ -1,4 +1,7 @@
-"""Groups the jobs of a pop into sequences: lists of jobs that must run one after the other."""
+"""Groups the jobs of a pop into sequences: lists of jobs that must run one after the other.
+
+A sequence is stored in reverse, so its first job is `sequence[-1]`, and `pop()` removes that job.
+"""
 from ...protocol.queues import QueueSettings
 from ..common.delivery import Delivery, Sequence
 from ..common.lease import Lease
@@ -39,8 +42,11 @@ class Sequencer:
         The broker counts them for the partition, and reports them with each of its messages.
         """
         first = sequence[-1]
+        # Only the first job can have failed, because the others have waited behind it.
         for job in sequence[:-1] if first.failures else ():
             job.failures = 0
+        # A cumulative queue does not mark a last delivery. It is marked here, so that the job runs
+        # alone and not in a batch. A `max_deliveries` of 0 means no limit.
         if self._has_batches and first.attempt > 1:
             first.last_delivery = 0 < settings.max_deliveries <= first.attempt
 

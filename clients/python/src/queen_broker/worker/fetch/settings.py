@@ -35,6 +35,9 @@ class Settings:
         self._subscription = subscription
         self._queue = subscription.queue
         self._declared = registry.queue(subscription.source or self._queue)
+        """The App's options for the queue. A subscription that runs failure hooks pops a queue of
+        notices, and this then describes its `source`: the queue whose jobs have failed.
+        """
         self._has_hooks = bool(registry.notices(self._declared.queue))
         self._subscribed_at = -math.inf
 
@@ -42,14 +45,17 @@ class Settings:
         """Creates the queue if it is missing, and updates `current`."""
         transport = self._transport
         settings = await load_settings(transport, self._declared)
+        # The broker sends notices only after `subscribe`. That request is repeated regularly, and
+        # at once if the broker reports that the queue has none.
         is_due = not settings.has_notices or monotonic() - self._subscribed_at > _SUBSCRIBE_INTERVAL
         if self._has_hooks and is_due:
             if not await subscribe(transport, self._declared.queue):
                 raise QueenError(compat.too_old_for("failure hooks"))
             self._subscribed_at = monotonic()
-        if self._subscription.source:  # the subscription reads the notices of the declared queue
+        if self._subscription.source:  # `current` must describe the queue of notices itself
             settings = await load_settings(transport, Declaration(self._queue))
         features = await compat.features(transport)
+        # A hook compensates by undoing the saved steps of its failed job.
         if self._subscription.compensates:
             compat.require(features, "sagas", "hooks that compensate")
         self.current = replace(settings, features=features, counts_failures=compat.counts_failures(
@@ -61,17 +67,22 @@ class Settings:
         for name, handler in self._subscription.handlers.items():
             if handler.is_workflow:
                 compat.require(settings.features, "workflows", f"workflows, such as {name}")
-            if handler.at_most_once:
+            if handler.at_most_once:  # it records each start among the job's steps
                 compat.require(settings.features, "workflows", "at_most_once")
         if registry.stores_logs and "output" not in settings.features:
             registry.mistakes.warn(compat.too_old_for("store_logs, so no log is stored"))
         if settings.ordered and self._declared.merged.get("ordering") == "none":
             log.warning("queue %s is ordered, so each of its partitions runs one job at a time",
                         self._queue)
+        # If a task has moved from this queue to another, check that the other is encrypted too.
         if settings.encrypted:
             await QueueChecks(registry, lambda: self._transport).check_moves(self._queue)
 
     async def watch(self) -> None:
+        """Reads the settings regularly, and warns of changes that the application may not expect.
+
+        It returns for an ordered queue on an older broker, which would read all partitions for it.
+        """
         while compat.may_poll_settings(self.current.is_current, self.current.ordered):
             await asyncio.sleep(_READ_INTERVAL)
             before = self.current

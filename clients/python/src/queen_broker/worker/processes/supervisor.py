@@ -39,7 +39,7 @@ from .channel import Channel
 
 log = worker_logger("processes")
 
-_LIBRARY = __package__.rsplit(".", 2)[0]
+_LIBRARY = __package__.rsplit(".", 2)[0]  # the name under which `queen_broker` is imported
 
 _MEMORY_INTERVAL = 0.1  # seconds; a guess
 _MAX_COURTESY = 1  # seconds for a handler to stop by itself, before it gets an exception; a guess
@@ -66,6 +66,7 @@ class _Child:
         self._excess: str | None = None
         """The text for the error, once the process has exceeded its memory limit."""
         self._exit = asyncio.create_task(process.wait())
+        # When the child exits, `kill` ends the processes that its jobs have left behind.
         self._exit.add_done_callback(lambda _: self.kill())
         self._killed = False
 
@@ -77,9 +78,9 @@ class _Child:
         not outlive a supervisor that is killed.
         """
         ours, theirs = socket.socketpair()
-        # If asyncio created the pipe, it would wait for every process that has inherited it.
+        # If asyncio created the pipe, `process.wait` would wait for every process that inherits it.
         stdin, lifeline = os.pipe()
-        with theirs, open(stdin):
+        with theirs, open(stdin):  # closes this process's copies of the child's two ends
             process = await asyncio.create_subprocess_exec(
                 sys.executable, "-c",
                 f"import sys; sys.path[:] = {list(map(str, sys.path))!r}; "
@@ -103,7 +104,7 @@ class _Child:
             return True
         self.kill()
         fate = await self.stop()
-        if -self._exit.result() in STOP_SIGNALS:
+        if -self._exit.result() in STOP_SIGNALS:  # the status after signal N is -N
             return False
         raise QueenError(f"a process could not start: it {fate}")
 
@@ -118,7 +119,7 @@ class _Child:
         fields = [[getattr(each, name) for name in _JOB_FIELDS] for each in job.batch or [job]]
         try:
             self.channel.send(("run", execution.handler.group, fields))
-        except RecursionError:
+        except RecursionError:  # from pickle
             return failed(job, "the payload is nested too deeply for a child process",
                           "InvalidPayload", permanent=True)
         watcher = asyncio.create_task(self._watch_memory()) if self._max_memory_mb else None
@@ -126,10 +127,11 @@ class _Child:
         # new process has had no earlier job, so there this job always counts as the cause.
         is_cause = await self.channel.receive() == "received" or not self._jobs
         while isinstance(message := await self.channel.receive(), tuple):  # a request of a step
-            response = link(job, *message[1:])
-            if message[0] is not None:
-                response.add_done_callback(partial(self._respond, execution, message[0]))
-        outcome: Outcome | None = message
+            number, kind, text = message
+            response = link(job, kind, text)
+            if number is not None:
+                response.add_done_callback(partial(self._respond, execution, number))
+        outcome: Outcome | None = message  # None if the process has died
         if watcher:
             watcher.cancel()
         self._jobs += 1
@@ -147,8 +149,9 @@ class _Child:
     def _respond(self, execution: Execution, number: int, response: Future[Any]) -> None:
         """Passes the broker's response to a request on to the child."""
         if execution.handler.is_workflow and response.result().get("seq"):
-            # A workflow's save renews its retries, and this process has its own copy of the job.
-            execution.job._count(execution.handler, 0, 1)
+            # A response with `seq` confirms a saved step, which gives a workflow all its retries
+            # back. The child resets the counts of its copy of the job, and this resets them here.
+            execution.job._count(execution.handler, failures=0, deliveries=1)
         if not self._killed:
             self.channel.send(("response", number, response.result()))
 
@@ -160,6 +163,7 @@ class _Child:
     def _memory(self) -> int:
         """Returns the resident memory of the process in MB, or 0 if that is unknown."""
         with suppress(OSError), open(f"/proc/{self._process.pid}/statm") as statm:
+            # The second field is the number of resident pages.
             return int(statm.read().split()[1]) * os.sysconf("SC_PAGE_SIZE") >> 20
         return 0
 
@@ -174,7 +178,7 @@ class _Child:
 
     async def stop(self) -> str:
         """Ends the child, after some time for its stop hooks. Returns how it ended, as text."""
-        self.channel.close()
+        self.channel.close()  # this asks the child to exit
         await asyncio.wait([self._exit], timeout=CLEANUP_TIME)
         self.kill()
         status = await asyncio.shield(self._exit)
@@ -226,9 +230,10 @@ class Supervisor:
 
     def ask_to_stop(self, execution: Execution, reason: Interruption) -> None:
         if child := self._running.get(execution):
-            execution.job.stopping = reason  # only the child knows whether a step is running
+            # The child decides whether to interrupt, because only it knows if a step is running.
+            execution.job.stopping = reason
             child.channel.send(("stop", reason))
-        elif execution.handler.is_workflow:
+        elif execution.handler.is_workflow:  # it has not started, and `_supervise` will release it
             execution.job._interrupt(reason)
 
     def interrupt(self, execution: Execution, interruption: Interruption) -> None:
@@ -236,6 +241,8 @@ class Supervisor:
         if child := self._running.get(execution):
             child.channel.send(("interrupt", interruption))
             kill_after, call_later = self._options.kill_after, self._state.loop.call_later
+            # The exception comes early enough to leave most of `kill_after` for the handler's
+            # clean-up. The third is a guess.
             call_later(min(kill_after / 3, _MAX_COURTESY), self._raise_in, execution)
             call_later(kill_after, self._kill, execution)
 
@@ -261,6 +268,7 @@ class Supervisor:
             while child.usable:
                 execution, owner = await self._executions.get()
                 outcome = RELEASED
+                # The child may have died, or the job been interrupted, during the wait.
                 if child.usable and not execution.job.interruption:
                     self._running[execution] = child
                     outcome = await child.run(execution, self._link)

@@ -59,6 +59,8 @@ class AckRequests:
                 log.error("%d jobs of queue %s were not acknowledged and will return: %s",
                           len(batch), batch[0][0].queue, error)
             return None
+        # With a pop, the response is an object, and otherwise just the list of results. The list is
+        # shorter than `batch` if `_read_results` has found no failure.
         for (job, outcome), result in zip(batch, response["results"] if pop else response):
             # A rejected release needs no warning: its lease has ended, which releases the job too.
             if not result["success"] and outcome != RELEASED:
@@ -71,6 +73,7 @@ class AckRequests:
         Returns None if it has committed, and otherwise the broker's reason.
         """
         head = f'{{"type":"ack","consumerGroup":{to_json(self._group)},'
+        # `[1:]` drops the ack's opening brace, which `head` has already.
         operations = [head + _encode(job, outcome)[1:] for job, outcome in batch]
         operations += [f'{{"type":"push","items":[{outcome["emits"]}]}}'
                        for _, outcome in batch if "emits" in outcome]
@@ -106,17 +109,19 @@ class AckRequests:
 
 def _encode(job: Delivery, outcome: Outcome) -> str:
     """Returns one ack as a JSON object. The status `completed` is the default, and is left out."""
+    # `run` has the fields for the broker's statistics. For a broker that is too old for them,
+    # `ack_members` drops these and the error's type.
     run = f',"taskName":{_quoted(job.task)}{job.run_fields}' if job.task else job.run_fields
     run, outcome = ack_members(job._settings.is_current, run, outcome)
     ack = f"{{{job.fence}{run}"
-    if "result" in outcome:
+    if "result" in outcome:  # it is JSON already, so `to_json` below must not encode it again
         ack += f',"result":{outcome["result"]}'
         outcome = outcome.copy()
         del outcome["result"]
     if outcome["status"] == "completed":
         return ack + "}"
     if outcome == RELEASED:
-        outcome = given_up(job)
+        outcome = given_up(job)  # adds whether the job had started
     return f"{ack},{to_json(outcome)[1:]}"
 
 

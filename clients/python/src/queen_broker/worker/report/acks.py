@@ -6,7 +6,7 @@ the fetcher can add a pop to their request.
 
 A lone ack goes out at once, and those of jobs that end close together share a request (see
 `gathering`). Only one request is in flight. In a cumulative queue, where an ack applies to a
-position in the partition, a nack that overtook earlier acks would have their jobs delivered again.
+position in the partition, a failure that overtook earlier acks would have their jobs run again.
 
 `emits` handles the jobs that have emitted messages, and `ack_requests` makes the requests.
 """
@@ -53,7 +53,9 @@ class Acks:
         self.sending = False
         """Whether the loop that sends the acks is running. It may be waiting for more of them."""
         self.queue_holds = 0
-        """How many pending acks throttle the whole queue. The pool accepts no jobs meanwhile."""
+        """How many pending acks have the `hold` "queue": their handler has raised `Throttled` to
+        pause the whole queue. The pool accepts no jobs until the broker has these acks.
+        """
         self.with_pop: Callable[[Send], Awaitable[object]] = lambda send: send("")
         """Calls a `Send`. The fetcher replaces this, so that it can add a pop to the request."""
         self.may_gather: Callable[[], bool] = lambda: False
@@ -72,13 +74,15 @@ class Acks:
 
     def add(self, job: Delivery, outcome: Outcome) -> None:
         """Queues the ack of a job. It is sent in the background."""
-        self._gathering.ended(outcome["status"] != "completed", 1, self._long_wait(job, outcome))
+        self._gathering.ended(urgent=outcome["status"] != "completed",
+                              long_wait=self._long_wait(job, outcome))
         self._submit(job, outcome)
 
     def complete(self, jobs: list[Delivery]) -> None:
         """Like `add`, for many jobs that have completed without a result."""
         waits_long = all(self._long_wait(job, COMPLETED) for job in jobs)
-        self._gathering.ended(False, len(jobs), self._gather_seconds if waits_long else 0)
+        self._gathering.ended(urgent=False, jobs=len(jobs),
+                              long_wait=self._gather_seconds if waits_long else 0)
         self._unsent += [(job, COMPLETED) for job in jobs]
         self.pending += len(jobs)
         self._start_sending()
@@ -96,6 +100,8 @@ class Acks:
         """Returns the option `gather` in seconds if this ack may wait that long, or else 0."""
         if outcome["status"] != "completed":
             return 0
+        # Only on a busy queue do enough jobs arrive to make the wait worthwhile. Emitted messages
+        # are stored with the ack, so their consumers would have to wait too.
         is_prompt = not job.lease.is_busy or "emits" in outcome or job.needs_prompt_ack
         return 0 if is_prompt or not self.may_gather() else self._gather_seconds
 
@@ -130,6 +136,8 @@ class Acks:
             has_rest = bool(self._unsent)
             await self._steps.progress.flush(job for job, _ in batch)
             await self._steps.output.flush(job for job, _ in batch)
+            # `rest` has the acks that go in a plain request. `commit` sends the others in a
+            # transaction. It also releases the later jobs of a partition whose transaction failed.
             rest = batch = [_without_values(*ack) if ack[0].output_error else ack for ack in batch]
             if any("emits" in outcome or job.lease.stopped_partitions for job, outcome in batch):
                 rest = await commit(self.requests, batch)
@@ -162,19 +170,18 @@ class Acks:
     async def _suspend(self, job: Delivery, name: str, write: dict[str, Any]) -> None:
         """Suspends a job that waits for `name`, with a write to its steps in place of an ack.
 
-        If the wait has finished meanwhile, the job is released, so that it runs again. If the
-        broker rejects the write, the job fails.
+        A suspended job waits in the broker, without a lease, for example for a signal.
         """
         await self._steps.progress.flush([job])
         response = await asyncio.wrap_future(self._steps.link(job, "write", to_json(write)))
-        if lacks_key(response):
+        if lacks_key(response):  # the broker cannot decrypt the job's steps
             self._submit(job, UNDECRYPTABLE)
         elif (status := response["status"]) in ("suspended", "ready", "lost"):
-            job.lease.finish_one()
+            job.lease.finish_one()  # each of these means that the delivery is over, without an ack
         elif "error" in response:
             self._submit(job, failed(job, f"the job cannot wait for {name}: {response['error']}",
                                      "StepError", permanent=status == "rejected"))
-        else:
+        else:  # for example, the wait has finished meanwhile, so the job must run again
             self._submit(job, RELEASED)
         self.flush()
         self.pending -= 1
@@ -182,7 +189,10 @@ class Acks:
 
 
 def _without_values(job: Delivery, outcome: Outcome) -> Ack:
-    """Turns a completion into a failure, for a job whose output has lost values."""
+    """Turns a completion into a failure, for a job whose output has lost values.
+
+    The retry then writes the values again. Only a tracked job, which has an `_attempt`, has output.
+    """
     if outcome["status"] != "completed" or not (job.output_error and job._attempt):
         return job, outcome
     failure = failed(job, job.output_error, "StepError")

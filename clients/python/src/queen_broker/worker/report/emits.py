@@ -22,14 +22,12 @@ _MAX_REJECTIONS = 2
 
 
 async def commit(requests: AckRequests, batch: list[Ack]) -> list[Ack]:
-    """Commits the acks that need a transaction. Returns the acks that must still be sent.
-
-    The completions of an ordered queue join the transaction even without emitted messages, so that
-    they stay in order with the others.
-    """
+    """Commits the acks that need a transaction. Returns the acks that must still be sent."""
     committed: list[Ack] = []
     rest: list[Ack] = []
     for job, outcome in batch:
+        # The completions of an ordered queue join the transaction even without emitted messages, so
+        # that they stay in order with the others.
         is_ordered_completion = outcome["status"] == "completed" and job._settings.ordered
         if job.partition_id in job.lease.stopped_partitions:
             rest.append((job, RELEASED))
@@ -42,12 +40,15 @@ async def commit(requests: AckRequests, batch: list[Ack]) -> list[Ack]:
         else:
             rest.append((job, outcome))
     try:
+        # `transact` returns None if it has committed, and otherwise the broker's reason.
         if not committed or not (reason := await requests.transact(committed)):
             return rest
         is_invalid_message = False
     except QueenError as error:
         reason, is_invalid_message = str(error), is_invalid(error)
-    if half := len(committed) // 2:  # one job fails the whole transaction
+    # With several jobs, try each half. `rest` goes through `commit` again, here and below, because
+    # a failure may have stopped the partitions of its jobs.
+    if half := len(committed) // 2:
         return [ack for part in (committed[:half], committed[half:], rest)
                 for ack in await commit(requests, part)]
     job = committed[0][0]

@@ -35,7 +35,9 @@ class Gathering:
         self._gathered = 0
         """How many acks have been added since `wait` last returned."""
         self._wait = math.inf
-        """The shortest wait, in seconds, among the gathered acks."""
+        """The shortest wait, in seconds, among the gathered acks. It is `_NO_WAIT` if one is
+        urgent, `_MAX_WAIT` for a short wait, and more than that for a long one.
+        """
         self._timers: list[asyncio.TimerHandle] = []
         self._changed = asyncio.Event()
 
@@ -52,7 +54,7 @@ class Gathering:
         if wait < self._wait:
             self._wait = wait
             self._changed.set()
-            if wait > _MAX_WAIT:
+            if wait > _MAX_WAIT:  # a long wait begins now, but a short one only in `wait`
                 self._timers.append(asyncio.get_running_loop().call_later(wait, self.flush))
         elif not self._changed.is_set() and self._is_complete:
             self._changed.set()
@@ -76,6 +78,7 @@ class Gathering:
         self._gathered, self._wait = 0, math.inf
 
     def _end_short_wait(self, gathered_before: int) -> None:
+        """Ends a short wait. If no job has ended during it, all open jobs count as slow."""
         if self._gathered == gathered_before:
             self._slow = self._open
         self.flush()

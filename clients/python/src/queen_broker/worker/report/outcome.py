@@ -36,7 +36,7 @@ class Outcome(TypedDict, total=False):
     errorType: str
     delayMs: int
     hold: Literal["partition", "queue"]
-    """What a throttled job pauses for the time of its delay."""
+    """If the handler has raised `Throttled`: what the broker pauses during the job's delay."""
     interrupted: bool
     """Whether a postponed job had started, so that it must not expire."""
     retryLimit: int
@@ -67,7 +67,8 @@ def is_failure(outcome: Outcome) -> bool:
 def given_up(job: Delivery) -> Outcome:
     """Returns a release as it is sent to the broker.
 
-    For a job that has started, it says so, because that job must not expire afterwards.
+    A job with a deadline expires only if it has never started. The release of a started job
+    therefore has `interrupted`, if the broker knows that field, and later pops report it.
     """
     if job.has_started and keeps_interruptions(job._settings.features):
         return {"status": "postponed", "interrupted": True}
@@ -100,6 +101,7 @@ def failed(job: Job, cause: BaseException | str, kind: str, *, permanent: bool =
 
     Only a job's last failure is logged as an ERROR, because error trackers report that level.
     """
+    # The jobs of a failed batch run again in smaller calls, so that failure is never their last.
     is_split = len(job.batch) > 1
     is_last = (permanent or job.last_attempt) and not is_split
     fate = " and is split" if is_split else " and becomes a dead letter" if is_last else ""
@@ -114,18 +116,19 @@ def failed(job: Job, cause: BaseException | str, kind: str, *, permanent: bool =
 
 
 def still_running(job: Job, overrun: str) -> Outcome:
-    """Fails a job for good, because a step has outlasted both its timeout and the grace period."""
+    """Fails a job for good, because a step has outlasted both its timeout and the grace period.
+
+    `overrun` is the text of the step's error.
+    """
     return failed(job, f"{overrun}; a retry would run beside it, and only --processes can end it",
                   "Timeout", permanent=True)
 
 
 def with_retry_policy(outcome: Outcome, job: Job, handler: HandlerOptions) -> Outcome:
-    """Returns a `failed` outcome with the handler's back-off and retry limit applied.
-
-    A consumer without a back-off gets that of tasks, unless its queue has a retry delay. An older
-    broker accepts no retry limit in an ack, so the worker then ends the retries itself.
-    """
+    """Returns a `failed` outcome with the handler's back-off and retry limit applied."""
     outcome = outcome.copy()
+    # If a consumer has no back-off and its queue no retry delay, its retries would follow at once.
+    # It gets the default back-off of tasks instead.
     is_consumer = not (handler.task or handler.is_hook)
     default = TASK_BACKOFF if is_consumer and not job._settings.has_retry_delay else None
     if (backoff := handler.backoff or default) and "delayMs" not in outcome:
@@ -133,9 +136,11 @@ def with_retry_policy(outcome: Outcome, job: Job, handler: HandlerOptions) -> Ou
     if handler.retries is not None and takes_retry_limit(job._settings.is_current):
         outcome["retryLimit"] = handler.retries
     elif handler.retries is not None and job.last_attempt:
+        # An older broker accepts no retry limit in an ack, so the worker ends the retries itself.
         outcome["status"] = "dlq"
     elif handler.batch and _lacks_delivery_for_retry(job):
-        # A failure within an ack's own retry limit does not count towards `maxDeliveries`.
+        # Repeating the queue's limit in the ack saves the retry. The broker does not count a
+        # delivery towards `maxDeliveries` if its ack has a `retryLimit` that is not yet used up.
         outcome["retryLimit"] = job._settings.retry_limit
     return outcome
 
@@ -143,27 +148,28 @@ def with_retry_policy(outcome: Outcome, job: Job, handler: HandlerOptions) -> Ou
 def _lacks_delivery_for_retry(job: Job) -> bool:
     """Whether a job of a batch has a retry left, which the queue's `maxDeliveries` would cut off.
 
-    Such a job may have lost deliveries to the crashes of other jobs. One spare delivery is kept for
-    a crash in its last batch, if that adds no retry. A cumulative queue keeps none, because the
-    job's `attempt` would repeat.
+    For example, the queue allows 9 retries and 10 deliveries, and other jobs have crashed three of
+    this job's batches. Its tenth delivery is then only its seventh failure.
     """
     settings = job._settings
+    # With `spare`, this applies one delivery early, so that the job also survives a crash in its
+    # last batch. That needs `retryLimit` to be the lower limit, or the job would gain a retry. A
+    # cumulative queue has no spare, because the job would get the same `attempt` twice.
     spare = settings.retry_limit < settings.max_deliveries and not settings.cumulative
-    return (not job.last_attempt and 0 < settings.max_deliveries <= job.attempt + spare
-            and takes_retry_limit(settings.is_current))
+    is_out_of_deliveries = 0 < settings.max_deliveries <= job.attempt + spare  # 0 is no limit
+    return not job.last_attempt and is_out_of_deliveries and takes_retry_limit(settings.is_current)
 
 
 def _format(error: BaseException) -> str:
-    """Returns an error's traceback as text.
-
-    A long one is cut to its innermost frames or, if its message is long, to the start of that.
-    """
+    """Returns an error's traceback as text, cut to about `_MAX_ERROR_LENGTH`."""
     text = "".join(traceback.format_exception(error)).strip()
     if len(text) <= _MAX_ERROR_LENGTH:
         return text
     summary = "".join(traceback.format_exception_only(type(error), error))
     place = _innermost_own_frame(error)
     room = _MAX_ERROR_LENGTH - len(place)
+    # Keep the end of the traceback, from the first whole frame that fits. If no frame fits, or the
+    # error's message would take half of the room, keep only the start of that message.
     _, start, frames = text[-room:].partition('  File "')
     end = start + frames if start and len(summary) < room / 2 else summary[:room]
     return f"Traceback (earlier calls omitted):\n{'' if place in end else place}{end}"

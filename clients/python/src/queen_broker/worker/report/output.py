@@ -57,7 +57,8 @@ class _Unsent:
         self._size = 0
         self._groups: list[tuple[str, bool, deque[str]]] = []
         """The runs of values from the same step. Each has the step as JSON, whether the step has
-        restarted before these values, and the values.
+        restarted before these values, and the values. A step *restarts* when it runs again, which
+        makes its earlier values obsolete.
         """
 
     def add_line(self, line: str) -> None:
@@ -97,11 +98,13 @@ class OutputWriter:
         self._unsent: dict[Delivery, _Unsent] = {}
         self._sending: dict[Delivery, _Unsent] = {}
         self._turn = asyncio.Lock()
+        """Is held while output is being sent."""
         self._numbers = itertools.count(1)
+        """Numbers the items in `seq`, by which the broker recognizes and ignores a resent one."""
         self._last_error: str | None = None
 
     def add(self, job: Delivery, kind: str, text: str) -> None:
-        """Queues output of the kind "line" or "value", as `Link` describes them."""
+        """Queues a "line", whose text is JSON, or a "value" (see `_Unsent.add_value`)."""
         self._arrived.append((job, kind, text))
         if not self._is_due:
             self._send_later()
@@ -129,7 +132,7 @@ class OutputWriter:
             self._state.spawn(self._send_all())
 
     def _collect(self) -> None:
-        for _ in range(len(self._arrived)):
+        for _ in range(len(self._arrived)):  # a fixed number, because handlers may keep adding
             job, kind, text = self._arrived.popleft()
             unsent = self._unsent.get(job) or self._unsent.setdefault(job, _Unsent())
             if kind == "line":
@@ -156,6 +159,8 @@ class OutputWriter:
             return
         try:
             for each in await self._request(batch):
+                # The only other status is "lost": the job's lease has ended, so this attempt no
+                # longer counts.
                 if each["status"] == "rejected":
                     self._give_up(batch[each["index"]], each["error"])
         except QueenError as error:
@@ -170,8 +175,7 @@ class OutputWriter:
     async def _request(self, batch: list[_Item]) -> Any:
         """Makes one request, and returns the broker's list of the items that it has not stored.
 
-        The request is tried only a few times, because acks wait for it. An outage uses up only one
-        try, because the next waits until the broker accepts other writes again.
+        The request is tried only a few times, because acks wait for it.
         """
         transport, items = self._state.transport, ",".join([item.text for item in batch])
         body = f'{{"worker":{to_json(self._state.id)},"items":[{items}]}}'
@@ -185,7 +189,8 @@ class OutputWriter:
                 if is_invalid(error) or tries == (_VALUE_TRIES if has_values else _LINE_TRIES):
                     raise
             await asyncio.sleep((tries - 1) * _BACKOFF)
-            # This empty write has no deadline, so it returns when an outage is over.
+            # An outage must use up only one try. This empty write to the steps has no deadline, so
+            # it is repeated until a broker responds.
             with suppress(QueenError):
                 await transport.request("steps", '{"items":[]}', expect="results",
                                         max_pause=LEASE_PAUSE)

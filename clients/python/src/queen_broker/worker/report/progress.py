@@ -25,7 +25,10 @@ def is_progress(write: str) -> bool:
 
 
 class Progress:
-    """Keeps one write in flight for each job. Of the reports meanwhile, only the last is sent."""
+    """Keeps at most one write in flight for each job.
+
+    Each report overwrites the one before. If several arrive during a write, only the last is sent.
+    """
 
     def __init__(
         self, state: WorkerState, send: Callable[[Delivery, str, Future[Any]], None]
@@ -48,6 +51,7 @@ class Progress:
 
     async def flush(self, jobs: Iterable[Delivery]) -> None:
         """Waits briefly for these jobs' progress, which the broker would drop after their acks."""
+        # `writers` has the tasks of those jobs that still have a report to send.
         if self._writers and (writers := list(filter(None, map(self._writers.get, jobs)))):
             await asyncio.wait(writers, timeout=_FLUSH_TIMEOUT)
 

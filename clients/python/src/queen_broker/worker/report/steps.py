@@ -70,12 +70,15 @@ class StepRequests:
         self._closed = False
 
     @property
-    def overdue(self) -> bool:
+    def is_held_up(self) -> bool:
         """Whether a write is held up by an outage or an error. Pops wait meanwhile."""
         return self._paused > 0 or monotonic() > self._oldest + _OVERDUE
 
     def link(self, job: Job, kind: str, text: str) -> Future[Any]:
-        """Starts a request for a job, and returns its future. `Link` describes the kinds."""
+        """Starts a request for a job, and returns its future.
+
+        Output, which is a log line or a value, has no response. `_start` has the other kinds.
+        """
         assert isinstance(job, Delivery)
         if kind in OUTPUT_KINDS:
             if not self._closed:
@@ -85,7 +88,7 @@ class StepRequests:
         self._open.add(response)
         response.add_done_callback(self._open.discard)
         if self._closed:
-            self.close()
+            self.close()  # ends the future that has just been added
         else:
             self._mailbox.post(self._start, job, kind, text, response)
         return response
@@ -103,31 +106,35 @@ class StepRequests:
             # After the length of a lease, the job must run again anyway.
             deadline = monotonic() + job.lease.seconds
             result = await self._request(path, body, expect, deadline)
-            has_read = kind == "read" and "status" not in result
+            has_read = kind == "read" and "status" not in result  # only a failed read has a status
+            # After `certain_until`, the lease may have expired without the worker's knowledge.
             if has_read and monotonic() > job.lease.certain_until:
                 result = await self._confirm_read(job, result)
             response.set_result(result)
 
         if self._closed:
             return
+        # A read lists the job's steps or children. `text` is the end of the path, and the response
+        # has the field "children" in both cases.
         if kind == "read":
             path = f"{job_path(job.queue, job.job_id or '')}/{text}"
-            self._state.spawn(send(path, None, "children"))
-        # A failure hook reads the steps of the failed job that its notice names.
+            self._state.spawn(send(path, body=None, expect="children"))
+        # A failure hook reads the steps of the failed job that its notice names. `uid` tells that
+        # job from a later one with the same id.
         elif kind == "notice":
             queue, job_id, uid = (str(job.payload.get(key)) for key in ("queue", "jobId", "uid"))
             path = f"{job_path(queue, job_id)}/{text}&uid={quote(uid)}"
-            self._state.spawn(send(path, None, "children"))
-        elif kind == "overrun":
+            self._state.spawn(send(path, body=None, expect="children"))
+        elif kind == "overrun":  # a step ignores its timeout, and `text` is the error
             for each in self.on_overrun:
                 each(job, text)
             response.set_result({})
-        elif kind == "create":
-            self._state.spawn(send("steps/children", f"{{{job.fence},{text[1:]}", "status"))
-        elif kind == "progress":
+        elif kind == "create":  # stores children; the fence goes into the JSON object in `text`
+            self._state.spawn(send("steps/children", f"{{{job.fence},{text[1:]}", expect="status"))
+        elif kind == "progress":  # the handler does not wait for the broker
             self.progress.add(job, text)
             response.set_result({"status": "saved"})
-        elif is_progress(text):
+        elif is_progress(text):  # a "write" of progress, for which the handler does wait
             self.progress.add(job, text, response)
         else:
             self._submit(job, text, response)
@@ -135,17 +142,19 @@ class StepRequests:
     async def _confirm_read(self, job: Delivery, read: Any) -> Any:
         """Checks the lease after a late read. Returns the read, or a status that stops the job.
 
-        A read names only the job's id, so after the lease has ended it may show a later run, or
-        another job with that id. A write names the lease, so this sends one that changes nothing:
-        the release of a wait that does not exist. An older broker rejects `release`. Its read is
-        accepted, because that broker has no continuations, and thus no later runs.
+        A read names only the job's id. After the lease has ended, it may show another job with that
+        id, or a later run: the same job after `continue_with` has dropped its steps.
         """
+        # A write names the lease, so this sends one that changes nothing: it releases a wait that
+        # does not exist.
         item = f'{{{job.fence},"op":"release","name":{to_json(f"$lease {job.lease.id}")}}}'
         response = await self._request(
             "steps", f'{{"items":[{item}]}}', "results", monotonic() + job.lease.seconds)
-        [result] = response.get("results", [response])
-        if result["status"] == "cancelled":
+        [result] = response.get("results", [response])  # a failed request has its own `status`
+        if result["status"] == "cancelled":  # the lease holds, but the job has been cancelled
             return {**read, "holderCancelled": True}
+        # "rejected" comes from an older broker that does not know `release`. Its read is accepted,
+        # because that broker has no `continue_with` either.
         return read if result["status"] in ("saved", "rejected") else result
 
     def _submit(self, job: Delivery, text: str, response: Future[Any]) -> None:
@@ -178,6 +187,7 @@ class StepRequests:
         body = '{"items":[' + ",".join(write.item for write in batch) + "]}"
         response = await self._request("steps", body, "results", math.inf)
         # One item can fail a whole request, so a failed request is halved until that item is alone.
+        # `lacks_key` means that the broker cannot decrypt a value.
         if len(batch) > 1 and ("error" in response or lacks_key(response)):
             await self._write(batch[:len(batch) // 2])
             await self._write(batch[len(batch) // 2:])
@@ -192,8 +202,8 @@ class StepRequests:
     def _resend(self, write: _Write, error: str) -> None:
         """Queues a failed save again after a pause, for up to `_RESEND_LEASES` leases.
 
-        After that, it reports the save as rejected. The value then counts as unstorable, so that
-        its step does not run again.
+        After that, it reports the save as rejected. The workflow then records that the step's value
+        cannot be stored, so that the step does not run again.
         """
         def resume() -> None:
             self._paused -= 1
@@ -235,7 +245,8 @@ def _lacks_values(write: _Write) -> bool:
 def _must_resend(write: _Write, result: Any) -> bool:
     """Whether a workflow's save has failed with an error that may pass, such as 500 or 403.
 
-    The save is recognized by the field `renew`, which no other write has.
+    The save is recognized by the field `renew`, which no other write has. A missing decryption key
+    (`lacks_key`) does not pass without an operator.
     """
     return (result.get("status") == "failed" and not lacks_key(result)
             and write.item.endswith(',"renew":true}'))

@@ -22,12 +22,15 @@ async def warn_of_unread(transport: Transport, job: Delivery) -> None:
 
     Call it after the job's ack, because a message can arrive until then.
     """
-    if "entities" not in job._settings.features:
+    if "entities" not in job._settings.features:  # an older broker reports no unread messages
         return
     with suppress(QueenError):
         status = await transport.request(job_path(job.queue, job.job_id or ""), expect="state",
                                          deadline=monotonic() + _TIMEOUT)
-        if status["state"] == "completed" and status.get("unreadMessages") and not status["entity"]:
+        # An *entity* is a job that has been sent a message with `start`. It loses no messages,
+        # because they pass to the next job with its id.
+        has_unread = status["state"] == "completed" and status.get("unreadMessages")
+        if has_unread and not status["entity"]:
             log.warning("%s has completed with %d unread messages, which expire with it; send them "
                         "with `start`, so that another job receives them", job,
                         status["unreadMessages"])

@@ -37,6 +37,7 @@ async def run_at_most_once(
     Unless `is_async`, it blocks for its requests and never suspends, so it needs no event loop.
     """
     async def write(value: str | None, version: int) -> Any:
+        """Saves the record. Each write has a higher `version` than the record that it replaces."""
         return await result_of(link(job, "write", to_json({
             "op": "save", "kind": "attempt", "name": START_RECORD, "value": value,
             "attempts": version})), is_async)
@@ -45,6 +46,7 @@ async def run_at_most_once(
     # A first delivery without steps can have no record, so it needs no read.
     if job.job_id and (job.has_steps or job.attempt > 1):
         listing = await result_of(link(job, "read", steps_query(job._settings.features)), is_async)
+        # "pending" lists the job's unfinished records. Without that field, the read has failed.
         if "pending" not in listing:
             return _not_started(job, listing)
         record = next((each for each in listing["pending"] if each["name"] == START_RECORD), record)
@@ -54,14 +56,15 @@ async def run_at_most_once(
     if (response := await write(job._message_id, record["attempts"] + 1))["status"] != "saved":
         return _not_started(job, response)
 
-    starts = not job.interruption
+    starts = not job.interruption  # the job may have been interrupted during those requests
     outcome = await run() if starts else RELEASED
+    # RELEASED has the status "postponed" too, but comes from an interruption of the handler.
     asks_to_return = outcome["status"] in ("postponed", "suspended") and outcome != RELEASED
     # Clear the record if the handler has asked to run again later, or has not started at all.
     if asks_to_return or not starts:
         # A cancellation here is an interruption that was meant for the handler.
         with suppress(asyncio.CancelledError):
-            await write(None, record["attempts"] + 2)
+            await write(value=None, version=record["attempts"] + 2)
     return outcome
 
 
@@ -72,7 +75,7 @@ def _not_started(job: Job, response: Any) -> Outcome:
     if response.get("status") == "rejected":
         return failed(job, f"the job's start cannot be recorded: {response['error']}", "StepError",
                       permanent=True)
-    if "error" not in response:
+    if "error" not in response:  # the job is cancelled, its lease is lost, or no broker responds
         return RELEASED
     log.warning("cannot record the start of %s yet: %s", job, response["error"])
     return _LATER

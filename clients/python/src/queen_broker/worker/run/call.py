@@ -25,23 +25,33 @@ class Call(Execution):
     def __init__(self, job: Delivery, handler: Handler, rest: Sequence, link: Link) -> None:
         super().__init__(job, handler, link)
         self.rest = rest
-        """The later jobs of the same ordered partition, which wait for this one to complete."""
+        """The later jobs of the same ordered partition, which wait for this one to complete. The
+        next of them is at the end of the list.
+        """
         self.created_at = monotonic()
         self.ended_at = 0.0
-        """When the handler returned, if its thread has noted that."""
+        """The monotonic time at which the handler returned, or 0 if its thread has not noted it."""
         self.deadline = self.created_at + handler.timeout
-        self.overdue: Outcome | None = None
-        """Is set at the timeout. It is the job's outcome, unless the handler still completes."""
-        self.overrun: str | None = None
-        """The error of a step that has not stopped after its own timeout."""
+        self.timeout_outcome: Outcome | None = None
+        """None until the call times out. It then replaces the handler's own outcome, unless the
+        handler still completes its job.
+        """
+        self.overrun_error: str | None = None
+        """The error of a step that runs on after its own timeout. That times the call out too."""
         self.grace: asyncio.TimerHandle | None = None
-        """The timer that interrupts a workflow which was asked to stop after its running steps."""
+        """A workflow that must stop may first finish its running steps. This timer interrupts it if
+        they take longer than the grace period.
+        """
         self.held = False
-        """Whether another job has throttled the queue, so that `rest` must not start."""
+        """Whether another job has paused the queue with `Throttled`, so `rest` must not start."""
         self.successor: Call | Refusal | None = None
-        """The job that the handler's thread has taken next, without the control loop."""
-        self.claimed = 0
-        """How many waiting jobs that thread has claimed with the successor."""
+        """The next job, if the handler's thread has taken one by itself after this call. That saves
+        a switch to the control loop, which costs more than a short job.
+        """
+        self.claimed_jobs = 0
+        """How many jobs that thread has removed from the scheduler's waiting jobs: the successor
+        and its `rest`. Only the control loop may change their count, so it subtracts these later.
+        """
 
     @property
     def batch(self) -> list[Delivery]:
@@ -55,3 +65,4 @@ class Refusal(NamedTuple):
     job: Delivery
     outcome: Outcome
     rest: Sequence
+    """The later jobs of its ordered partition, which are released."""

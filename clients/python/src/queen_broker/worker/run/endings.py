@@ -2,7 +2,7 @@
 
 The outcome starts as the handler's own (see `results`). A timeout can replace it, and a failure
 gets the retry policy. If a call with several jobs fails, none is acknowledged: they run again in
-smaller calls, until the bad job fails alone.
+smaller calls, until the bad job fails alone. The batch's `Plan` keeps the list of those calls.
 """
 import math
 from collections.abc import Callable
@@ -35,16 +35,19 @@ class Endings:
     def refuse(self, refusal: Refusal) -> None:
         """Ends a job that has not run, and releases the jobs that wait behind it."""
         self._acks.add(refusal.job, refusal.outcome)
+        # `rest` is stored with its next job last, and acks must go in the partition's order.
         self._acks.release(reversed(refusal.rest))
 
     def end(self, call: Call, outcome: Outcome) -> Outcome:
         """Takes the handler's own outcome, and returns the one that counts."""
-        # A handler that completes late has still done its work. A call with a successor ended in
-        # time, although the control loop had not yet learned that at the deadline.
+        # After a timeout, the handler's own outcome still counts in two cases. A handler that
+        # completes late has done its work. A `successor` is the next job, which the handler's
+        # thread takes only if it was not interrupted. That call had thus ended before the timeout,
+        # and only its report to the control loop was late.
         is_own_outcome_valid = call.successor or outcome["status"] == "completed"
-        if call.overdue and not is_own_outcome_valid:
-            outcome = call.overdue
-        if call.grace:
+        if call.timeout_outcome and not is_own_outcome_valid:
+            outcome = call.timeout_outcome
+        if call.grace:  # the timer that would interrupt a stopping workflow
             call.grace.cancel()
         job, ended_at = call.job, call.ended_at or monotonic()
         if outcome["status"] == "completed":
@@ -63,15 +66,18 @@ class Endings:
         return outcome
 
     def _end_batch(self, call: Call, plan: Plan, outcome: Outcome) -> None:
+        """Acknowledges the jobs of a batch's call, or schedules them again in smaller calls."""
         jobs = call.batch
+        # The gate watches for calls that keep failing, and returns an outcome for each job. Those
+        # can differ, because a handler can fail single jobs with `job.fail`, and still return.
         outcomes = self._batches.gate.leave(plan, jobs, outcome)
         if outcomes.count(COMPLETED) == len(jobs):
             self._acks.complete(jobs)
             self._batches.note_completed(plan, jobs)
         elif len(jobs) > 1 and is_failure(outcome):
-            # After a stuck call the jobs run singly, because each half with the job that never
-            # returns would take another slot for good.
-            plan.split(jobs, 1 if call.is_stuck else math.ceil(len(jobs) / 2))
+            # A stuck call has never returned, and keeps its slot. Its jobs run singly, because each
+            # half with the job that hangs would take another slot for good.
+            plan.split(jobs, size=1 if call.is_stuck else math.ceil(len(jobs) / 2))
         else:
             for job, each in zip(jobs, outcomes):
                 self._batches.note_end(plan, job, self._acknowledge(job, plan.handler, each))
@@ -79,22 +85,24 @@ class Endings:
                           if _stops_partition(job, each)})
 
     def _acknowledge(self, job: Delivery, handler: Handler, outcome: Outcome) -> Outcome:
+        """Queues a job's ack, and returns its outcome with the retry policy applied."""
         if outcome["status"] == "failed":
             outcome = with_retry_policy(outcome, job, handler)
         self._acks.add(job, outcome)
-        if hold := outcome.get("hold"):
+        if hold := outcome.get("hold"):  # the handler has raised `Throttled`
             self._on_hold(None if hold == "queue" else job.partition_id)
         return outcome
 
 
 def _stops_partition(job: Delivery, outcome: Outcome) -> bool:
     """Whether the later jobs of this job's partition must not run now."""
-    return "hold" in outcome or job._settings.ordered and outcome["status"] != "completed"
+    return "hold" in outcome or (job._settings.ordered and outcome["status"] != "completed")
 
 
 def _measure_batch(call: Call, ended_at: float) -> None:
     """Divides the duration of a call among its jobs, for the broker's statistics."""
     if call.started_at is not None:
+        # The first `extra` jobs get one more millisecond, so that the shares add up.
         share, extra = divmod(round((ended_at - call.started_at) * 1000), len(call.batch))
         for index, job in enumerate(call.batch):
             job.measure(call.started_at, share + (index < extra))

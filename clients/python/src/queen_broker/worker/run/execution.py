@@ -4,7 +4,8 @@
 process. The test mode runs executions too.
 
 Plain and async handlers share this code, which is written as coroutines. For a plain handler they
-never suspend, so `run` completes them without an event loop. The argument `wait` marks that case.
+never suspend, so `run` completes them without an event loop. Only then is the argument `wait` set,
+so `not wait` means that the handler is async.
 """
 import asyncio
 import inspect
@@ -36,6 +37,8 @@ class Execution:
     """
 
     def __init__(self, job: Job, handler: Handler, link: Link) -> None:
+        # Only a single tracked job can have steps and output. `Attempt` has their state in this
+        # call.
         if job.job_id and not job.batch:
             job._attempt = Attempt(link, handler)
         self.job = job
@@ -59,8 +62,10 @@ class Execution:
     def run_async(self, hooks: RunHooks, wait: Wait | None = None) -> Coroutine[Any, Any, Outcome]:
         """Returns the coroutine that calls the handler. For an async handler, omit `wait`."""
         run = self._run_logged if hooks.stores_logs and self._can_log() else self._run
+        # A job in the test mode has no `_message_id`, and its start is not recorded.
         if self.handler.at_most_once and self.job._message_id:
-            return run_at_most_once(self.job, self._link, not wait, lambda: run(hooks, wait))
+            return run_at_most_once(
+                self.job, self._link, is_async=not wait, run=lambda: run(hooks, wait))
         return run(hooks, wait)
 
     def _can_log(self) -> bool:
@@ -72,6 +77,8 @@ class Execution:
         output = self.job._with_output()
         output.start_attempt()
         outcome = await self._run(hooks, wait)
+        # An interrupted handler has the outcome RELEASED. After a timeout, the control loop
+        # replaces that with a failure, so the log must say "failed".
         is_late = self.job.interruption == "timeout" and outcome["status"] != "completed"
         output.end_attempt("failed" if is_late else ending_of(outcome))
         return outcome
@@ -84,7 +91,7 @@ class Execution:
         if job.interruption:
             return RELEASED
         self.started_at = monotonic()
-        with hooks.scope(job):
+        with hooks.scope(job):  # a Sentry scope of the job's own, if the application uses Sentry
             try:
                 if attempt:
                     ATTEMPT.set(attempt)
@@ -96,15 +103,15 @@ class Execution:
                 async with around(hooks.hooks, job, is_async=not wait):
                     job.result = result = await (
                         self._call_tracked(attempt, wait) if attempt else self._call(wait))
-                    # Encode the emitted messages here, in the context that the middleware has set
-                    # up.
+                    # The messages of `job.emit` are encoded while the middleware's context, such as
+                    # its trace, still applies. In a batch, each job has its own `_emitted`.
                     if job._emitted or job.batch:
-                        await encode_emitted(job, emits, hooks, not wait)
-                if result is not None and is_unfinished(result):
+                        await encode_emitted(job, emits, hooks, is_async=not wait)
+                if result is not None and is_unfinished(result):  # a generator with code left
                     self._report_generator()
                 # The middleware may have emitted further messages after the handler.
                 if hooks.hooks:
-                    await encode_emitted(job, emits, hooks, not wait)
+                    await encode_emitted(job, emits, hooks, is_async=not wait)
                 if job.batch:
                     return batch_returned(job, self.handler, result, emits)
             except BaseException as error:
@@ -113,7 +120,7 @@ class Execution:
                     return UNDECRYPTABLE
                 # A handler that stops because it is interrupted has not failed.
                 return RELEASED if job.interruption else raised(job, self.handler, error)
-            if attempt and self._lacks_key():
+            if attempt and self._lacks_key():  # also if the handler has caught that error
                 return UNDECRYPTABLE
             return returned(job, self.handler, result, emits)
 
@@ -125,6 +132,7 @@ class Execution:
         their size.
         """
         drop_tracebacks(self.error)
+        # With `_has_ended`, a late call of `emit` or `fail` raises instead of being lost.
         self.job.result, self.job._has_ended = None, True
         for job in self.job.batch:
             job._has_ended = True
@@ -134,7 +142,10 @@ class Execution:
             self.job._steps.free_frames()
 
     async def _call(self, wait: Wait | None, watch: Callable[[Any], Any] = lambda it: it) -> Any:
-        """Calls the handler. If that returns an awaitable, this awaits it through `watch`."""
+        """Calls the handler, and awaits its result if that is awaitable.
+
+        `watch` wraps the awaitable. The steps of a tracked job thus learn of its task and its end.
+        """
         result = self.handler.run(self.job)
         if result is not None and inspect.isawaitable(result):
             return wait(self, watch(result)) if wait else await watch(result)
@@ -143,8 +154,9 @@ class Execution:
     async def _call_tracked(self, attempt: Attempt, wait: Wait | None) -> Any:
         """Calls the handler of a tracked job, and then lets its steps end.
 
-        The steps decide which error is raised. If the job has only been suspended, none is, so that
-        the middleware does not see a failure.
+        `_steps.end` waits for the running steps, and returns the error to raise. A wait such as
+        `job.sleep` ends the handler with an exception, but only suspends the job. `end` then
+        returns None, so that the middleware does not see a failure.
         """
         result = error = None
         try:
@@ -155,6 +167,8 @@ class Execution:
         try:
             error = await self.job._steps.end(error) if self.job._steps else error
         finally:
+            # No further step may start now, except those of the middleware, which runs in this
+            # task.
             attempt.hooks_task = asyncio.current_task() if running_loop() else None
         if error:
             raise error

@@ -41,6 +41,8 @@ class ExecutorCalls:
         self, executor: Executor | None, func: Callable[..., Any], *args: Any
     ) -> asyncio.Future[Any]:
         job = CURRENT_JOB.get(None)
+        # All jobs share the default executor's threads, so the function takes its job's Django
+        # language and time zone along.
         if job is not None and executor is None:
             func = with_active_locale(func)
         if job is None or not any(each.job_id for each in job.batch or [job]):
@@ -52,7 +54,7 @@ class ExecutorCalls:
         call: Future[None] = Future()
 
         def run() -> Any:
-            if not call.set_running_or_notify_cancel():
+            if not call.set_running_or_notify_cancel():  # the handler has cancelled the call
                 return None
             try:
                 return func(*args)
@@ -79,7 +81,7 @@ class ExecutorCalls:
 
     def _add(self, job: Job, call: Future[Any]) -> None:
         self._jobs[call] = job
-        call.add_done_callback(self._jobs.pop)
+        call.add_done_callback(self._jobs.pop)  # a callback receives its future, which is the key
 
 
 class _Reporting(Executor):

@@ -1,9 +1,12 @@
 """Stops the running calls of one subscription that must not go on.
 
 The causes are a timeout, a cancellation, a lost lease and the worker's shutdown. A handler is
-interrupted first. A thread cannot be killed, so a handler that ignores this is *abandoned*: its job
-is acknowledged, and its slot stays taken until it returns. That happens a grace period after the
-job's timeout or, in a shutdown, a few seconds after the grace period.
+*interrupted* first: its job gets a flag, and an async handler is cancelled.
+
+A thread cannot be killed, so a handler can ignore that. The worker then *abandons* the call: it
+acknowledges the job, and leaves the slot taken until the handler returns. After a timeout, the
+worker waits for the grace period before it abandons a call. In a shutdown, it waits for the grace
+period, interrupts the calls, and abandons them a few seconds later.
 """
 import asyncio
 import logging
@@ -25,8 +28,9 @@ from .slots import Slots
 
 log = worker_logger("pool")
 
-# For so many seconds after its timeout, a running coroutine may just be handling its cancellation.
-_CANCELLATION_TIME = 1.0  # a guess
+# The seconds after its timeout in which a coroutine may still be handling its cancellation. Only
+# after that does a running one count as blocking the event loop. A guess.
+_CANCELLATION_TIME = 1.0
 
 
 class Interruptions:
@@ -53,7 +57,11 @@ class Interruptions:
             self._check_at(call.deadline)
 
     def catch_up(self, call: Call) -> None:
-        """Passes on a stop that came after a thread had taken this call, and before `watch`."""
+        """Applies a shutdown, a cancellation or a lost lease that this call has missed.
+
+        A handler's thread can start its next call by itself. The control loop adds that call to
+        `slots.running` only later, so the other methods here did not see it meanwhile.
+        """
         if self._state.stopped:
             self._runner.ask_to_stop(call, "shutdown")
         if not call.job.may_start:
@@ -65,10 +73,14 @@ class Interruptions:
             job = call.job
             if job.interruption:
                 continue
-            if call.plan:  # the cancellation of one job must not interrupt the rest of its batch
+            # A call with a `plan` is a batch. Only a lost lease stops it, because the cancellation
+            # of one job must not interrupt the others.
+            if call.plan:
                 if not all(each.lease.live for each in call.batch):
                     self._stop(call, "lease_lost")
                     log.warning("%s has lost its lease", job)
+            # `may_start` is false if the job is cancelled or its lease is lost. A call with a
+            # `grace` timer has been asked to stop already.
             elif job.lease is lease and not (call.grace or job.may_start):
                 self._stop(call, "cancelled" if job.cancelled else "lease_lost")
                 log.log(logging.INFO if job.cancelled else logging.WARNING, "%s has %s", job,
@@ -115,10 +127,12 @@ class Interruptions:
             self._timer = self._state.loop.call_later(time - monotonic(), self._check_timeouts)
 
     def _check_timeouts(self) -> None:
-        """A timeout counts from the handler's start, which may be after the call's creation."""
+        """Times out the calls whose deadline has passed, and sets the timer for the next one."""
         now, running = monotonic(), self._slots.running
         for call in running:
-            if call.started_at is not None and not call.overdue:
+            # The first deadline counts from the call's creation. The handler may have started
+            # later, and gets its whole timeout from then.
+            if call.started_at is not None and not call.timeout_outcome:
                 call.deadline = call.started_at + call.handler.timeout
             if call.deadline <= now:
                 self._time_out(call, f"the job timed out after {call.handler.timeout:g} s")
@@ -127,20 +141,24 @@ class Interruptions:
     def _on_overrun(self, job: Job, error: str) -> None:
         """Times a job out, because one of its steps has not stopped after the step's timeout."""
         for call in self._slots.running:
-            if call.job is job and not call.overdue:
-                call.overrun = error
+            if call.job is job and not call.timeout_outcome:
+                call.overrun_error = error
                 self._time_out(call, error)
 
     def _time_out(self, call: Call, error: str) -> None:
         call.deadline = math.inf
         # A job that has not started has not failed. It has waited for a blocked event loop.
-        call.overdue = RELEASED if call.started_at is None else failed(call.job, error, "Timeout")
+        call.timeout_outcome = (
+            RELEASED if call.started_at is None else failed(call.job, error, "Timeout"))
         self._runner.interrupt(call, "timeout")
         if not self._state.options.processes:  # a child process is killed instead
             grace = self._state.options.grace_seconds
             log.warning("%s keeps its slot until its handler returns, and its lease for at most "
                         "%g s", call.job, grace)
-            self._state.loop.call_later(grace, self._abandon, call, _CANCELLATION_TIME - grace)
+            # This is the part of `_CANCELLATION_TIME` that is left after the grace period. It is
+            # positive, and has an effect, only with a very short grace period, such as 0.
+            time_to_cancel = _CANCELLATION_TIME - grace
+            self._state.loop.call_later(grace, self._abandon, call, time_to_cancel)
 
     def _abandon(self, call: Call, time_to_cancel: float = 0) -> None:
         """Ends a call whose handler does not return, and fails the worker if no job can run now.
@@ -150,18 +168,25 @@ class Interruptions:
         state = self._state
         if call not in self._slots.running:
             return
-        if self._steps.overdue and not state.stopped:  # the handler may be waiting for its save
+        # While an outage holds up the saves of steps, the handler may only be waiting for its own.
+        # Check again after a second (`MAX_WAIT`).
+        if self._steps.is_held_up and not state.stopped:
             state.loop.call_later(MAX_WAIT, self._abandon, call)
             return
+        # This runs in another thread than the handlers' loop. If that loop is executing the call's
+        # task at this very moment, the task is probably stuck in blocking code.
         blocks_loop = call.task and asyncio.current_task(call.task.get_loop()) is call.task
         if blocks_loop and time_to_cancel > 0:
             state.loop.call_later(time_to_cancel, self._abandon, call)
             return
         log.warning("the handler of %s ignores its interruption, and is left behind", call.job)
-        if call.overrun and not state.stopped:  # at a shutdown, the step ends with the process
-            call.overdue = still_running(call.job, call.overrun)
+        # A step is still running, and a retry would run the same step beside it. `still_running`
+        # therefore makes the job a dead letter. At a shutdown, the step ends with the process.
+        if call.overrun_error and not state.stopped:
+            call.timeout_outcome = still_running(call.job, call.overrun_error)
         self._on_abandoned(call)
-        if (blocks_loop or self._slots.are_stuck) and not state.stopped:
+        no_job_can_run = blocks_loop or self._slots.are_stuck
+        if no_job_can_run and not state.stopped:
             held = "the event loop" if blocks_loop else f"every slot of queue {call.job.queue}"
             state.fail(QueenError(f"{held} has a handler that has outlived its timeout; "
                                   "--processes can end such handlers"))

@@ -33,8 +33,12 @@ def ended(job: Job, outcome: Outcome, seconds: float) -> None:
 
 def ending_of(outcome: Outcome) -> str:
     """Returns the words for an outcome, such as "was postponed". Stored logs use them too."""
-    if "wait" in outcome and outcome["wait"][0] == CONTINUE:
-        return "continued"
+    # A workflow that calls `continue_with` is suspended too, under a wait with a reserved name.
+    if "wait" in outcome:
+        wait_name, _ = outcome["wait"]
+        if wait_name == CONTINUE:
+            return "continued"
+    # A release has the status "postponed" too, but no delay.
     return "was released" if outcome == RELEASED else _ENDINGS[outcome["status"]]
 
 
@@ -42,5 +46,5 @@ def _write(line: str) -> None:
     """Logs a line, or prints it if logging has no handler and would drop it."""
     if log.hasHandlers():
         log.info("%s", line)
-    else:  # logging would drop it
+    else:
         print(line, file=sys.stderr)

@@ -38,9 +38,11 @@ class LocalRunner:
     ) -> None:
         self._registry = registry
         self._hooks = registry.run_hooks()
+        # Threads copy `_context` for each job. `_task_context` is for `_run_in_task`.
         self._context, self._task_context = copy_context(), copy_context()
         self._loop = asyncio.get_running_loop()
         self._calls = ExecutorCalls.of(self._loop)
+        # A mailbox passes calls from any thread to an event loop.
         self._to_handlers = Mailbox(self._loop)
         self._to_control = Mailbox(control_loop)
         self._threads = threads
@@ -54,7 +56,7 @@ class LocalRunner:
     def ask_to_stop(self, execution: Execution, reason: Interruption) -> None:
         if not execution.job.interruption:
             execution.job._stop(reason)
-            # A workflow without a running step has been interrupted at once.
+            # `_stop` may interrupt a workflow at once, if it has no running step to finish.
             if execution.job.interruption:
                 self._to_handlers.post(self._cancel, execution)
 
@@ -77,6 +79,8 @@ class LocalRunner:
 
     async def _run_in_task(self, execution: Execution, owner: Owner) -> None:
         if successor := self._report(execution, await execution.run_async(self._hooks), owner):
+            # A new task copies the current context. That must not be this task's, or the next job
+            # would inherit the context variables that the ended one has set.
             self._task_context.run(self._start_task, successor, owner)
 
     def _report(self, ended: Execution, outcome: Outcome, owner: Owner) -> Execution | None:
@@ -95,6 +99,7 @@ class LocalRunner:
             self._calls.after(job, partial(self._to_control.post, owner.returned, ended, outcome))
             return None
         successor = owner.follow(ended, outcome)
+        # With a successor, no slot is idle, so the control loop need not be woken at once.
         self._to_control.post(owner.returned, ended, outcome, urgent=successor is None)
         if successor and successor.handler.is_async != ended.handler.is_async:
             self.start(successor, owner)
@@ -104,6 +109,7 @@ class LocalRunner:
     def _is_followed(self, ended: Execution) -> bool:
         """Whether a replay of its steps, a failure hook or a parent acts on the job's end."""
         job = ended.job
+        # `has_steps` covers the earlier attempts, and `reached` the steps that this one has called.
         has_steps = job.has_steps or bool(job._steps and job._steps.branches.reached)
         is_invoked = any(each._is_invoked for each in job.batch or [job])
         return has_steps or is_invoked or self._registry.may_have_hook(job, ended.handler)
@@ -122,6 +128,7 @@ class LocalRunner:
             try:
                 execution.task = asyncio.current_task()
                 if execution.job.interruption:
+                    # The interruption came before this task existed, so nothing has cancelled it.
                     self._loop.call_soon(self._cancel, execution)
                 result.set_result(await awaitable)
             except BaseException as error:
@@ -140,7 +147,7 @@ async def local_runner(
     threads = threads or Threads("queen-handler")
     for hook in registry.on_start:
         await _call(registry, hook)
-    enable_own_loggers()
+    enable_own_loggers()  # a hook may have called `dictConfig`, which disables existing loggers
     async with AsyncExitStack() as stack:
         for hook in registry.on_stop:
             stack.push_async_callback(_call, registry, hook)

@@ -29,7 +29,9 @@ class Owner(Protocol):
     def vacate(self, execution: Any, is_followed: bool, /) -> None:
         """Learns in the control loop that an interrupted handler has ended, but not its threads.
 
-        `is_followed` says whether the job's ack starts work that must not run beside the threads.
+        An async handler starts such threads with `asyncio.to_thread`, for example. The owner frees
+        the slot, and `returned` follows when they have ended. `is_followed` says whether the job's
+        ack starts work that must not run beside them: a replay, a failure hook or the job's parent.
         """
 
 

@@ -2,6 +2,13 @@
 
 Each subscription has as many slots as its concurrency. With the option `slots` or `processes`, a
 call also takes one of the slots that all subscriptions share.
+
+A call normally has its slot for as long as it is in `running`. There are two exceptions:
+
+- A *stuck* call has been acknowledged although its handler ignores its interruption. It has left
+  `running`, but keeps its slot until the handler returns.
+- A *vacant* call is an interrupted async handler that has ended, but whose threads still run. It
+  stays in `running`, because its ack waits for them, but has freed its slot.
 """
 from ..common.state import WorkerState
 from .call import Call
@@ -20,6 +27,7 @@ class SharedSlots:
 
     @property
     def free(self) -> int:
+        """The number of free slots. `runner.free` counts the idle child processes, if any."""
         return min(self._runner.free, self.limit - self.taken) if self.limit else self._runner.free
 
 
@@ -33,8 +41,8 @@ class Slots:
         self._state = state
         self._shared = shared
         self._concurrency = concurrency
-        self._stuck = 0  # the calls that have left `running`, and still take a slot
-        self._vacant = 0  # the calls that are in `running`, and take no slot
+        self._stuck = 0
+        self._vacant = 0
 
     @property
     def concurrency(self) -> int:

@@ -40,12 +40,15 @@ class Admission:
 
     def admit(self, job: Delivery) -> Handler | Outcome:
         """Returns the job's handler, or the outcome that the job gets without running."""
+        # `may_start` is false after a cancellation or a lost lease. A partition is superseded if a
+        # later pop has delivered it again, after a seek.
         if not job.may_start or job.partition_id in job.lease.superseded:
             return RELEASED
         if job.undecryptable:
             return UNDECRYPTABLE
-        # The notice of an unknown task waits, because a worker with newer code may have a hook for
-        # it. The App's own hooks run once it is too old, or if no such hook can exist.
+        # With `may_wait`, `route` raises UnknownTask for the notice of an unknown task, because a
+        # worker with newer code may have a hook for that task. Without it, the App's general hooks
+        # run. `covers` says that the list of workers shows that no worker has such a hook.
         may_wait = (self._subscription.source is not None and job.time_in_queue <= _MAX_NOTICE_AGE
                     and not self._hookless.covers(job.payload))
         try:
@@ -54,7 +57,7 @@ class Admission:
             return failed(job, str(error), "InvalidPayload", permanent=True)
         except UnknownTask as error:
             return self._postpone_unknown(job, str(error))
-        if handler is NO_HOOK:
+        if handler is NO_HOOK:  # a notice for which this App has no hook
             return COMPLETED
         job.assign(handler)
         if reason := expiry_of(job, handler):
@@ -66,6 +69,7 @@ class Admission:
 
         The delay is the job's age, so it doubles each time. A notice that is too old is dropped.
         """
+        # Any producer can invent a name, so the log gets it shortened, escaped and without quotes.
         now, age, shown = monotonic(), job.time_in_queue, ascii(task[:200])[1:-1]
         if self._subscription.source and age > _MAX_NOTICE_AGE:
             log.warning("dropping a failure notice of queue %s for the unknown task %s",
@@ -74,10 +78,11 @@ class Admission:
         if self._unknown_tasks.get(task, 0) <= now:
             log.warning("queue %s has jobs of the unknown task %s, which are postponed until a "
                         "worker knows it", self._subscription.queue, shown)
-            # Any producer can invent names, so their number must be bounded.
+            # The number of names must be bounded too. Any large limit would do.
             if len(self._unknown_tasks) > MAX_PREFETCH:
                 self._unknown_tasks.clear()
             self._unknown_tasks[task] = now + _WARNING_INTERVAL
+        # The ack names the task for the broker's statistics, in valid UTF-8 of limited length.
         job.task = task[:255].encode(errors="replace").decode()
         delay = min(max(age, _UNKNOWN_DELAYS[0]), _UNKNOWN_DELAYS[1])
         return {"status": "postponed", "delayMs": round(delay * 1000), "errorType": "UnknownTask"}

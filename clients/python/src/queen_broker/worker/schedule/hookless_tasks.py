@@ -3,7 +3,10 @@
 A *failure notice* is a message that describes a dead job. `Admission` postpones the notice of a
 task that this worker does not know, because a worker with newer code may have a hook for it. That
 wait is pointless for a *hookless* task: one that a live worker runs, and that no reader of the
-notices knows. The App's own hooks then run at once.
+notices knows. The App's own hooks, those of `app.on_failure`, then run at once.
+
+For example, a TypeScript worker without any hook runs `resize` on a queue that it shares with this
+App. When a `resize` job dies, this App's hooks need not wait for a better one.
 
 The facts come from the broker's list of workers, which is read after a pop of such notices.
 """
@@ -22,7 +25,8 @@ from ..common.logs import worker_logger
 
 log = worker_logger("hookless_tasks")
 
-# The seconds for which the list is reused. A notice is postponed for longer than that.
+# The seconds for which the list is reused. A notice is postponed for at least 5 s, so it finds a
+# new list when it returns.
 _MAX_AGE = 4
 
 
@@ -45,12 +49,13 @@ class HooklessTasks:
         Only an App with hooks of its own needs the list.
         """
         subscription = self._subscription
+        # `source` is the queue of the failed jobs, and `subscription.queue` that of their notices.
         if not (subscription.source and subscription.on_failure):
             return
         unknown = {failed_task(each["data"]) for each in messages} - {None, *subscription.handlers}
         if not unknown or monotonic() < self._read_at + _MAX_AGE:
             return
-        self._names = set()
+        self._names = set()  # if the requests fail, no task counts as hookless
         try:
             # The readers are listed last. Otherwise a worker that starts between the two requests
             # would seem to run its tasks without reading their notices.
@@ -80,7 +85,8 @@ def _hookless(runners: list[Any], readers: list[Any]) -> set[str]:
             if worker["id"] not in reader_ids:
                 run.update(queue["tasks"] if worker["state"] == "live" else ())
             elif queue["moreTasks"] or not reports_hooks(worker.get("library")):
-                # This reader's list of tasks is incomplete, so it may know any task.
+                # This reader's list of tasks is cut off, or its library is too old to list the
+                # tasks for which it has only hooks. It may therefore know any task.
                 return set()
             else:
                 known.update(queue["tasks"])

@@ -3,6 +3,10 @@
 A *subscription* is a queue with a consumer group and its handlers. Its pool passes each job from
 one part to the next. `Scheduler` decides when the job starts, `Admission` whether it runs at all,
 and `Endings` how it ends. A runner calls the handler, and `Interruptions` stops it if need be.
+
+A *sequence* has the jobs that must run one after the other, in reverse order. A *plan* has the
+calls that one batch still needs. A *successor* is a job that a handler's thread takes by itself
+after its last one, because a switch to the control loop would cost more than a short job.
 """
 from dataclasses import dataclass, field
 from time import monotonic
@@ -41,7 +45,10 @@ class Shared:
 
 
 class Pool:
-    """The `Owner` of its calls. Only the control loop may use it, apart from `follow`."""
+    """Starts calls, and the runner reports on them through `follow`, `returned` and `vacate`.
+
+    Only the control loop may use it, apart from `follow`.
+    """
 
     def __init__(self, shared: Shared, subscription: Subscription, concurrency: int | None) -> None:
         state = self._state = shared.state
@@ -78,7 +85,7 @@ class Pool:
         return call
 
     def follow(self, call: Call, outcome: Outcome) -> Call | None:
-        """Gives the thread of an ended call its next job. `returned` registers that job later."""
+        """Gives the thread of an ended call its successor. `returned` registers that job later."""
         call.ended_at = monotonic()
         if self._logs_jobs:  # a job must not start before the control loop has logged its start
             return None
@@ -89,14 +96,17 @@ class Pool:
     def returned(self, call: Call, outcome: Outcome) -> None:
         """Ends a call whose handler has returned, and passes its slot on."""
         scheduler = self.scheduler
-        if not call.plan:
+        if not call.plan:  # the prefetch is estimated from the durations of single jobs
             scheduler.prefetch.record((call.ended_at or monotonic()) - call.created_at)
-        scheduler.waiting.jobs -= call.claimed
+        # The thread has removed these jobs from `waiting`, but only this loop may change the count.
+        scheduler.waiting.jobs -= call.claimed_jobs
         if call in self.slots.running:
             self._end(call, outcome)
-        else:  # it has been abandoned, and has its outcome already
+        else:  # `_end_abandoned` has ended the call already, but has kept its slot taken
             self.slots.free_stuck(call)
         if call.successor and (successor := self._register(call.successor)):
+            # The successor is running already, so it has missed any throttling of the queue
+            # (`held`), shutdown or cancellation since `follow`.
             successor.held = call.held
             self.interruptions.catch_up(successor)
         else:
@@ -104,9 +114,10 @@ class Pool:
         self._state.notify()
 
     def vacate(self, call: Call, is_followed: bool) -> None:
-        """Frees the slot of a job that only waits for its threads.
+        """Frees the slot of an interrupted async handler that has ended, while its threads run on.
 
-        The job keeps its lease for the grace period, or until its timeout if it `is_followed`.
+        The job's ack waits for those threads, for at most the grace period. If the job
+        `is_followed` by a replay, a failure hook or its parent, the ack waits until its timeout.
         """
         if call in self.slots.running:
             self.slots.vacate(call)
@@ -122,16 +133,19 @@ class Pool:
             return Refusal(job, admitted, sequence)
         if not admitted.batch:
             return Call(job, admitted, sequence, self._link)
-        # A job of a batch handler comes this way only on its last delivery, as a batch of one.
-        call = Call(as_batch([job]), admitted, [], self._link)
-        call.plan = Plan(admitted, [], [sequence] if sequence else [], self.acks)
+        # A job of a batch handler comes this way only on its last delivery, as a batch of one. Its
+        # plan needs no further call, and only keeps the jobs behind it.
+        call = Call(as_batch([job]), admitted, rest=[], link=self._link)
+        call.plan = Plan(admitted, jobs=[], tails=[sequence] if sequence else [], acks=self.acks)
         return call
 
     def _start_batch(self, plan: Plan) -> None:
+        """Starts the next call of a batch."""
         jobs = plan.next_call(self._admission.admit)
+        # While a handler's calls keep failing, the gate may postpone the jobs instead.
         if not (jobs and self.batches.gate.enter(plan, jobs)):
             return self.scheduler.continue_batch(plan)
-        call = Call(as_batch(jobs), plan.handler, [], self._link)
+        call = Call(as_batch(jobs), plan.handler, rest=[], link=self._link)
         call.plan = plan
         self._register(call)
         self._runner.start(call, self)
@@ -155,7 +169,8 @@ class Pool:
             self.scheduler.continue_after(call, outcome)
 
     def _end_abandoned(self, call: Call) -> None:
+        """Ends the job of a handler that ignores its interruption. Its slot stays taken."""
         self.slots.keep_stuck(call)
-        self._end(call, call.overdue or RELEASED)
+        self._end(call, call.timeout_outcome or RELEASED)
         self.scheduler.fill()
         self._state.notify()

@@ -15,12 +15,13 @@ class Prefetch:
     """Keeps the moving mean of the durations of one subscription's jobs."""
 
     def __init__(self) -> None:
-        self._mean = 0.0
+        self._mean = 0.0  # in seconds, or 0 while it is unknown
 
     def target(self, concurrency: int) -> int:
         """Returns how many jobs should wait. That is 0 for slow jobs, and until one has ended."""
         if not self._mean:
             return 0
+        # For example, 10 slots with jobs of 20 ms start 50 jobs within the horizon.
         return int(min(concurrency * _HORIZON / self._mean, MAX_PREFETCH))
 
     def record(self, duration: float) -> None:

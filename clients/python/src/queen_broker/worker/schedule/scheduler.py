@@ -3,7 +3,11 @@
 Jobs wait in *sequences*: the jobs that a pop took from one ordered partition or, without ordering,
 a single job. A sequence runs in one slot, and ends at the first job that does not complete. Its
 other jobs are released, so no ack can complete a job that did not run, even in a cumulative queue.
-The jobs of batch handlers wait in `Batches` instead, and each call of a batch takes one slot.
+The list is stored in reverse, so its next job is `[-1]`. `call.rest` has the jobs behind a call.
+
+The jobs of batch handlers wait in `Batches` instead. A `Plan` has the calls that one batch still
+needs, and each of them takes one slot. If subscriptions share their slots, `Turns` decides among
+them by `wanted`.
 """
 import math
 from collections.abc import Callable
@@ -43,7 +47,8 @@ class Scheduler:
         self.prefetch = Prefetch()
         self.is_isolating = False
         """Whether a job that is suspected of a crash runs alone. `Isolation` sets it."""
-        # With `processes` alone, every queue starts with a long poll and keeps no process idle.
+        # With the option `slots` or `queue_order`, a backlog is assumed until the first pop. With
+        # `processes` alone it is not, so that no process is kept idle for an empty queue.
         self.has_backlog = turns.is_shared and bool(
             state.options.slots or state.options.queue_order)
         """Whether a pop will probably find jobs, so that shared slots are kept for it."""
@@ -52,6 +57,7 @@ class Scheduler:
         self.requested = 0
         """How many jobs the pops in progress ask for. The fetcher sets it."""
         self.must_yield = False
+        """Whether a freed shared slot must be offered to other subscriptions. `Turns` sets it."""
         self._state = state
         self._acks = acks
         self._start = start
@@ -75,10 +81,12 @@ class Scheduler:
     @property
     def wanted(self) -> int:
         """How many more shared slots this subscription could use now, or after one pop."""
-        if not self.accepts_jobs:
+        if not self.accepts_jobs:  # only a job that is suspected of a crash may start
             return int(self.is_isolating and self._suspect_needs_slot())
         if self._could_pop_now():
             return max(self.slots.free, 0)
+        # Each sequence needs one slot, and so does a batch that is due. `slots.free` can be
+        # negative.
         ready = len(self.waiting.sequences) + self._has_due_batch(monotonic())
         return ready and max(min(ready, self.slots.free), 0)
 
@@ -121,21 +129,25 @@ class Scheduler:
         This is a shortcut for the common case, and runs in that thread. Whenever it returns
         nothing, the control loop decides in `continue_after` and `fill`.
         """
+        # `held` means that another job has throttled the queue, and "hold" that this job has
+        # throttled its partition or the queue. Either way, waiting jobs must be released.
         is_disturbed = call.job.interruption or call.held or "hold" in outcome
         if is_disturbed or not self.accepts_jobs:
             return []
         if self.subscription.has_batches and self._may_involve_batch(call):
             return []
         if call.rest:
+            # From `stale_at` on, the rest may have to be released; see `_must_pop_again`.
             if outcome["status"] != "completed" or call.ended_at >= call.job.lease.stale_at:
                 return []
             sequence, call.rest = call.rest, []
             return sequence
-        has_too_many = len(self.slots.running) > self.slots.concurrency  # it has been lowered
+        # More calls than slots are running if the application has just lowered the concurrency.
+        has_too_many = len(self.slots.running) > self.slots.concurrency
         if has_too_many or self.must_yield:
             return []
         sequence = self.waiting.claim()
-        call.claimed = len(sequence)
+        call.claimed_jobs = len(sequence)
         return sequence
 
     def continue_after(self, call: Call, outcome: Outcome) -> None:
@@ -145,18 +157,21 @@ class Scheduler:
                 call.plan.release()
             self.continue_batch(call.plan)
         else:
-            self._continue_sequence(call.rest, outcome["status"] == "completed" and not call.held)
+            may_go_on = outcome["status"] == "completed" and not call.held
+            self._continue_sequence(call.rest, may_go_on)
 
     def continue_batch(self, plan: Plan) -> None:
         """Schedules the next call of a batch or, after its last, the jobs that wait behind it."""
         self.batches.note_progress(plan)
+        # An isolated plan has the suspects of a crash. It goes on although `accepts_jobs` is false,
+        # unless a job is throttling the queue.
         if plan.is_isolated and not self._acks.queue_holds:
             self._state.notify()  # `Isolation` starts the next call
         elif not self.accepts_jobs:
             plan.release()
-        elif plan.parts:
+        elif plan.parts:  # the batch needs further calls
             self.batches.resume(plan)
-        elif plan.tails:
+        elif plan.tails:  # the later jobs of its ordered partitions
             self.add(plan.tails, plan.tails[-1][0].lease)
 
     def release_waiting(self) -> None:
@@ -166,7 +181,11 @@ class Scheduler:
         self.waiting.release()
 
     def release_throttled(self, partition_id: str | None) -> None:
-        """Gives back the jobs of a partition that a job has throttled, or with None of all."""
+        """Gives back the waiting jobs of a partition, after its handler has raised `Throttled`.
+
+        None means the whole queue. The running calls are then marked as `held`, so that the jobs
+        behind them are released too.
+        """
         for call in self.slots.running:
             call.held |= partition_id is None
         self.batches.release(partition_id)
@@ -174,12 +193,12 @@ class Scheduler:
 
     def _suspect_needs_slot(self) -> bool:
         """A single suspect starts when nothing else runs, and a suspected batch when it is due."""
-        return not self.slots.running or bool(self.batches.plans) and self.slots.free > 0
+        return not self.slots.running or (bool(self.batches.plans) and self.slots.free > 0)
 
     def _could_pop_now(self) -> bool:
         """Whether a pop would be sent if a slot were free, and would probably find jobs."""
         has_batches = self.subscription.has_batches
-        return self.has_backlog and (not has_batches or self.batches.demand(1) > 0)
+        return self.has_backlog and (not has_batches or self.batches.demand(free_slots=1) > 0)
 
     def _has_due_batch(self, time: float) -> bool:
         return self.subscription.has_batches and self.batches.due_at <= time
@@ -191,7 +210,7 @@ class Scheduler:
     def _continue_sequence(self, rest: Sequence, may_go_on: bool) -> None:
         if not (may_go_on and self.accepts_jobs):
             self._acks.release(reversed(rest))
-        elif self.batches.handler_of(rest[-1]):
+        elif self.batches.handler_of(rest[-1]):  # the next job belongs to a batch handler
             self.batches.add([rest])
         elif self._must_pop_again(rest[-1]):
             self._acks.release(reversed(rest))
@@ -201,16 +220,19 @@ class Scheduler:
     def _must_pop_again(self, job: Delivery) -> bool:
         """Whether a job has waited so long behind the one before it that it must be released.
 
-        A seek may have given it to another worker meanwhile, which only a new pop would show. It
-        stays if a release could lose it, or if the broker is unreachable.
+        A seek may have given it to another worker meanwhile, which only a new pop would show.
         """
+        # During an outage (`failing`), a new pop is impossible, so the job runs.
         if monotonic() < job.lease.stale_at or self._state.transport.failing:
             return False
+        # The job also runs if a release could lose it: on its last delivery, or if only its lease
+        # keeps the queue's maximum age from removing it.
         return not (job.last_delivery or is_near_removal(job))
 
     def _release_stale(self, lease: Lease) -> None:
         """Leaves the jobs of a pop that have found no slot in time to other workers."""
-        if self._state.transport.failing and self.waiting.sequences:  # none could get them now
+        # During an outage, no other worker could pop the jobs, so check again later.
+        if self._state.transport.failing and self.waiting.sequences:
             self._state.loop.call_later(MAX_WAIT, self._release_stale, lease)
         elif self.waiting.release_older(lease.granted_at):
             self.prefetch.reset()
@@ -223,6 +245,10 @@ class Scheduler:
         self._state.notify()
 
     def _wait_for_turn(self) -> None:
-        """Keeps competing for a shared slot after releasing jobs, unless an open pop gets them."""
+        """Counts the jobs that have just been released as a backlog in the broker.
+
+        The subscription thus keeps competing for a shared slot. That is not needed while a pop is
+        open (`requested`), because that pop will receive the jobs again.
+        """
         if self.turns.is_shared and not self.requested:
             self.has_backlog = self.has_released = True

@@ -39,18 +39,20 @@ class Turns:
         self._ranks = {queue: rank for rank, queue in enumerate(options.queue_order or ())}
 
     def free_for(self, member: Member) -> int:
-        """Returns how many shared slots a member may take, after those kept for the others.
-
-        A better rank keeps all that it wants. The same rank keeps enough to draw level.
-        """
+        """Returns how many shared slots a member may take, after those kept for the others."""
         if (free := self.slots.free) <= 0 or not self.is_shared:
             return free
+        # `is_ahead` says whether `other` stands before `member` in the line, and so wins a tie.
         rank, running, is_ahead = self._rank(member), len(member.slots.running), True
         for other in self.line:
             if other is member:
                 is_ahead = False
+            # A better rank keeps all that it wants. Idle failure hooks, with rank -1, keep only one
+            # slot, because they lose that rank as soon as one runs.
             elif (theirs := self._rank(other)) < rank:
                 free -= other.wanted if theirs >= 0 else min(other.wanted, 1)
+            # The same rank keeps enough to draw level. If `member` runs 5 jobs and `other` 2,
+            # `other` keeps 3 slots, or 4 if it is ahead.
             elif theirs == rank and (lead := running - len(other.slots.running) + is_ahead) > 0:
                 free -= min(other.wanted, lead)
             if free <= 0:
@@ -67,11 +69,13 @@ class Turns:
         if self.is_shared:
             self.line.remove(member)
             self.line.append(member)
-            # The call's thread may take the next job before `offer` has set this.
+            # When the call ends, its thread takes the member's next job unless `must_yield` is set.
+            # A short call can end before the next `offer`, so the flag is also set here.
             member.must_yield = self._is_contested(member, self.line)
 
     def offer(self) -> None:
         """Hands out the free slots. Call it when a slot is freed, or a member's wishes change."""
+        # Each start changes what is kept for the others, so repeat until a round starts nothing.
         taken = None
         while self.slots.free > 0 and taken != self.slots.taken:
             taken = self.slots.taken
@@ -91,7 +95,9 @@ class Turns:
 
     def _rank(self, member: Member) -> int:
         """A lower number is better. Failure hooks get their first slot before any job does."""
+        # Only a subscription that runs failure hooks has a `source`: the queue of the failed jobs.
         source = member.subscription.source
         if source and not member.slots.running:
             return -1
+        # The queues that the order does not name share the last rank.
         return self._ranks.get(source or member.subscription.queue, len(self._ranks))
