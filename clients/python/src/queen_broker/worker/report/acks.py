@@ -74,8 +74,8 @@ class Acks:
 
     def add(self, job: Delivery, outcome: Outcome) -> None:
         """Queues the ack of a job. It is sent in the background."""
-        self._gathering.ended(urgent=outcome["status"] != "completed",
-                              long_wait=self._long_wait(job, outcome))
+        is_urgent, jobs = outcome["status"] != "completed", 1
+        self._gathering.ended(is_urgent, jobs, self._long_wait(job, outcome))
         self._submit(job, outcome)
 
     def complete(self, jobs: list[Delivery]) -> None:

@@ -131,7 +131,8 @@ class Execution:
         for long, because the garbage collector is triggered by the number of objects and not by
         their size.
         """
-        drop_tracebacks(self.error)
+        if self.error is not None:
+            drop_tracebacks(self.error)
         # With `_has_ended`, a late call of `emit` or `fail` raises instead of being lost.
         self.job.result, self.job._has_ended = None, True
         for job in self.job.batch:

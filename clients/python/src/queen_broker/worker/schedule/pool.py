@@ -53,6 +53,7 @@ class Pool:
     def __init__(self, shared: Shared, subscription: Subscription, concurrency: int | None) -> None:
         state = self._state = shared.state
         self._runner = shared.runner
+        self._turns = shared.turns
         self._link = shared.steps.link
         self._logs_jobs = job_log.is_wanted(state.options.log_jobs)
         self.subscription = subscription
@@ -156,7 +157,8 @@ class Pool:
             self.endings.refuse(admitted)
             return None
         self.slots.add(admitted)
-        self.scheduler.turns.note_start(self.scheduler)
+        if self._turns.is_shared:
+            self._turns.note_start(self.scheduler)
         if self._logs_jobs:
             job_log.started(admitted.job)
         self.interruptions.watch(admitted)

@@ -65,13 +65,12 @@ class Turns:
         return others_run and member.wanted > 0 and self.free_for(member) <= 0
 
     def note_start(self, member: Member) -> None:
-        """Sends a member that has started a call to the end of the line."""
-        if self.is_shared:
-            self.line.remove(member)
-            self.line.append(member)
-            # When the call ends, its thread takes the member's next job unless `must_yield` is set.
-            # A short call can end before the next `offer`, so the flag is also set here.
-            member.must_yield = self._is_contested(member, self.line)
+        """Sends a member that has started a call to the end of the line. Only for shared slots."""
+        self.line.remove(member)
+        self.line.append(member)
+        # When the call ends, its thread takes the member's next job unless `must_yield` is set.
+        # A short call can end before the next `offer`, so the flag is also set here.
+        member.must_yield = self._is_contested(member, self.line)
 
     def offer(self) -> None:
         """Hands out the free slots. Call it when a slot is freed, or a member's wishes change."""
