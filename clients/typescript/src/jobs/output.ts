@@ -94,8 +94,8 @@ export class JobOutput {
   /** Begins to store the log. Only a job's first attempt holds the worker's own lines back. */
   startAttempt(): void {
     this.storesLog = true;
-    // The retry of a dead job counts its attempts from 1 again, but continues the log of the failed ones. The id of its
-    // message begins with `REPLAY_PREFIX`.
+    // `REPLAY_PREFIX` means that an operator has retried the dead job, and not that a workflow is replaying its steps.
+    // `attempt` then begins at 1 again, but the job continues the log of its failed attempts.
     if (this.#job.attempt > 1 || this.#job.messageId.startsWith(REPLAY_PREFIX)) this.#openLog();
     this.#start('attempt');
   }
@@ -150,7 +150,8 @@ export class JobOutput {
   /** The name of the nearest step whose function has led to the current call, if that function is still running. */
   get #step(): string | undefined {
     let step = this.#job.steps?.functions.scope?.step;
-    // Skip a function that lists children, which has a scope but is not a step.
+    // The enclosing operation can also be a fan-out, while its function lists the children. Output belongs only to
+    // steps, so this goes on to the step around that fan-out.
     while (step && step.sort !== 'step') step = step.parent;
     return step?.state === 'running' ? step.name : undefined;
   }

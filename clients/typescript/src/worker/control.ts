@@ -122,7 +122,7 @@ export class Control {
       if (!(await within(INTERRUPT_MS, idle))) for (const pool of pools) pool.releaseRunning();
     }
     // The pops are aborted after `POP_LINGER_MS`, and get as long again to end. The wait is limited, because a pop may
-    // be waiting for a token that never comes.
+    // be waiting for an access token from the application's `token` function, which may never return.
     await within(2 * POP_LINGER_MS, Promise.all(this.#fetching));
     clearTimeout(linger);
   }

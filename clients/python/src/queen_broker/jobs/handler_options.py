@@ -20,7 +20,12 @@ class DeclaredHook(NamedTuple):
 
     function: Callable[[Any], object]
     compensates: bool
-    """Whether the hook undoes the job's steps, so that it and a retry must exclude each other."""
+    """Whether the hook undoes the job's steps, as with a refund.
+
+    A retry would skip those steps as saved, and for example ship the refunded order. The broker
+    therefore lets only the first of the two start: after a retry the hook does not run, and after
+    the hook's start a retry needs `restart` or `force`.
+    """
 
 
 @dataclass(frozen=True, eq=False)
@@ -59,7 +64,11 @@ class HandlerOptions:
     decode: Callable[[Any], Any] = dict
     """Converts a task's arguments from JSON to the types of its parameters."""
     find_job: Any = None
-    """`App.job`, with which the client restores a `JobHandle` that a step has saved."""
+    """The method `job` of the handler's App, which returns the `JobHandle` for a queue and an id.
+
+    A step that returns a handle saves only its data. `client.handle` calls this to turn that into a
+    handle again, which belongs to the App of the running job.
+    """
     retry_on: tuple[type, ...] = (BaseException,)
     no_retry_on: tuple[type, ...] = ()
     on_failure: list[DeclaredHook] = field(default_factory=list)

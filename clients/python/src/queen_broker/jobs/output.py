@@ -96,7 +96,8 @@ class Output:
     def start_attempt(self) -> None:
         """Begins to store the log. Lines are held back only in a job's first attempt."""
         self.stores_log = True
-        # When an operator retries a dead job (`_is_replay`), `attempt` begins at 1 again.
+        # `_is_replay` means that an operator has retried the dead job, and not that a workflow is
+        # replaying its steps. `attempt` then begins at 1 again, but this is not the first attempt.
         if self._job.attempt > 1 or self._job._is_replay:
             self._open_log()
         self._start("attempt", step=None)
@@ -153,7 +154,9 @@ class Output:
         """Returns the name of the innermost step in whose function the caller runs, if any."""
         steps = self._job._steps
         step = steps.replay.enclosing() if steps else None
-        while step and step.sort != "step":  # skip the function that lists a fan-out's children
+        # The enclosing operation can also be a fan-out, while its function lists the children.
+        # Output belongs only to steps, so this goes on to the step around that fan-out.
+        while step and step.sort != "step":
             step = step.parent
         return step.name if step else None
 

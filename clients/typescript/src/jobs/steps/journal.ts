@@ -49,7 +49,8 @@ export class Journal {
   forgotten = new Map<string, number>();
   /**
    * The names of the lists of children that the broker has, in whole or in part. One that has neither an entry nor a
-   * pending record was begun in the older form, which starts children chunk by chunk, and must go on in that form.
+   * pending record was begun with requests that have no list id, as an old broker needs. Each such request starts its
+   * children at once, whereas with an id none starts before the list is complete. That list must go on without an id.
    */
   lists: string[] = [];
   /**

@@ -212,8 +212,9 @@ export class Lifecycle {
     this.#branches.reach(operation);
     operation.follows = this.#branches.unfollowed;
     // `ahead` has the records that are yet to be replayed, and no log line or progress is stored until it is empty. A
-    // saved step stays in it until its outcome is delivered. A wait or a pending step leaves it now: the earlier
-    // attempt has only reached it, so what the handler does after its outcome may be new.
+    // name must thus leave it before any code that may be running for the first time. That can be the code after a
+    // wait: the last attempt may have suspended at a sleep that has ended since. A wait, like a step with a retry
+    // pending, therefore leaves now. A saved step leaves when its outcome is delivered.
     if (sort !== 'step' || this.#journal.pending.has(name)) this.#journal.ahead.delete(name);
     if (sort === 'step' || sort === 'list of children') this.endedAt = undefined;
     if (sort !== 'step') this.failureBeforeWait = this.#branches.last;

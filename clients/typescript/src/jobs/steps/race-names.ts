@@ -1,6 +1,9 @@
 // The names under which a race stores data besides its winner: the record of its late branches (see late.ts), and the
 // `parent` of an `invoke` that owns its child (see owned.ts). They are part of saved jobs, and the Python library
 // derives the same names, so they must not change.
+//
+// A branch is late if, when another ends first, it holds something that would be lost: the result of an owned child, or
+// a signal or message that it has not used.
 import { createHash } from 'node:crypto';
 
 const RACE = '$race ';
@@ -16,8 +19,10 @@ export function label(race: string): string {
 }
 
 /**
- * Returns the name of the step that lists a race's late branches, such as `$late pay`. After an operator has made the
- * job forget the race, the name is `$late1 pay`, and so on, so that the old record no longer applies.
+ * Returns the name of the step that lists a race's late branches, such as `$late pay`.
+ *
+ * An operator can retry a dead job with the race's name in `forget`. That deletes the saved winner, so that the race is
+ * decided again. The list is another step and stays, so the new race uses the name `$late1 pay`, and so on.
  */
 export function lateRecord(race: string, timesForgotten: number): string {
   return `$late${timesForgotten || ''} ${label(race)}`;

@@ -1,7 +1,18 @@
 // Implements `job.race`, for `Steps`. It runs each given function as a branch, and the first to return or throw wins.
 // The losers are withdrawn, so their waits never settle, and their owned children are stopped (see owned.ts). The
-// winner's name is saved as a step, so that every attempt has the same winner. late.ts covers a loser that has already
-// received something.
+// winner's name is saved as a step, so that every attempt has the same winner.
+//
+// A branch is *late* if, when another ends first, it holds something that would be lost: the result of an owned child,
+// or a signal or message that it has not used. For example, the branch `paid` invokes a payment, records it in a step
+// and sleeps, while `stopped` waits for a signal. The signal ends `stopped`, but the payment completes before it can be
+// stopped, so `paid` is late. The race saves that, and the handler runs again, with one *turn* for each of the two:
+//
+// 1. In its turn, a late branch runs steps, but starts no wait or child. `paid` records the payment, and loses at its
+//    sleep. Had it returned or thrown instead, it would have won, and the signal would have been released.
+// 2. The branch that had ended first has the last turn, so `stopped` wins now. With an earlier turn it would end and
+//    win at once, and the payment would never be recorded.
+//
+// late.ts finds the late branches, and gives the turns.
 //
 // A replay runs the losers too, as far as their steps are saved, because they may have changed the handler's variables.
 //
@@ -28,7 +39,7 @@ interface Surroundings {
   readonly dialect: StepDialect;
   /** Saves a value as a step of this name. */
   readonly save: (step: string, value: unknown) => Promise<unknown>;
-  /** Marks a saved step as reached, without waiting for the turn of its entry. */
+  /** Marks a saved step as reached, without waiting for its place in the order in which a replay delivers entries. */
   readonly reach: (step: string) => void;
 }
 
@@ -56,9 +67,11 @@ export async function runRace(around: Surroundings, race: string, given: RaceBra
   const record = lateRecord(String(race), journal.forgotten.get(race) ?? 0);
   const late = journal.entries.get(record)?.value as Late | undefined;
   const { scope } = functions;
-  // If this race is nested, the enclosing branches must not take its two steps for the handling of their message.
+  // A branch that has taken a message can be late until it begins a step, which is assumed to handle the message. The
+  // steps `race` and `record` only store this race's result, so in the branches around it they must not count as such.
   for (const outer of scope?.branch?.withOuter ?? []) outer.innerRecords.add(race).add(record);
   if (late) around.reach(record);
+  // A branch is known to lose if an earlier attempt has saved another as the winner. Without a saved winner, none is.
   const isKnownLoser = (name: string) => (saved ?? name) !== name;
   const branches = names.map((name) => new Branch(race, name, isKnownLoser(name), scope?.branch));
   const { winner, ending, goesOn } = await runBranches(around, branches, given, saved, late);
@@ -79,9 +92,12 @@ export async function runRace(around: Surroundings, race: string, given: RaceBra
       return replay.runAgain(record, scope);
     }
   }
-  // If the winner has thrown, this await throws before a winner is saved, so that the failed step can be retried. The
-  // exception is a late race that the first branch has won, which saves its winner even then. A worker with version
-  // 0.5.0 of the library does not know the late record, and would otherwise continue the late branch.
+  // If the winner has thrown, this await throws before the winner is saved. That save is a step, so it would also save
+  // the failure behind the error, and a retry would then get that failure instead of running its step again.
+  //
+  // The await is skipped if the first branch has won a late race, unless the attempt is ending with a halt or a
+  // `Postpone`. That winner is saved even after an error, because during an upgrade the next attempt may run on version
+  // 0.5.0 of the library. That version keeps a saved winner, but ignores `record`, and would continue the late branch.
   if (!(firstHasWon && goesOn)) await ending;
   await around.save(race, winner.name);
   return ending;

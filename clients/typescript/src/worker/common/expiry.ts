@@ -27,6 +27,7 @@ export function lifetimeMs(message: PoppedMessage, envelope: Partial<Envelope>, 
   const { expiresAt, expiresInMs } = envelope;
   const deadline = Math.min(
     typeof expiresAt === 'number' ? expiresAt : Infinity,
+    // The left side is false without `expiresInMs`, and NaN if `dueAt` cannot parse the time. Neither is a deadline.
     (typeof expiresInMs === 'number' && dueAt(message) + expiresInMs) || Infinity,
   );
   return Math.min(expiresMs, deadline - Date.parse(message.createdAt));

@@ -138,7 +138,8 @@ export class Timers {
     const messageIds = new Map<Operation, string>();
     for (const timer of timers) messageIds.set(timer, await this.#set(timer));
     try {
-      // Only the ids are added: this declaration has no further fields, and the default options of a request.
+      // This declaration only confirms the timers with `messageIds`. It needs no additional fields (`{}`), and no
+      // special options for its request (`undefined`).
       if (timers.length > 0 && this.#canDeclare) await this.#declare({}, undefined, messageIds);
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
@@ -158,7 +159,8 @@ export class Timers {
       return (await producer.transport.request<Response>('timers', request)).results[0].messageId;
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
-      // `txn`, which begins the transaction id of each occurrence, is the schedule's name.
+      // `timer.txn` holds the schedule's name. The broker calls the field so because it builds the transaction id of
+      // each occurrence from it, as in `nightly@2027-01-04T03:00:00.000Z`.
       const message = `cannot set schedule ${timer.txn} of queue ${timer.queue}: ${error.message}`;
       throw new BrokerError(message, error.status, error.code);
     }

@@ -79,7 +79,9 @@ export class Acks implements AckQueue {
     await setImmediate(); // collects the acks of this turn of the event loop
     while (this.#unsent.length > 0) {
       const gathered = this.#gathering.wait();
-      if (!this.isSending) this.#context.state.notify(); // the keeper's `flush` waits for this
+      // The keeper's `flush` resolves when `isSending` is false, and not when no ack is left, so that it need not wait
+      // `gatherMs` for the acks of later jobs. Such a long wait may have just begun, so `flush` must check again.
+      if (!this.isSending) this.#context.state.notify();
       await gathered;
       const batch = takeBatch(this.#unsent, lengthOf);
       const hasRest = this.#unsent.length > 0; // those acks have waited already, so they are flushed below
@@ -90,8 +92,9 @@ export class Acks implements AckQueue {
       let acks = waits ? (await Promise.all(batch.map((ack) => this.#suspend(ack)))).flat() : batch;
       if (acks.some(({ lease }) => lease.lostValues.size > 0)) acks = acks.map(unlessValuesAreLost);
       this.#warnOfMissingKey(acks);
-      // `stopped` has the jobs of an ordered partition behind one whose emitted messages may not have been stored.
-      // `commitEmits` releases those.
+      // If a job's emitted messages may not have been stored, no later job of its ordered partition may complete.
+      // `lease.stopped` has the indexes of those later jobs. `commitEmits` turns their acks into releases, so it is
+      // needed even if no job of this batch emits.
       const involvesEmits = acks.some(({ outcome, lease }) => outcome.emits ?? lease.stopped.size);
       if (involvesEmits) acks = await commitEmits(this.#context, acks);
       if (acks.length > 0) await sendAcks(this.#context, acks);

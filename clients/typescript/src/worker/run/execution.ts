@@ -42,7 +42,8 @@ export function callIsolated(app: Internals, job: Attempt, handler: Handler, don
 function callLogged(app: Internals, job: Attempt, handler: Handler, done: Done): void {
   const output = job[OUTPUT];
   const end: Done = (outcome, error) => {
-    // The worker turns such an outcome into a timeout (see endings.ts), and the stored log must agree.
+    // Once a job has timed out, endings.ts turns any outcome but a completion into a timeout. The stored log must
+    // agree, so it says that the attempt has failed.
     const isLate = job.interruption === 'timeout' && outcome.status !== 'completed';
     output.endAttempt(isLate ? 'failed' : endingOf(outcome));
     done(outcome, error);
@@ -75,8 +76,9 @@ function callHandler(
     job.batch
       ? { status: 'completed', each: outcomesOf(job.batch, handler, result) }
       : completion(job, handler, result);
-  // Whether the handler has returned a generator that no middleware has iterated, so that none of its code has run. It
-  // stays undefined if `start` calls the handler directly, and the result then decides.
+  // Whether the handler has returned a generator that no middleware has iterated, so that none of its code has run.
+  // `run` sets this, because `succeed` gets the middleware's result, which may not be the handler's. It stays undefined
+  // if `start` calls the handler without `run`, and `succeed` then tests the result itself.
   let hasUnusedGenerator: boolean | undefined;
   const succeed = (result: unknown) => {
     if (hasUnusedGenerator ?? isGeneratorObject(result)) {
@@ -86,6 +88,8 @@ function callHandler(
     }
     job.hasEnded = true;
     if (!job.emitted && !job.batch) return end(complete(result));
+    // `run` may have encoded the messages already, but `start` can bypass `run`, and middleware can emit more after it.
+    // A second call encodes only the messages that are new.
     encodeEmitted(producer, job)
       .then(() => complete(result))
       .then(end, fail);

@@ -82,7 +82,10 @@ export class Scheduler implements Member {
     return !this.isIsolating && this.#queueHolds === 0 && !this.#paused;
   }
 
-  /** Why the subscription is paused, if it is. `endpoint` means that the HTTP endpoint which runs its jobs is down. */
+  /**
+   * Why the subscription is paused, if it is. `endpoint` is for the command `queen-broker worker --http URL`, which
+   * passes each job to that URL. It means that the server there is down.
+   */
   get paused(): 'endpoint' | undefined {
     return this.#paused;
   }
@@ -220,6 +223,7 @@ export class Scheduler implements Member {
   /** Whether a pop would be sent if a slot were free, and would probably find jobs. */
   get #couldPopNow(): boolean {
     if (!this.hasBacklog || !this.acceptsJobs) return false;
+    // `demand(1)` is how many jobs to pop if one slot were free. It is 0 while a batch is due, or the pop is put off.
     return !this.subscription.hasBatches || this.batches.demand(1) > 0;
   }
 
@@ -271,7 +275,9 @@ export class Scheduler implements Member {
     this.fill();
     if (this.batches.isDue) this.#waitForTurn();
     this.batches.releaseStale();
-    this.fill(); // a timer may fire just before its batch is due
+    // The timer may fire just before its batch is due, so that the first `fill` starts nothing. If the batch has become
+    // due since, `releaseStale` has set the next timer as for a batch without a slot, so it must be started here.
+    this.fill();
     this.#shared.state.notify();
   }
 

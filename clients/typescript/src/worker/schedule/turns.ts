@@ -54,10 +54,10 @@ export class Turns {
       isAhead &&= other !== member;
       free -= other.slots.taken;
       // How many slots `other` gets first if it has the same rank: enough to draw level, and one more if it wins the
-      // tie.
+      // tie. If `member` has 5 slots and `other` 2, `other` gets 3 first, or 4 if it is ahead in the line.
       const lead = taken - other.slots.taken + Number(isAhead);
-      // A better rank keeps all the slots that it wants. Idle hooks keep only one, because that ends their special
-      // rank.
+      // A better rank keeps all the slots that it wants. Failure hooks with `IDLE_HOOKS_RANK` keep only one, because
+      // they have that rank only while they have no slot. For further slots, they have the rank of their jobs' queue.
       if (theirs < rank) free -= theirs === IDLE_HOOKS_RANK ? Math.min(other.wanted, 1) : other.wanted;
       else if (theirs === rank && lead > 0) free -= Math.min(other.wanted, lead);
       if (free <= 0) break;

@@ -5,6 +5,14 @@ The broker lists two kinds of records. An *entry* is the outcome of a finished o
 *pending* record is an unfinished wait, or a step between two of its retries. The formats are in
 docs/reference/http/steps.md.
 
+In the library, an entry's `seq` has three states:
+
+- A number: the entry is saved, at that place in the order.
+- None: it is saved or being saved, but its number is unknown. An old broker reports none, and
+  `save_failures` does not keep it.
+- No such key: it is not saved, like a failure that has just happened. `Operation.is_saved` tests
+  for the key.
+
 `Steps` creates one `Journal` for each attempt. Its requests go through the attempt's `Link`, which
 the worker or the test mode provides.
 """
@@ -67,9 +75,11 @@ class Journal:
         self.names: set[str] = set()
         """The names of all stored or reached operations, which count towards `MAX_NAMES`."""
         self.older_lists: set[str] = set()
-        """The fan-outs that have children, but no record of a wait for them. They began with the
-        older form of request, in which children start before their list is complete, and must go on
-        with that form.
+        """The names of the fan-outs that have children in the broker, but no record.
+
+        An earlier attempt began them with requests that have no list id, as an old broker needs.
+        Each such request starts its children at once, whereas with an id none starts before the
+        list is complete. Some have thus started, so `children.create` must go on without an id.
         """
         self.unsaved: list[Any] = []
         """The entries of the failed and cancelled steps that the handler has seen. They are saved
@@ -138,8 +148,10 @@ class Journal:
         """Notes that the handler has called an operation, and returns its entry or None."""
         self.names.add(name := operation.name)
         self.unreached_in_races.pop(name, None)
-        # A wait may have finished after the last attempt, so the code that follows it may be new. A
-        # saved step stays in `ahead` until the handler has its outcome.
+        # Logs and progress are dropped until `ahead` is empty, so a name must leave it before any
+        # code that may be running for the first time. That can be the code after a wait: the last
+        # attempt may have suspended at a sleep that has ended since. A wait, like a step with a
+        # retry pending, therefore leaves now. A saved step leaves when the handler has its outcome.
         if operation.sort != "step" or name in self.pending:
             self.ahead.discard(name)
         return self.unreached.pop(name, None)
@@ -164,6 +176,8 @@ class Journal:
         """
         if entry["kind"] not in FAILURES:
             return entry.get("seq") or 0, 0
+        # A new failure has no `after` until the handler sees it, so it follows all known entries.
+        # Failures with the same `after` are sorted by `seq`, and one without a number comes last.
         return entry["value"].get("after", self._highest), entry.get("seq") or math.inf
 
     def note_seen(self, entry: Any) -> None:
@@ -216,21 +230,26 @@ class Journal:
         self._highest = max(self._highest, response.get("seq") or 0)
         if self._handler.rules.resumes:  # the save has renewed the job's retries
             self._job._count(self._handler, failures=0, deliveries=1)
-        return {"seq": None, **response} if "value" in response else {  # an earlier write has won
+        # The response has a `value` only if an earlier write has won. Otherwise, ours is stored.
+        return {"seq": None, **response} if "value" in response else {
             "kind": kind, "seq": response.get("seq"), "value": json.loads(value)}
 
     async def save_failures(self, following: dict[str, str]) -> None:
         """Saves the entries in `unsaved`, because the handler has gone on to another operation.
 
-        `following` is that operation's `names`. A failure at the same level stores the name as
-        `next`, so that a replay can check that it takes the same branch.
+        following: That operation's `name` and, if it is inside a step, that step as `parent`.
+
+        A failure with the same `parent` stores that name as `next` in its value. If the handler
+        catches the failure of "card" and calls "wallet", the `next` of "card" is "wallet". A replay
+        that gets the failure must reach "wallet" too, which `Branches.deviation` checks.
         """
         entries, self.unsaved = self.unsaved, []
         requests = []
         for entry in entries:
             value, entry["seq"] = entry["value"], None  # the key marks the entry as saved
-            # `following` may be the stop of a child whose `invoke` a deploy has removed. No replay
-            # reaches that name, so it must not become `next`.
+            # If a deploy has removed an `invoke` from a race, `OwnedChildren` stops its child with
+            # an operation that has the name of that `invoke`. The handler's code no longer has the
+            # name, so no replay would reach it, and it must not become `next`.
             if entry.get("parent") == following.get("parent") and (
                     following["name"] not in self.unreached_in_races):
                 value["next"] = following["name"]
@@ -302,14 +321,17 @@ class Journal:
         if lacks_key(response):
             self.wait_for_key()
         status = response.get("status")
-        # A cancelled workflow only stops, so that its running steps can finish and be saved. A task
-        # is interrupted at once, and so is a workflow that is declared as `interruptible`.
+        # A cancelled workflow is only asked to stop, so that its running steps can finish and be
+        # saved. It goes on to the tests below.
         if status == "cancelled" and self._handler.rules.finishes_steps:
             self._job._stop("cancelled")
+        # A cancelled task, and any job without its lease, ends here, because `_interrupt` raises.
         elif status in ("lost", "unavailable", "cancelled"):
             self._interrupt("cancelled" if status == "cancelled" else "lease_lost")
+        # Here "cancelled" has an error if the broker has also rejected the workflow's save.
         if status in ("rejected", "failed", "cancelled") and response.get("error"):
             raise (QueenError if status == "failed" else StepError)(response["error"])
+        # A cancelled workflow that is declared as `interruptible` does not finish its steps.
         if status == "cancelled" and self._handler.interruptible:
             self._interrupt("cancelled")
         return response

@@ -1,8 +1,13 @@
 """Builds and parses the names under which a race stores more than its winner.
 
-A race may save a step that lists its late branches; see `late`. An `invoke` that owns its child
-stores the races around it as its `parent`, so that `owned` can find the child after a deploy has
-removed that code. These names are in saved histories, and the TypeScript library derives the same.
+A branch is *late* if, when another ends first, it holds something that would be lost: the result of
+an owned child, or a signal or message that it has not used. The race then saves a step that lists
+those branches; see `late`.
+
+An `invoke` that owns its child stores the races around it as its `parent`, so that `owned` can find
+the child after a deploy has removed that code.
+
+These names are in saved histories, and the TypeScript library derives the same.
 """
 import re
 from collections.abc import Iterable
@@ -27,7 +32,9 @@ def label(race: str) -> str:
 def late_record(race: str, times_forgotten: int) -> str:
     """Returns the name of the step that lists a race's late branches.
 
-    The name changes each time that a retry forgets the race, so that the old record is not used.
+    An operator can retry a dead job with the race's name in `forget`. That deletes the saved
+    winner, so that the race is decided again. The list of late branches is another step and stays,
+    so its name includes `times_forgotten`, and the new race does not find the old list.
     """
     return f"{_LATE}{times_forgotten or ''} {label(race)}"
 

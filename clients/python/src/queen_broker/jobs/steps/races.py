@@ -4,8 +4,20 @@ The winner's name is saved as a step with the race's name, so that every attempt
 winner. A replay runs the losers too, as far as their steps are saved, because they may have changed
 the handler's variables.
 
-A loser is *withdrawn*: its waits end, and it starts no further step. It is *late* if it has already
-received something that would be lost. `late` describes how such a race is decided.
+A loser is *withdrawn*: its waits end, and it starts no further step. It is *late* if it holds
+something that would be lost: the result of an owned child, or a signal or message that it has not
+used. For example, the branch "paid" invokes a payment, records it in a step and sleeps, while
+"stopped" waits for a signal. The signal ends "stopped", but the payment completes before it can be
+stopped, so "paid" is late. The race saves that, and the handler runs again, with one *turn* for
+each of the two:
+
+1. In its turn, a late branch runs steps, but starts no wait or child. "paid" records the payment,
+   and loses at its sleep. Had it returned or raised instead, it would have won, and the signal
+   would have been released.
+2. The branch that had ended first has the last turn, so "stopped" wins now. With an earlier turn it
+   would end and win at once, and the payment would never be recorded.
+
+`late` gives the turns.
 """
 import asyncio
 import inspect
@@ -66,8 +78,9 @@ class Races:
             raise StepError(f"the race {name} no longer has its saved winner {saved}")
         record = late_record(name, journal.times_forgotten(name))
         outer = self._replay.branch_in(self._replay.enclosing())
-        # This race saves up to two steps of its own. The branches around it must not mistake those
-        # for steps that have handled a signal or a message.
+        # A branch that has taken a message can be late until it begins a step, which is assumed to
+        # handle the message. The steps `name` and `record` only store this race's result, so in the
+        # branches around it they must not count as such.
         for branch in outer.with_outer() if outer else ():
             branch.inner_records |= {name, record}
         late: Late | None = journal.unreached.get(record, {}).get("value")
@@ -87,9 +100,14 @@ class Races:
             elif not late and (late := race.find_late(stopped, journal.dialect.releases_waits)):
                 await self._save(record, late)
                 await self._replay.run_again(record)  # never returns; the replay has the turns
-        # If the winner has raised, `result` raises before a winner is saved, so that the failed
-        # step can be retried. But a late race that the first branch has won always saves its
-        # winner. Without one, a library of 0.5.0 would continue the late branch.
+        # If the winner has raised, `result` raises before the winner is saved. That save is a step,
+        # so it would also save the failure behind the error, and a retry would then get that
+        # failure instead of running its step again.
+        #
+        # The call is skipped if the first branch has won a late race, and the handler can go on.
+        # That winner is saved even after an error, because during an upgrade the next attempt may
+        # run on version 0.5.0 of the library. That version keeps a saved winner, but ignores
+        # `record`, and would continue the late branch.
         if not (first_has_won and race.goes_on):
             race.result()
         await self._save(name, race.winner)
@@ -104,6 +122,7 @@ class Race:
                  late: Late | None) -> None:
         """`saved` is the saved winner and `late` the saved record of late branches, if any."""
         step = replay.enclosing()
+        # A branch is known to lose if an earlier attempt has saved another as the winner.
         self.branches = {
             each: Branch(attempt, name, step, outer=replay.branch_in(step),
                          is_known_loser=saved not in (None, each))
