@@ -148,7 +148,20 @@ void Sweeper::begin_cycle(SteadyTime now) {
     cycle_.began = now;
     cycle_.rows_left = options_.cycle_rows;
     // This must precede the probe, or a timer scheduled during the probe could be missed.
-    earliest_.store(SteadyTime::max().time_since_epoch().count());
+    const SteadyTime earliest{
+        Nanoseconds(earliest_.exchange(SteadyTime::max().time_since_epoch().count()))};
+    if (std::exchange(was_idle_, false) && earliest <= now) {
+        cycle_.skipped_probe = true;
+        cycle_.probed = now;
+        cycle_.due = 1;
+        start_lane();
+    } else {
+        probe();
+    }
+}
+
+void Sweeper::probe() {
+    cycle_.skipped_probe = false;
     probe_ = ask([cap = options_.due_cap](TimerHost& host, TimerCall call) {
         return host.due(call, kAllShards, cap);
     });
@@ -183,7 +196,9 @@ void Sweeper::probed(const TimerAnswer& answer) {
     counts_.due = answer.due;
     counts_.due_capped = answer.capped;
     counts_.late = answer.late;
+    cycle_.due = answer.capped ? UINT64_MAX : answer.due;
     if (answer.due == 0) {
+        was_idle_ = true;
         end_cycle(End::nothing_due);
         return;
     }
@@ -207,7 +222,7 @@ bool Sweeper::half_a_lease_since(SteadyTime start) const {
 }
 
 void Sweeper::claim(Lane& lane) {
-    const bool all_claimed = !counts_.due_capped && cycle_.claimed >= counts_.due;
+    const bool all_claimed = cycle_.claimed >= cycle_.due;
     const std::uint32_t rows = std::min(options_.batch, cycle_.rows_left);
     if (all_claimed || rows == 0 || cycle_.cut || stopped_ || half_a_lease_since(cycle_.probed)) {
         end_lane(lane);
@@ -496,6 +511,8 @@ void Sweeper::end_lane(Lane& lane) {
     }
     if (cycle_.cut) {
         end_cycle(cycle_.end);
+    } else if (cycle_.skipped_probe && cycle_.claimed == 0) {
+        probe(); // no timer was due after all, so the time of the next one is still unknown
     } else {
         end_cycle(cycle_.claimed > 0 ? End::worked : End::nothing_claimed);
     }

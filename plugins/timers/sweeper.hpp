@@ -23,6 +23,9 @@
 // that committed earlier, and later ones are remembered for the end of the cycle. With a later
 // reset, a timer scheduled during the probe could be late by a whole sleep.
 //
+// An idle sweeper that is notified of a due timer skips the probe, and claims at once. The next
+// cycle always probes, so the metrics of a backlog stay current.
+//
 // A database outage only causes a delay: the claimed timers are requeued, and no attempt is
 // counted. A permanent error counts an attempt for the timers of the segment that caused it, and
 // for no others. A lock held on a destination delays only that destination and counts no attempt.
@@ -128,11 +131,13 @@ private:
         SteadyTime probed{}; ///< when the probe returned
         Nanoseconds next_in = Nanoseconds::max();
         std::uint32_t rows_left = 0;
+        std::uint64_t due = 0; ///< the cycle ends once it has claimed this many timers
         std::uint64_t claimed = 0;
         std::uint32_t tenants = 0; ///< tenants in the last claim; 0 before the first
         std::size_t lanes = 0;     ///< active lanes
         End end = End::worked;
-        bool cut = false; ///< the cycle is ending early, so lanes start no new work
+        bool skipped_probe = false; ///< it began with a claim
+        bool cut = false;           ///< the cycle is ending early, so lanes start no new work
         bool complained_permanent = false, complained_config = false;
     };
     struct Action {
@@ -144,6 +149,7 @@ private:
     void begin_cycle(SteadyTime now);
     void take(plugin::TimerCall call, const plugin::TimerAnswer& answer);
     void give_up();
+    void probe();
     void probed(const plugin::TimerAnswer& answer);
     void start_lane();
     void claim(Lane& lane);
@@ -192,9 +198,10 @@ private:
     std::thread::id caller_;
     std::condition_variable called_; ///< signalled when calling_ becomes false
     bool stopped_ = false;
-    bool running_ = false; ///< a cycle is running
-    bool broken_ = false;  ///< an exception interrupted the cycle, which must be abandoned
-    SteadyTime heard_{};   ///< when the cycle began or last received a result
+    bool running_ = false;  ///< a cycle is running
+    bool was_idle_ = false; ///< the last cycle ended with a probe that found nothing due
+    bool broken_ = false;   ///< an exception interrupted the cycle, which must be abandoned
+    SteadyTime heard_{};    ///< when the cycle began or last received a result
     SteadyTime wake_ = SteadyTime::min();
     SteadyTime not_before_ = SteadyTime::min(); ///< scheduled() cannot move wake_ before this
     Cycle cycle_;

@@ -157,6 +157,27 @@ TEST_F(SweeperTest, OneTimerCostsAProbeAClaimAndAFire) {
     EXPECT_EQ(world_.calls.size(), 3U);
 }
 
+TEST_F(SweeperTest, AnIdleSweeperClaimsANotifiedTimerAtOnceAndThenProbes) {
+    start();
+    world_.run(100ms);
+    world_.calls.clear();
+    world_.tell(world_.add(0s));
+    world_.run(100ms);
+    ASSERT_EQ(world_.calls.size(), 3U);
+    EXPECT_EQ(world_.calls[0].verb, Verb::claim);
+    EXPECT_EQ(world_.calls[1].verb, Verb::fire);
+    EXPECT_EQ(world_.calls[2].verb, Verb::due);
+}
+
+TEST_F(SweeperTest, ANotificationWithoutADueTimerDoesNotDelayTheNextOne) {
+    start();
+    world_.run(100ms);
+    world_.add(10ms);
+    sweeper_->scheduled(world_.clock.now());
+    world_.run(15ms);
+    EXPECT_EQ(world_.count(State::fired), 1U);
+}
+
 TEST_F(SweeperTest, ACycleTakesNoMoreThanItsRows) {
     start();
     for (int i = 0; i < 6000; ++i) {
