@@ -213,7 +213,7 @@ latency-next:
   ack_next: true
 
 latency-delivery:
-  description: 200 messages per second to one waiting consumer
+  description: single messages to one waiting consumer
   producers: 1
   rate: 200
   consumers: 1
@@ -345,7 +345,7 @@ fan-out:
   pop_batch: 200
 
 pipeline:
-  description: four stages over 1,000 partitions at 25,000 events per second
+  description: four stages over 1,000 partitions
   partitions: 1000
   queue_options: {retentionEnabled: true, completedRetentionSeconds: 30, dedupWindowSeconds: 300}
   producers: 4

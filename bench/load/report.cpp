@@ -109,7 +109,9 @@ void write(json::Writer& json, const Verification& v) {
 void print(std::ostream& out, const Measurement& measurement) {
     const Statistics& statistics = measurement.statistics;
     const Sample& end = measurement.timeline.back();
-    out << ctl::printable(measurement.workload.name + ": " + measurement.workload.description)
+    const Workload& workload = measurement.workload;
+    out << ctl::printable(workload.name + ": " + workload.description)
+        << (workload.rate > 0 ? " (" + std::to_string(workload.rate) + " messages/s offered)" : "")
         << "\n  " << text(end.seconds, 1, " s: ")
         << text(divide(end.pushed, end.seconds), 0, " pushed/s, ")
         << text(divide(end.delivered, end.seconds), 0, " delivered/s, ")

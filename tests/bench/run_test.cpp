@@ -81,6 +81,14 @@ TEST_F(RunningBroker, EveryGroupOfEveryStageIsVerifiedAndTheQueuesAreDeleted) {
     EXPECT_EQ(sql("SELECT count(*) FROM queen.queues"), "0");
 }
 
+TEST_F(RunningBroker, TheTitleHasTheRateThatWasSet) {
+    EXPECT_THAT(
+        run_bench({"load", "--url", "http://127.0.0.1:" + std::to_string(broker.port()), "--rows",
+                   "pipeline", "--duration", "50ms", "--set", "partitions=10,rate=2000"})
+            .output,
+        testing::HasSubstr("partitions (2000 messages/s offered)"));
+}
+
 TEST_F(RunningBroker, MessagesThatAGroupSkipsAreReportedAsLost) {
     Traffic traffic({.duration = 1s, .backlog_per_second = 30, .backlog_segment = 10},
                     {Endpoint::loopback(broker.port())}, 1, 5s);
