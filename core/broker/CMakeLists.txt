@@ -37,6 +37,7 @@ queen_library(broker
     fetch/positions.cpp
     jobs/jobs.cpp
     jobs/queue_modes.cpp
+    jobs/staged_jobs.cpp
     kv/kv.cpp
     kv/kv_arguments.cpp
     peers/missed_hints.cpp
@@ -48,6 +49,7 @@ queen_library(broker
     pop/fill_wait.cpp
     pop/first_deliveries.cpp
     pop/gathering_poll.cpp
+    pop/held_messages.cpp
     pop/keyed_queues.cpp
     pop/long_poll.cpp
     pop/pending_probe.cpp

@@ -1,8 +1,10 @@
 """A broker that checks tokens, and a queue with shortcuts for tracked jobs."""
 import copy
+import re
 import subprocess
 import unittest
 import uuid
+from collections import Counter
 from contextlib import contextmanager
 from urllib.parse import quote, urlencode
 
@@ -52,6 +54,12 @@ class Broker(CheckedBroker):
     def sql_error(self, statement):
         return subprocess.run([*self.psql, "-vVERBOSITY=verbose", "-c", statement], capture_output=True, text=True,
                               check=False).stderr
+
+    def statements(self):
+        """How often the broker has run each statement."""
+        page = self.http("GET", "/metrics/prometheus")[1]
+        return Counter({name: int(count)
+                        for name, count in re.findall(r'queen_store_statements_total{statement="(\w+)"} (\d+)', page)})
 
     def disable_autovacuum(self):
         """For tests that count buffers: a vacuum discards cached plans, and planning again uses hundreds."""

@@ -1,21 +1,13 @@
 """The background jobs of an idle broker share one statement, and wake when it finds work."""
-import re
-from collections import Counter
 
 from harness import Broker, Case, Queue
 from support.waiting import eventually
 
 
-def statements(broker):
-    page = broker.http("GET", "/metrics/prometheus")[1]
-    return Counter({name: int(count)
-                    for name, count in re.findall(r'queen_store_statements_total{statement="(\w+)"} (\d+)', page)})
-
-
 def statements_during(broker, probes):
-    before = statements(broker)
-    eventually(lambda: (statements(broker) - before)["work_probe"] >= probes)
-    return statements(broker) - before
+    before = broker.statements()
+    eventually(lambda: (broker.statements() - before)["work_probe"] >= probes)
+    return broker.statements() - before
 
 
 class Idle(Case):
@@ -34,6 +26,6 @@ class Idle(Case):
         for statement, cause in work.items():
             with self.subTest(statement):
                 self.assertNotIn(statement, statements_during(broker, 1))
-                before = statements(broker)[statement]
+                before = broker.statements()[statement]
                 broker.sql(cause)
-                eventually(lambda: statements(broker)[statement] > before)
+                eventually(lambda: broker.statements()[statement] > before)

@@ -1,14 +1,10 @@
 #include "broker/jobs/backlog.hpp"
 
-#include "base/await.hpp"
 #include "broker/cluster/announce.hpp"
 #include "store/database.hpp"
 
 namespace queen::broker {
 namespace {
-
-/// The longest wait is ten of the relay's default intervals. The libraries allow a status a second.
-constexpr std::chrono::milliseconds kStagedPause{20}, kLongestStagedWait{500};
 
 struct RemovalPosition {
     std::optional<WallTime> until;
@@ -30,10 +26,6 @@ const store::Query<std::optional<RemovalStep>(store::Tenant, store::Text queue, 
         "remove_waiting",
         "select * from queen.remove_waiting_step_v1($1, $2, $3, $4, $5)" QUEEN_REPLICATED,
         {.limit = store::StatementClass::maintenance}};
-const store::Query<bool(store::Tenant, store::Text queue, store::Text id)> kIsJobStaged{
-    "job_staged",
-    "select queen.is_job_staged_v1($1, $2, $3)",
-    {.lane = store::Lane::pop, .repeat = store::Repeat::once}};
 
 } // namespace
 
@@ -63,22 +55,6 @@ Task<Result<std::int64_t>> remove_waiting_jobs(Engine& engine, std::string_view 
     } while (position.partition);
     engine.announcer.forget(tenant, queue, {}); // sources rank partitions by their backlogs
     co_return removed;
-}
-
-Task<Result<void>> await_staged_job(Engine& engine, JobName job) {
-    const SteadyTime deadline = engine.clock.now() + kLongestStagedWait;
-    for (bool waits = true; waits;) {
-        QUEEN_TRY(
-            const bool staged,
-            engine.database.run(kIsJobStaged(job.tenant, job.queue, job.id).owned_by(job.tenant)));
-        if (!staged) {
-            co_return Result<void>();
-        }
-        const SteadyTime next = engine.clock.now() + kStagedPause;
-        QUEEN_AWAIT(waits, sleep_until(engine.ticker, engine.workers, next, std::stop_token()));
-        waits = waits && next < deadline;
-    }
-    co_return fail(Errc::not_found, "Job not found: it is still staged");
 }
 
 } // namespace queen::broker

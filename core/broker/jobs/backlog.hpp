@@ -16,9 +16,4 @@ Task<Report> count_group_messages(Engine& engine, std::string_view tenant, std::
 Task<Result<std::int64_t>> remove_waiting_jobs(Engine& engine, std::string_view tenant,
                                                std::string_view queue);
 
-/// Waits briefly for a job that queen.enqueue has staged. Until the relay has moved it, its id is
-/// unknown or names an earlier job.
-/// @errors not_found: it is still staged
-Task<Result<void>> await_staged_job(Engine& engine, JobName job);
-
 } // namespace queen::broker

@@ -16,9 +16,9 @@ struct StartedMessage {
     bool started;
 };
 
+/// It first waits briefly for a job with this id that is staged.
 /// @errors conflict: the queue is ordered, or the entity has too many unread messages
-Task<Result<StartedMessage>> send_or_start(Engine& engine, std::string_view tenant,
-                                           std::string_view topic, const JobMessage& message,
-                                           const StartCall& start);
+Task<Result<StartedMessage>> send_or_start(Engine& engine, JobName job, std::string_view topic,
+                                           const JobMessage& message, const StartCall& start);
 
 } // namespace queen::broker

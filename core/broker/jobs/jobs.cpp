@@ -4,6 +4,7 @@
 #include "broker/cluster/announce.hpp"
 #include "broker/dead_letters/replay.hpp"
 #include "broker/jobs/payload_reader.hpp"
+#include "broker/jobs/staged_jobs.hpp"
 #include "broker/jobs/stored_value.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/timers/timers.hpp"
@@ -46,10 +47,12 @@ struct RescheduledJob {
     FreedPartition partition;
 };
 
-const Query<std::optional<JobRow>(Tenant, Text queue, Text id, bool polls, bool with_payload)>
+const Query<std::optional<JobRow>(Tenant, Text queue, Text id, bool polls, bool with_payload,
+                                  StagedId)>
     kReadJob{"job_read",
              "select * from queen.job_v2($1, $2, $3, $4) j left join queen.job_payload_v1("
-             "$1, $2, case when $5 and (j.finished or not $4) then j.job end) p on true",
+             "$1, $2, case when $5 and (j.finished or not $4) then j.job end) p on true "
+             "where not queen.is_job_staged_v1($1, $2, $6)",
              {.lane = Lane::pop, .repeat = Repeat::once}};
 const Query<std::optional<FreedPartition>(Tenant, Text queue, Text id)> kCancelJob{
     "job_cancel",
@@ -115,10 +118,17 @@ Task<Result<std::string>> read_job(Engine& engine, JobName job, JobRead read,
                                    std::stop_token stop) {
     const SteadyTime start = engine.clock.now();
     const SteadyTime end = start + read.wait;
-    for (bool waits = read.wait.count() > 0;;) {
-        QUEEN_TRY(auto row, engine.database.run(
-                                kReadJob(job.tenant, job.queue, job.id, waits, read.with_payload)
-                                    .owned_by(job.tenant)));
+    bool waits = read.wait.count() > 0;
+    const auto bind = [&](StagedId staged) {
+        return kReadJob(job.tenant, job.queue, job.id, waits, read.with_payload, staged);
+    };
+    for (bool awaits_relay = read.awaits_relay;; awaits_relay = false) {
+        std::optional<JobRow> row;
+        if (awaits_relay) {
+            QUEEN_TRY(row, run_when_relayed<std::optional<JobRow>>(engine, job, bind));
+        } else {
+            QUEEN_TRY(row, engine.database.run(bind(std::nullopt).owned_by(job.tenant)));
+        }
         if (!row) {
             co_return no_such_job();
         }

@@ -27,6 +27,7 @@ struct JobRead {
     /// For the job to finish. After that time, its current state is returned.
     std::chrono::milliseconds wait{};
     bool with_payload = false;
+    bool awaits_relay = false; ///< whether it first waits for a staged job with this id
 };
 
 /// `at` if it is set, and otherwise `delay` from now.

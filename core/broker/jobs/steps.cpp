@@ -4,8 +4,10 @@
 #include "broker/ack/cursor_acks.hpp"
 #include "broker/ack/failed_messages.hpp"
 #include "broker/ack/logged_acks.hpp"
+#include "broker/jobs/staged_jobs.hpp"
 #include "broker/jobs/step_argument.hpp"
 #include "broker/jobs/stored_value.hpp"
+#include "broker/pop/held_messages.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/stats/event_reporter.hpp"
@@ -56,17 +58,21 @@ const Query<bool(Tenant, Uuid partition)> kIsPartitionEncrypted{
     "is_partition_encrypted",
     "select queen.is_partition_encrypted_v1($1, $2)",
     {.lane = Lane::ack, .repeat = Repeat::once}};
-const Query<std::optional<Signalled>(Tenant, Text queue, Text id, Text name, Bytea, bool encrypted)>
+const Query<std::optional<Signalled>(Tenant, Text queue, Text id, Text name, Bytea, bool encrypted,
+                                     StagedId)>
     kSignalJob{"job_signal",
-               "select * from queen.signal_job_v1($1, $2, $3, $4, $5, $6)" QUEEN_REPLICATED,
+               "select * from queen.signal_job_v1($1, $2, $3, $4, $5, $6)" QUEEN_REPLICATED
+               " and not queen.is_job_staged_v1($1, $2, $7)",
                {.lane = Lane::ack, .growth = Growth::data}};
 const Query<std::optional<Signalled>(Tenant, Text queue, Text id, Text topic,
-                                     std::optional<std::string> message_id, Bytea, bool encrypted)>
+                                     std::optional<std::string> message_id, Bytea, bool encrypted,
+                                     StagedId)>
     kSendToJob{"job_send",
-               "select * from queen.send_to_job_v1($1, $2, $3, $4, $5, $6, $7)" QUEEN_REPLICATED,
+               "select * from queen.send_to_job_v1($1, $2, $3, $4, $5, $6, $7)" QUEEN_REPLICATED
+               " and not queen.is_job_staged_v1($1, $2, $8)",
                {.lane = Lane::ack, .growth = Growth::data}};
 const Query<std::vector<RecordRow>(Tenant, Text queue, Text id, std::optional<Uuid> uid,
-                                   std::int64_t max_bytes)>
+                                   std::int64_t max_bytes, StagedId)>
     kReadSteps{"job_steps",
                R"sql(
 select bytes, j.waits_for, j.failed_step, f.fan_outs, j.needs_sagas is true, j.holder_cancelled is true,
@@ -77,7 +83,8 @@ left join queen.job_output_v1($1, $2, $3, $4) o on true
 left join lateral (select * from queen.job_steps_v3($1, $2, $3, $4) where bytes <= $5 offset 0) j on true
 left join lateral (select generate_subscripts(j.records, 1), unnest(j.records)) r (n, record) on true
 left join lateral (select j.fan_outs, j.forgotten, j.uncertain, j.timed_out
-                   where coalesce(r.n, 1) = 1 offset 0) f on true)sql",
+                   where coalesce(r.n, 1) = 1 offset 0) f on true
+where not queen.is_job_staged_v1($1, $2, $6))sql",
                {.lane = Lane::pop, .repeat = Repeat::once}};
 
 Result<void> decrypt_records(Engine& engine, JobName job, std::vector<StepRecord>& records) {
@@ -124,20 +131,20 @@ public:
     }
 
 private:
+    using Message = HeldMessages::Message;
+
     Task<Result<void>> prepare(std::size_t i) {
         const StepRequest& request = requests_[i];
         StepArgument argument = step_argument(request);
         if (request.may_suspend()) { // SQL cannot read the message for its timer
-            const FailedMessages::Wanted wanted{{request.partition_id, {request.offset}}};
-            FailedMessages& read = messages_.emplace_back();
-            QUEEN_CHECK(read.read(engine_.segments, wanted));
-            if (read.messages().empty()) {
+            QUEEN_TRY(auto found, read_message(request));
+            if (!found) {
                 co_return {};
             }
-            const FailedMessage& message = read.messages().front();
+            const Message& message = messages_.emplace_back(std::move(*found));
             argument.value = message.payload;
             argument.encrypted = message.encrypted;
-            argument.message_id = message.message_id;
+            argument.message_id = message.id;
             argument.producer = message.producer_sub;
             if (request.kind == "continue") {
                 QUEEN_TRY(const bool is_replaced, replace_payload(i, message, argument));
@@ -154,11 +161,28 @@ private:
         co_return {};
     }
 
+    /// @return nullopt if the message is deleted or unreadable
+    Task<Result<std::optional<Message>>> read_message(const StepRequest& request) {
+        if (auto held = engine_.pop.held_messages().take(
+                {std::string(request.lease), request.partition_id, request.offset})) {
+            co_return held;
+        }
+        const FailedMessages::Wanted wanted{{request.partition_id, {request.offset}}};
+        FailedMessages read;
+        QUEEN_CHECK(read.read(engine_.segments, wanted));
+        if (read.messages().empty()) {
+            co_return std::nullopt;
+        }
+        const FailedMessage& stored = read.messages().front();
+        co_return Message{stored.message_id, stored.producer_sub, std::string(stored.payload.text),
+                          stored.encrypted};
+    }
+
     /// Gives a continuation its payload, with the headers and the options of the job's message.
     /// @return false if the request has its result instead
-    Task<Result<bool>> replace_payload(std::size_t i, const FailedMessage& message,
+    Task<Result<bool>> replace_payload(std::size_t i, const Message& message,
                                        StepArgument& argument) {
-        std::string stored(message.payload.text);
+        std::string stored = message.payload;
         if (const auto clear = decrypt_value(engine_, {}, stored, message.encrypted); !clear) {
             results_[i] = {std::string(kUndecryptableStep), clear.error().message};
             co_return false;
@@ -167,9 +191,10 @@ private:
         std::string next = attach_headers(requests_[i].value, content.headers, content.options);
         argument.encrypted = false;
         if (const Cipher* cipher = engine_.encryption.cipher()) {
-            QUEEN_TRY(argument.encrypted,
-                      engine_.database.run(
-                          kIsPartitionEncrypted(tenant_, message.partition_id).owned_by(tenant_)));
+            QUEEN_TRY(
+                argument.encrypted,
+                engine_.database.run(
+                    kIsPartitionEncrypted(tenant_, requests_[i].partition_id).owned_by(tenant_)));
             next = argument.encrypted ? cipher->seal(next) : next;
         }
         argument.value = sealed_.emplace_back(std::move(next));
@@ -220,7 +245,7 @@ private:
     std::vector<StepResult> results_;
     std::vector<StepArgument> arguments_;
     std::vector<std::size_t> positions_; ///< of each argument in requests_
-    std::deque<FailedMessages> messages_;
+    std::deque<Message> messages_;
     std::deque<std::string> sealed_;
 };
 
@@ -236,9 +261,10 @@ Task<Result<bool>> signal_job(Engine& engine, JobName job, std::string_view name
                               std::string_view value) {
     const Cipher* cipher = engine.encryption.cipher();
     const std::string bytes = cipher != nullptr ? cipher->seal(value) : std::string(value);
-    QUEEN_TRY(const auto signalled, engine.database.run(kSignalJob(job.tenant, job.queue, job.id,
-                                                                   name, bytes, cipher != nullptr)
-                                                            .owned_by(job.tenant)));
+    const auto bind = [&](StagedId staged) {
+        return kSignalJob(job.tenant, job.queue, job.id, name, bytes, cipher != nullptr, staged);
+    };
+    QUEEN_TRY(const auto signalled, run_when_relayed<std::optional<Signalled>>(engine, job, bind));
     co_return wake_receiver(engine, signalled);
 }
 
@@ -247,17 +273,20 @@ Task<Result<bool>> send_to_job(Engine& engine, JobName job, std::string_view top
     const Cipher* cipher = engine.encryption.cipher();
     const std::string bytes =
         cipher != nullptr ? cipher->seal(message.value) : std::string(message.value);
-    QUEEN_TRY(const auto sent, engine.database.run(kSendToJob(job.tenant, job.queue, job.id, topic,
-                                                              message.id, bytes, cipher != nullptr)
-                                                       .owned_by(job.tenant)));
+    const auto bind = [&](StagedId staged) {
+        return kSendToJob(job.tenant, job.queue, job.id, topic, message.id, bytes,
+                          cipher != nullptr, staged);
+    };
+    QUEEN_TRY(const auto sent, run_when_relayed<std::optional<Signalled>>(engine, job, bind));
     co_return wake_receiver(engine, sent);
 }
 
 Task<Result<Sized<JobSteps>>> read_steps(Engine& engine, JobName job, std::optional<Uuid> uid,
                                          std::int64_t max_bytes) {
-    QUEEN_TRY(auto rows,
-              engine.database.run(
-                  kReadSteps(job.tenant, job.queue, job.id, uid, max_bytes).owned_by(job.tenant)));
+    const auto bind = [&](StagedId staged) {
+        return kReadSteps(job.tenant, job.queue, job.id, uid, max_bytes, staged);
+    };
+    QUEEN_TRY(auto rows, run_when_relayed<std::vector<RecordRow>>(engine, job, bind));
     if (rows.empty()) {
         co_return no_such_job();
     }

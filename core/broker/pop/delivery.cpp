@@ -194,6 +194,10 @@ std::vector<std::string> Delivery::read(std::size_t index,
             static const ClaimedJob kUntracked;
             const auto found = batch.jobs.find(offset);
             const ClaimedJob& job = found != batch.jobs.end() ? found->second : kUntracked;
+            if (job.has_steps && !auto_ack) { // a job with steps is likely to wait again
+                pop_->context.held_messages.add({pop_->lease_id, batch.partition_id, offset},
+                                                frame);
+            }
             visit({frame.message_id, frame.trace_id, frame.transaction_id, frame.producer_sub,
                    content.payload, content.headers, offset, segment.created_at,
                    segment.attempt + job.attempts, batch.last_delivery, segment.priority, job.id,

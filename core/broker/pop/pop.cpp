@@ -250,6 +250,10 @@ const Consumers& Pop::consumers() const noexcept {
     return context_->consumers;
 }
 
+HeldMessages& Pop::held_messages() noexcept {
+    return context_->held_messages;
+}
+
 metrics::DeliveryLog& Pop::deliveries() noexcept {
     return context_->activity->deliveries;
 }

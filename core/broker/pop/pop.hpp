@@ -27,6 +27,7 @@ class AckRegistry;
 class Announcer;
 class ConsumerBatches;
 class Consumers;
+class HeldMessages;
 class Parking;
 class Segments;
 class Sources;
@@ -86,6 +87,7 @@ public:
     QueueConfigs& configs() noexcept;
     const Consumers& consumers() const noexcept;
     metrics::DeliveryLog& deliveries() noexcept;
+    HeldMessages& held_messages() noexcept;
     const Sources& sources() const noexcept;
     /// Drops what is cached about a deleted queue.
     void forget(std::string_view tenant, std::string_view queue);

@@ -5,6 +5,7 @@
 #include "broker/cluster/announce.hpp"
 #include "broker/pop/consumers.hpp"
 #include "broker/pop/fill_wait.hpp"
+#include "broker/pop/held_messages.hpp"
 #include "broker/pop/keyed_queues.hpp"
 #include "broker/pop/long_poll.hpp"
 #include "broker/pop/pending_probe.hpp"
@@ -40,6 +41,7 @@ struct PopContext : Pop::Services {
     SeededGroups seeded{clock};
     SharedPartitions shared{database, announcer, workers, ticker, clock};
     Consumers consumers{clock};
+    HeldMessages held_messages{};
     QueueConfigs configs{};
     KeyedQueues keyed_queues{database, clock};
     Uuid7 ids{};

@@ -63,11 +63,12 @@ const Query<DueRow(std::int64_t shards, std::int32_t cap)> kTimersDue{
 const Query<std::vector<ClaimedTimer>(std::int64_t shards, milliseconds lease, std::int32_t rows,
                                       std::int32_t rows_per_tenant, std::int64_t bytes,
                                       bool has_key)>
-    kTimersClaim{
-        "timers_claim",
-        "select c.*, $6 and not c.encrypted and queen.is_encrypted_v1(c.tenant_id, c.queue) "
-        "from queen.log_timers_claim_v1($1, $2, $3, $4, $5) c",
-        kWrite};
+    kTimersClaim{"timers_claim",
+                 // With a bare $6, PostgreSQL would plan every claim anew, to fold that constant.
+                 "select c.*, (select $6) and not c.encrypted and "
+                 "queen.is_encrypted_v1(c.tenant_id, c.queue) "
+                 "from queen.log_timers_claim_v1($1, $2, $3, $4, $5) c",
+                 kWrite};
 const Query<std::vector<FiredRow>(std::vector<FiredSegment>, std::vector<MemberArguments>)> kFire{
     "timers_fire",
     "select status = 'fired', pid, coalesce(queen.log_top_priority_v1(pid, first_offset), 0) "

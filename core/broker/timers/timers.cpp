@@ -137,17 +137,22 @@ Task<Result<void>> Timers::stage(std::string_view tenant, std::span<TimerOp> ops
         if (!op.sets()) {
             continue;
         }
-        if (!op.message_id.known()) {
-            op.message_id = ids_.next();
-        }
         const auto queue = static_cast<std::size_t>(
             std::lower_bound(queues.begin(), queues.end(), op.queue) - queues.begin());
-        if (auto set = set_encryption_mode(op, encrypted.at(queue), encryption_.cipher()); !set) {
-            co_return fail(set.error().code,
-                           "timer " + std::to_string(i) + ": " + set.error().message);
-        }
+        QUEEN_CHECK(stage(op, i, encrypted.at(queue)));
     }
     co_return {};
+}
+
+Result<void> Timers::stage(TimerOp& op, std::size_t index, bool encrypts) {
+    if (!op.message_id.known()) {
+        op.message_id = ids_.next();
+    }
+    if (const auto set = set_encryption_mode(op, encrypts, encryption_.cipher()); !set) {
+        return fail(set.error().code,
+                    "timer " + std::to_string(index) + ": " + set.error().message);
+    }
+    return {};
 }
 
 void Timers::notify_driver(std::span<const TimerVerdict> verdicts) const {

@@ -80,6 +80,10 @@ public:
     /// @errors conflict, without a SQLSTATE: the queue is encrypted and there is no key, or the
     /// client expects encryption and the queue has none; not_found, likewise: an unknown time zone
     Task<Result<void>> stage(std::string_view tenant, std::span<TimerOp> ops);
+    /// The same for one timer without a time zone, if the caller knows its queue's mode. The caller
+    /// may guess the mode if the statement that stores the timer checks it.
+    /// @param index of the timer in its request, for the error
+    Result<void> stage(TimerOp& op, std::size_t index, bool encrypts);
     /// Tells the timer driver when the earliest new timer is due. Call it after the commit.
     void notify_driver(std::span<const TimerVerdict> verdicts) const;
     /// The same for a timer that another statement has set or made due.

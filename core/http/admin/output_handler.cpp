@@ -61,7 +61,7 @@ Task<Result<std::vector<OutputPage>>> wait_for_output(Call& call, const OutputRe
 }
 
 Response read_output_of_job(Call& call, bool is_log) {
-    QUEEN_TRY(const auto job, job_in_path(call));
+    QUEEN_TRY(const auto job, relayed_job_in_path(call));
     QUEEN_TRY(const auto after, read_output_offset(call.query()));
     QUEEN_TRY(const auto wait, call.query().boolean("wait"));
     QUEEN_TRY(const auto timeout,

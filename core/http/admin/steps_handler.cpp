@@ -78,8 +78,8 @@ Response post_starting_message(Call& call) {
     QUEEN_TRY(const auto message, bad_body(read_job_message(call.request().body)));
     QUEEN_TRY(auto item, bad_body(read_start_call(call.request().body, job, &call.check())));
     const broker::StartCall start{std::move(item), std::string(call.subject())};
-    QUEEN_TRY(const auto sent, broker::send_or_start(call.engine(), job.tenant,
-                                                     call.parameter("name"), message, start));
+    QUEEN_TRY(const auto sent,
+              broker::send_or_start(call.engine(), job, call.parameter("name"), message, start));
     std::string body;
     json::Writer out(body);
     out.begin_object().key("stored").boolean(sent.stored).key("started").boolean(sent.started);
@@ -118,7 +118,7 @@ Response get_steps(Call& call) {
 }
 
 Response get_children(Call& call) {
-    QUEEN_TRY(const auto job, job_in_path(call));
+    QUEEN_TRY(const auto job, relayed_job_in_path(call));
     QUEEN_TRY(const auto name, read_filter(call.query(), "name"));
     QUEEN_TRY(const auto outcome, read_filter(call.query(), "outcome"));
     QUEEN_TRY(const auto after, read_number(call.query(), "after", -1, -1, 1'000'000));

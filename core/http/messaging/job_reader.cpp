@@ -1,8 +1,8 @@
 #include "http/messaging/job_reader.hpp"
 
 #include "base/text/text.hpp"
-#include "broker/jobs/backlog.hpp"
 #include "broker/jobs/queue_modes.hpp"
+#include "broker/jobs/staged_jobs.hpp"
 #include "broker/produce/delayed_push.hpp"
 #include "http/routing/call.hpp"
 #include "model/names.hpp"
@@ -38,9 +38,13 @@ std::string cut_between_characters(std::string text, std::size_t max_bytes) {
     return text;
 }
 
-Task<Result<broker::JobName>> job_in_path(const Call& call) {
+Result<broker::JobName> job_in_path(const Call& call) {
     const broker::JobName job{call.tenant(), call.parameter("queue"), call.parameter("jobId")};
-    QUEEN_CHECK(check_name("jobId", job.id));
+    return check_name("jobId", job.id).map([&job] { return job; });
+}
+
+Task<Result<broker::JobName>> relayed_job_in_path(const Call& call) {
+    QUEEN_TRY(const auto job, job_in_path(call));
     QUEEN_CHECK(broker::await_staged_job(call.engine(), job));
     co_return job;
 }

@@ -20,8 +20,9 @@ class Call;
 std::string as_label(std::string_view text);
 std::string cut_between_characters(std::string text, std::size_t max_bytes);
 
-/// It waits briefly for a job that is staged.
-Task<Result<broker::JobName>> job_in_path(const Call& call);
+Result<broker::JobName> job_in_path(const Call& call);
+/// Also waits briefly for a job that is staged, for an operation that does not do so itself.
+Task<Result<broker::JobName>> relayed_job_in_path(const Call& call);
 
 /// A delayed message waits as a timer, so it has a timer's limits.
 Result<void> check_delays(std::span<const broker::PushItem> items,

@@ -21,13 +21,13 @@ Response get_job(Call& call) {
         call.exchange().watch([gone] { gone.request_stop(); });
     }
     const broker::JobRead read{std::chrono::milliseconds(wait == true ? timeout : 0),
-                               with_data == true};
+                               with_data == true, true};
     QUEEN_TRY(auto body, broker::read_job(call.engine(), job, read, gone.get_token()));
     co_return json_reply(std::move(body));
 }
 
 Response delete_job(Call& call) {
-    QUEEN_TRY(const auto job, job_in_path(call));
+    QUEEN_TRY(const auto job, relayed_job_in_path(call));
     QUEEN_TRY(auto body, broker::cancel_job(call.engine(), job));
     co_return json_reply(std::move(body));
 }
@@ -51,7 +51,7 @@ Result<broker::JobRepair> read_repair(std::string_view body) {
 }
 
 Response post_retry(Call& call) {
-    QUEEN_TRY(const auto job, job_in_path(call));
+    QUEEN_TRY(const auto job, relayed_job_in_path(call));
     QUEEN_TRY(const auto repair, bad_body(read_repair(call.request().body)));
     if (!repair.any()) {
         QUEEN_TRY(auto body, broker::retry_job(call.engine(), job));
@@ -86,7 +86,7 @@ Result<broker::DueTime> read_due_time(std::string_view body, std::chrono::millis
 }
 
 Response post_reschedule(Call& call) {
-    QUEEN_TRY(const auto job, job_in_path(call));
+    QUEEN_TRY(const auto job, relayed_job_in_path(call));
     const auto horizon = call.services().settings.timers.max_horizon;
     QUEEN_TRY(const auto due, bad_body(read_due_time(call.request().body, horizon)));
     QUEEN_TRY(auto body, broker::reschedule_job(call.engine(), job, due));

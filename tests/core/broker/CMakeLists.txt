@@ -7,6 +7,7 @@ queen_test(broker_test LABELS unit
     pop/consumers_test.cpp
     pop/fill_wait_test.cpp
     pop/parking_test.cpp
+    pop/held_messages_test.cpp
     pop/pop_size_test.cpp
     pop/queue_configs_test.cpp
     pop/segment_cache_test.cpp
