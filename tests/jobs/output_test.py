@@ -202,6 +202,23 @@ class Logs(OutputCase):
         self.assertEqual(texts, [f"{each:03}" + "é" * 4094 for each in range(400 - len(texts), 400)])
         self.assertIn("oldest lines were dropped", broker.ctl("jobs", "log", self.queue.name, "j").stderr)
 
+    def test_first_lines_that_share_a_request_are_stored_like_single_ones(self):
+        others = {name: self.queue.start(name) for name in ("second", "resent", "stale", "values")}
+        self.queue.push(None)
+        self.deliver_again()
+        messages = {"j": self.held, **others, "untracked": self.queue.take()}
+        messages["stale"] = {**others["stale"], "leaseId": self.held["leaseId"]}
+        items = [{**fence(message), "seq": next(numbers), "lines": [{"text": name}]} for name, message in messages.items()]
+        items.insert(0, {**fence(others["values"]), "seq": next(numbers), "values": [1]})
+        items += [items[3], {**fence(others["second"]), "seq": next(numbers), "lines": [{"text": "more"}]}]
+        for _ in range(2):
+            unstored = broker.post("/output", worker="w", items=items)["unstored"]
+            self.assertEqual([(each["index"], each["status"]) for each in unstored], [(4, "lost"), (6, "rejected")])
+        logs = {name: broker.get(self.queue.job_path(name) + "/log")["lines"] for name in ("j", *others)}
+        self.assertEqual({name: [(each["text"], each["attempt"]) for each in lines] for name, lines in logs.items()}, {
+            "j": [("j", self.held["deliveryAttempt"])], "second": [("second", 1), ("more", 1)], "resent": [("resent", 1)],
+            "stale": [], "values": [("values", 1)]})
+
     def test_queenctl_reports_no_loss_for_a_whole_log(self):
         append(self.held, lines=[{"text": "attempt started", "event": "attemptStarted"}])
         for _ in range(10):

@@ -78,48 +78,85 @@ BEGIN
       AND j.started_at IS NOT NULL AND coalesce(j.output_lease, w.lease) = w.lease AND NOT w.is_log FOR UPDATE;
 END $$;
 
+-- _append_output for the usual writes of a locked partition: each is the first output of its job, and has lines. One
+-- statement stores them all. Returns their positions, and leaves any other write alone.
+CREATE OR REPLACE FUNCTION queen._start_logs(p_at queen.ack_target, p_writes queen.output_write[]) RETURNS integer[]
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_cursor queen.log_consumers := p_at.cursor;
+    v_queue  queen.queues := p_at.settings;
+    v_stored integer[];
+BEGIN
+    WITH started AS (
+        UPDATE queen.jobs j SET output_id = gen_random_uuid()
+        FROM (SELECT w.*, r.attempts, (SELECT k.ctid FROM queen.jobs k
+                                       WHERE k.partition_id = w.partition_id AND k."offset" = w."offset" LIMIT 1) AS tid
+              FROM (SELECT DISTINCT ON (w."offset") * FROM unnest(p_writes) WITH ORDINALITY w
+                    ORDER BY w."offset", w.ordinality) w,
+                   LATERAL (SELECT * FROM queen._run_at(v_cursor, w."offset") OFFSET 0) r
+              WHERE w.is_log AND w.entries > 0 AND r.lease = w.lease
+                AND queen._plaintext_error(v_queue, w.encrypted) IS NULL OFFSET 0) w
+        WHERE j.ctid = w.tid AND j.output_id IS NULL AND queen._shown_job_id(j.job_id) IS NOT NULL
+        RETURNING j.output_id, j.earlier_runs, j.earlier_attempts, w.*
+    ), inserted AS (
+        INSERT INTO queen.job_output (output_id, is_log, run, last, total, lease, seq, entries, bytes, attempt,
+                                      encrypted, source, value)
+        SELECT s.output_id, true, coalesce(s.earlier_runs, 0), queen._output_base(NULL) + s.entries, s.bytes, s.lease,
+               s.seq, s.entries, s.bytes, s.attempts + coalesce(s.earlier_attempts, 0), s.encrypted, s.source, s.value
+        FROM started s)
+    SELECT array_agg(s.ordinality) INTO v_stored FROM started s;
+    RETURN v_stored;
+END $$;
+
 -- Returns the position of each write that is not stored, with the status lost or rejected. Only a job's latest lease
 -- can write, also after it has expired or the job has been cancelled.
 CREATE OR REPLACE FUNCTION queen.write_output_v1(p_tenant uuid, p_writes queen.output_write[])
 RETURNS TABLE (n integer, status text, error text)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
-    v_item  record;
-    v_write queen.output_write;
-    v_pid   uuid;
-    v_at    queen.ack_target;
-    v_run   queen.log_runs;
-    v_job   queen.jobs;
+    v_partition record;
+    v_item      record;
+    v_write     queen.output_write;
+    v_at        queen.ack_target;
+    v_started   integer[];
+    v_run       queen.log_runs;
+    v_job       queen.jobs;
 BEGIN
     PERFORM set_config('lock_timeout', queen._push_lock_timeout(), true);
-    FOR v_item IN SELECT * FROM (SELECT generate_subscripts(p_writes, 1) AS place, unnest(p_writes) AS w) u
-                  ORDER BY (u.w).partition_id, (u.w)."offset", u.place
+    FOR v_partition IN
+        SELECT (u.w).partition_id AS id, array_agg(u.w ORDER BY u.place) AS writes,
+               array_agg(u.place ORDER BY u.place) AS places, count(*) FILTER (WHERE (u.w).is_log) AS logs
+        FROM (SELECT generate_subscripts(p_writes, 1) AS place, unnest(p_writes) AS w) u GROUP BY 1 ORDER BY 1
     LOOP
-        n := v_item.place;
-        v_write := v_item.w;
-        IF v_write.partition_id IS DISTINCT FROM v_pid THEN
-            v_pid := v_write.partition_id;
-            v_at := queen._lock_for_ack(p_tenant, v_pid, queen._queue_mode(), false);
-            v_run := NULL;
-        END IF;
-        IF (v_run.offsets @> v_write."offset") IS NOT TRUE THEN  -- the jobs of one pop share a run
-            SELECT * INTO v_run FROM queen._run_at(v_at.cursor, v_write."offset");
-        END IF;
-        IF v_run.lease IS NULL AND (v_at.cursor).partition_id IS NOT NULL THEN
-            v_run := queen._late_run(v_write);
-        END IF;
-        IF v_run.lease IS DISTINCT FROM v_write.lease THEN
-            RETURN QUERY SELECT n, 'lost', NULL::text;
-            CONTINUE;
-        END IF;
-        SELECT * INTO v_job FROM queen._job_at(v_pid, v_write."offset");
-        error := CASE WHEN coalesce(queen._shown_job_id(v_job.job_id), v_job.former_id) IS NULL
-                      THEN 'only a tracked job can have output'
-                      ELSE coalesce(queen._plaintext_error(v_at.settings, v_write.encrypted),
-                                    queen._append_output(v_job, v_run, v_write)) END;
-        IF error IS NOT NULL THEN
-            status := 'rejected';
-            RETURN NEXT;
-        END IF;
+        v_at := queen._lock_for_ack(p_tenant, v_partition.id, queen._queue_mode(), false);
+        v_started := CASE WHEN v_partition.logs > 1 THEN queen._start_logs(v_at, v_partition.writes) END;
+        v_run := NULL;
+        FOR v_item IN
+            SELECT * FROM (SELECT generate_subscripts(v_partition.places, 1) AS i, unnest(v_partition.places) AS place,
+                                  unnest(v_partition.writes) AS w) u
+            WHERE (u.i = ANY (v_started)) IS NOT TRUE ORDER BY (u.w)."offset", u.place
+        LOOP
+            n := v_item.place;
+            v_write := v_item.w;
+            IF (v_run.offsets @> v_write."offset") IS NOT TRUE THEN  -- the jobs of one pop share a run
+                SELECT * INTO v_run FROM queen._run_at(v_at.cursor, v_write."offset");
+            END IF;
+            IF v_run.lease IS NULL AND (v_at.cursor).partition_id IS NOT NULL THEN
+                v_run := queen._late_run(v_write);
+            END IF;
+            IF v_run.lease IS DISTINCT FROM v_write.lease THEN
+                RETURN QUERY SELECT n, 'lost', NULL::text;
+                CONTINUE;
+            END IF;
+            SELECT * INTO v_job FROM queen._job_at(v_partition.id, v_write."offset");
+            error := CASE WHEN coalesce(queen._shown_job_id(v_job.job_id), v_job.former_id) IS NULL
+                          THEN 'only a tracked job can have output'
+                          ELSE coalesce(queen._plaintext_error(v_at.settings, v_write.encrypted),
+                                        queen._append_output(v_job, v_run, v_write)) END;
+            IF error IS NOT NULL THEN
+                status := 'rejected';
+                RETURN NEXT;
+            END IF;
+        END LOOP;
     END LOOP;
 END $$;

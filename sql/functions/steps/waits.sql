@@ -157,8 +157,9 @@ BEGIN
         earlier_failures = coalesce(k.earlier_failures, 0) + p_run.failures
     WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id;
     PERFORM queen._leave_message(p_cursor, j."offset");
-    PERFORM queen._note_progress(q.id, coalesce(j.task, ''), v_now - p_run.charged_at, v_now)
-    WHERE cardinality(p_waits) > 0;  -- otherwise it waits to retry a step
+    IF cardinality(p_waits) > 0 THEN  -- otherwise it continues, or waits to retry a step
+        PERFORM queen._note_progress(q.id, coalesce(j.task, ''), v_now - p_run.charged_at, v_now);
+    END IF;
     IF queen._counts_endings(q.max_running) AND queen._run_is_leased(p_run, v_now) THEN
         PERFORM queen._add_credit(q.id, p_cursor.consumer_group, 1, '{}');
     END IF;

@@ -187,28 +187,37 @@ BEGIN
     END IF;
 END $$;
 
+-- Whether a request of this kind may turn its job into a timer. The broker then sends the job's message with it.
+CREATE OR REPLACE FUNCTION queen._may_suspend(p_kind text) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT p_kind IN ('suspend', 'wait', 'continue') $$;
+
 -- Returns a row for each request, with its position. `ack` is set for one that has ended the delivery of its message.
 CREATE OR REPLACE FUNCTION queen.write_steps_v2(p_tenant uuid, p_requests queen.step_request[])
 RETURNS TABLE (n integer, status text, error text, name text, records queen.step_record[], ack queen.ack_result)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
-    v_partition record;
-    v_at        record;
-    v_done      record;
-    v_request   queen.step_request;
+    v_partition  record;
+    v_at         record;
+    v_has_cursor boolean;  -- whether v_at has the partition's current cursor
+    v_done       record;
+    v_request    queen.step_request;
 BEGIN
     PERFORM set_config('lock_timeout', queen._push_lock_timeout(), true);
-    -- Deleting a queue must not miss a timer.
-    PERFORM pg_advisory_xact_lock_shared(queen._lock_number('deletion'), s.stripe)
-    FROM (SELECT DISTINCT queen._deletion_stripe(p_tenant, k.queue) AS stripe
-          FROM (SELECT DISTINCT w.partition_id FROM unnest(p_requests) w
-                WHERE w.kind IN ('suspend', 'wait', 'continue')) w,
-               queen._partition_names(w.partition_id) k ORDER BY 1) s;
+    -- A suspension sets a timer, which the deletion of its queue must not miss.
+    IF cardinality(p_requests) > 1 OR queen._may_suspend((p_requests[1]).kind) THEN
+        PERFORM pg_advisory_xact_lock_shared(queen._lock_number('deletion'), s.stripe)
+        FROM (SELECT DISTINCT queen._deletion_stripe(p_tenant, k.queue) AS stripe
+              FROM (SELECT DISTINCT w.partition_id FROM unnest(p_requests) w WHERE queen._may_suspend(w.kind)) w,
+                   queen._partition_names(w.partition_id) k ORDER BY 1) s;
+    END IF;
     FOR v_partition IN SELECT w.partition_id AS id, array_agg(w.ordinality::integer ORDER BY w.ordinality) AS requests
                        FROM unnest(p_requests) WITH ORDINALITY w GROUP BY 1 ORDER BY 1
     LOOP
-        v_at := queen._lock_for_ack(p_tenant, v_partition.id, queen._queue_mode(), false);
+        v_has_cursor := false;
         FOREACH n IN ARRAY v_partition.requests LOOP
+            IF NOT v_has_cursor THEN
+                v_at := queen._lock_for_ack(p_tenant, v_partition.id, queen._queue_mode(), false);
+            END IF;
             v_request := p_requests[n];
             v_done := queen._apply_step_request(v_at.cursor, v_at.settings, v_at.partition, v_request);
             status := v_done.o_status;
@@ -229,9 +238,7 @@ BEGIN
                                               FROM queen._runs_of(v_request.lease, v_partition.id,
                                                                   queen._queue_mode())));
             END IF;
-            IF status IN ('ready', 'suspended') THEN  -- the cursor has changed
-                v_at := queen._lock_for_ack(p_tenant, v_partition.id, queen._queue_mode(), false);
-            END IF;
+            v_has_cursor := status NOT IN ('ready', 'suspended');
             RETURN NEXT;
         END LOOP;
     END LOOP;

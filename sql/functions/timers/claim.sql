@@ -32,19 +32,21 @@ DECLARE
     v_now   timestamptz := queen._clock();
     v_cap   bigint := greatest(p_cap, 1);
     v_first timestamptz;
-    v_due   bigint;
+    v_due   bigint := 0;
 BEGIN
     SELECT min(h.visible_at) INTO v_first
     FROM queen._timer_shards(p_shards) AS s (shard)
     CROSS JOIN LATERAL (SELECT t.visible_at FROM queen.log_timers t WHERE t.shard = s.shard
                         ORDER BY t.visible_at LIMIT 1) h;
-    SELECT count(*) INTO v_due
-    FROM (SELECT 1
-          FROM queen._timer_shards(p_shards) AS s (shard)
-          CROSS JOIN LATERAL (SELECT 1 FROM queen.log_timers t
-                              WHERE t.shard = s.shard AND t.visible_at <= v_now
-                              ORDER BY t.visible_at LIMIT v_cap + 1) h
-          LIMIT v_cap + 1) w;
+    IF v_first <= v_now THEN
+        SELECT count(*) INTO v_due
+        FROM (SELECT 1
+              FROM queen._timer_shards(p_shards) AS s (shard)
+              CROSS JOIN LATERAL (SELECT 1 FROM queen.log_timers t
+                                  WHERE t.shard = s.shard AND t.visible_at <= v_now
+                                  ORDER BY t.visible_at LIMIT v_cap + 1) h
+              LIMIT v_cap + 1) w;
+    END IF;
     RETURN QUERY
     SELECT (extract(epoch FROM v_first - v_now) * 1000000)::bigint, least(v_due, v_cap),
            v_due > v_cap,

@@ -108,6 +108,9 @@ BEGIN
           FROM queen.log_timers l
           -- IS TRUE keeps the planner from answering this from the index on visible_at.
           WHERE l.ctid = ANY (p_rows) AND (l.visible_at <= p_now) IS TRUE FOR UPDATE SKIP LOCKED) l;
+    IF v_skipped IS NULL AND v_calls IS NULL THEN
+        RETURN coalesce(v_free, '{}');
+    END IF;
     PERFORM queen._finish_timers(v_skipped, false) WHERE v_skipped IS NOT NULL;
     RETURN v_free || ARRAY(SELECT queen._admit_call(c) FROM unnest(v_calls) c);
 END $$;

@@ -116,22 +116,24 @@ BEGIN
         RAISE EXCEPTION 'QTIMER: a segment without a name, or with other rows than messages'
             USING ERRCODE = '22023';
     END IF;
-    PERFORM 1 FROM unnest(p_tenants, p_queues, p_partitions) AS s (tenant, queue, part)
-    GROUP BY s.tenant, s.queue COLLATE "C", s.part COLLATE "C"
-    HAVING count(*) > 1;
-    IF FOUND THEN
-        RAISE EXCEPTION 'QTIMER: two segments of one partition' USING ERRCODE = '22023';
-    END IF;
-    PERFORM 1
-    FROM unnest(p_row_segments, p_row_keys) AS r (seg, key)
-    WHERE NOT coalesce(r.seg BETWEEN 1 AND v_n, false)
-    UNION ALL
-    SELECT 1
-    FROM unnest(p_row_segments, p_row_keys) AS r (seg, key)
-    GROUP BY p_tenants[r.seg], p_queues[r.seg] COLLATE "C", r.key COLLATE "C"
-    HAVING count(*) > 1;
-    IF FOUND THEN
-        RAISE EXCEPTION 'QTIMER: a row without a segment, or in two' USING ERRCODE = '22023';
+    IF p_row_segments <> '{1}' THEN  -- a lone timer can have none of these errors
+        PERFORM 1 FROM unnest(p_tenants, p_queues, p_partitions) AS s (tenant, queue, part)
+        GROUP BY s.tenant, s.queue COLLATE "C", s.part COLLATE "C"
+        HAVING count(*) > 1;
+        IF FOUND THEN
+            RAISE EXCEPTION 'QTIMER: two segments of one partition' USING ERRCODE = '22023';
+        END IF;
+        PERFORM 1
+        FROM unnest(p_row_segments, p_row_keys) AS r (seg, key)
+        WHERE NOT coalesce(r.seg BETWEEN 1 AND v_n, false)
+        UNION ALL
+        SELECT 1
+        FROM unnest(p_row_segments, p_row_keys) AS r (seg, key)
+        GROUP BY p_tenants[r.seg], p_queues[r.seg] COLLATE "C", r.key COLLATE "C"
+        HAVING count(*) > 1;
+        IF FOUND THEN
+            RAISE EXCEPTION 'QTIMER: a row without a segment, or in two' USING ERRCODE = '22023';
+        END IF;
     END IF;
     IF v_n = 0 THEN
         RETURN;
@@ -143,9 +145,11 @@ BEGIN
     v_whole := ARRAY(SELECT bool_and(r.tid IS NOT NULL)
                      FROM unnest(p_row_segments, v_held) AS r (seg, tid)
                      GROUP BY r.seg ORDER BY r.seg);
-    UPDATE queen.log_timers t SET claim_token = NULL, claimed_until = NULL
-    WHERE t.ctid = ANY (ARRAY(SELECT r.tid FROM unnest(p_row_segments, v_held) AS r (seg, tid)
-                              WHERE NOT v_whole[r.seg]));
+    IF false = ANY (v_whole) THEN
+        UPDATE queen.log_timers t SET claim_token = NULL, claimed_until = NULL
+        WHERE t.ctid = ANY (ARRAY(SELECT r.tid FROM unnest(p_row_segments, v_held) AS r (seg, tid)
+                                  WHERE NOT v_whole[r.seg]));
+    END IF;
     -- Timers are not deduplicated.
     SELECT array_agg(n ORDER BY n),
            array_agg(queen._plain_segment(p_tenants[n], p_queues[n], p_partitions[n], p_hashes[n], p_blobs[n], NULL,
