@@ -1,7 +1,10 @@
-// Overview in an incident with 15 troubled queues. With SCREENSHOTS set to a folder, the tests save the page there.
+// Overview in an incident with 15 troubled queues, and of a healthy system.
+// With SCREENSHOTS set to a folder, the tests save the page there.
 import assert from 'node:assert/strict';
 import { after, afterEach, before, beforeEach, describe, it } from 'node:test';
+import { fileURLToPath } from 'node:url';
 import { Broker } from '../support/broker.mjs';
+import { Process } from '../support/process.mjs';
 import { launch, rejectGarbage, Tab } from './browser.mjs';
 import { Api, HOUR_MS, range } from './support.mjs';
 
@@ -184,5 +187,44 @@ describe('Overview', () => {
       assert.equal(overflowing, 0, `at ${width} px`);
       await screenshot(`overview-${width}-${colorScheme}`);
     }
+  });
+});
+
+describe('Overview of a healthy system', () => {
+  const PROGRAM = fileURLToPath(new URL('shop/healthy.py', import.meta.url));
+  /** The queues of each worker. */
+  const WORKERS = [
+    ['mail', 'webhooks'],
+    ['mail', 'webhooks', 'billing'],
+    ['thumbnails', 'exports'],
+  ];
+  const folder = process.env.SCREENSHOTS;
+  let broker, browser, processes;
+
+  before(async () => {
+    broker = await Broker.start();
+    const start = (queues) => new Process(['/usr/bin/python3', PROGRAM, ...queues], { env: { QUEEN_URL: broker.url } });
+    processes = [...WORKERS, []].map(start);
+    browser = await launch();
+  });
+  after(async () => {
+    await Promise.all([browser?.close(), ...processes.map((each) => each.stop('SIGKILL'))]);
+    await broker.stop();
+  });
+
+  it('says that no queue needs action', async () => {
+    const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
+    await rejectGarbage(page);
+    const tab = new Tab(page, broker.url);
+    await broker.reaches('queen_process_ack_messages_total', 100);
+    await new Api(broker).post('stats/refresh');
+    await tab.open('overview', { hours: 0 });
+    await tab.sees('3', tab.tile('Workers'));
+    await tab.sees('5', tab.tile('Queues'));
+    if (folder) await page.waitForTimeout(90_000); // the live charts fill
+    await tab.sees('No queue needs action.');
+    await tab.sees('0', tab.tile('Dead letters'));
+    if (folder) await page.screenshot({ path: `${folder}/overview-healthy.png` });
+    tab.check();
   });
 });
