@@ -1,6 +1,5 @@
 """The base class of tests that run an application from a folder of its own."""
 import os
-import re
 import shutil
 import signal
 import subprocess
@@ -10,10 +9,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from harness.manual import printed
 from harness.scenario import WORK, Scenario
 from support.waiting import TIMEOUT, eventually
 
-README = Path(__file__).parents[3] / "README.md"
 Process = subprocess.Popen[bytes]
 
 
@@ -42,7 +41,7 @@ class Deployment(Scenario):
         self.folder = Path(tempfile.mkdtemp(prefix="queen-deployed-"))
         self.addCleanup(shutil.rmtree, self.folder)
         shutil.copytree(Path(__file__).parent / "programs", self.folder, dirs_exist_ok=True)
-        tasks = re.findall(r"(?s)cat > tasks.py <<'END'\n(.*?)END\n", README.read_text())[0]
+        tasks = printed("README.md", "def welcome", fence="python")
         (self.folder / "tasks.py").write_text(tasks.replace('"accounts"', repr(self.queue)))
         (self.folder / "node_modules/.bin").mkdir(parents=True)
         (self.folder / "node_modules/queen-broker").symlink_to(WORK / "typescript")
