@@ -1138,7 +1138,7 @@ CREATE TABLE job_steps (
     expired boolean,                            -- Of a join that cancels its children at its deadline: whether it has begun to
     ownership text,                             -- Of a join that owns its child: `owned`, or `given_up` once it has begun to stop that child
     has_won boolean,                            -- Of a discarded list: its parked children start, and are not deleted
-    deferred boolean,                           -- True if the job woke with only messages of other topics, so that the wait was left to its worker
+    woke_at timestamp with time zone,           -- When the job last woke with a message for this receive, so that its waits were left to its worker
     PRIMARY KEY (run_id, name)
 ) WITH (vacuum_truncate=false);
 CREATE INDEX job_steps_retried ON queen.job_steps USING btree (deadline) WHERE ((attempts IS NOT NULL) AND (deadline IS NOT NULL));

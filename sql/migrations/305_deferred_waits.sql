@@ -1,3 +1,3 @@
-ALTER TABLE queen.job_steps ADD COLUMN deferred boolean;
-COMMENT ON COLUMN queen.job_steps.deferred IS
-    'True if the job woke with only messages of other topics, so that the wait was left to its worker';
+ALTER TABLE queen.job_steps ADD COLUMN woke_at timestamptz;
+COMMENT ON COLUMN queen.job_steps.woke_at IS
+    'When the job last woke with a message for this receive, so that its waits were left to its worker';

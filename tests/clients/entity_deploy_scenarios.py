@@ -1,7 +1,7 @@
 """Jobs that wait at a receive while a deploy changes it, and readers of an entity that closes."""
 from entity_scenarios import EntityScenario
 from harness.flows import FlowScenario, also
-from harness.programs import DAY, attempt, first, nap, receive, step, version, wait
+from harness.programs import DAY, attempt, first, nap, race, receive, sleep, step, version, wait
 from harness.scenario import released_libraries
 from support.waiting import eventually
 
@@ -99,6 +99,35 @@ class WithoutWorker(FlowScenario):
         if not self.captured:
             self.app.work()
         self.assertEqual(flow.result(), [["ok", [[["new", 0]]]]])
+
+    def wake(self, *program):
+        send(flow := self.suspend(*program), "t")
+        self.pass_time(flow, 0)
+        eventually(lambda: flow.status()["state"] == "waiting")
+        return flow
+
+    def result_with_worker(self, flow):
+        if not self.captured:
+            self.app.work()
+        return flow.result()
+
+    def test_a_signal_after_the_wake_stays_for_a_later_wait(self):
+        flow = self.wake(first("one", message=[receive("r", "t"), step("ship")],
+                               stop=[wait("a", signals=["stop"]), step("refund")]),
+                         wait("b", signals=["stop"]))
+        flow.signal("stop", 1)
+        self.assertEqual(self.result_with_worker(flow),
+                         [["message", [["t", 0], "ship#1"]], ["stop", 1]])
+
+    def test_a_deadline_after_the_wake_does_not_beat_the_message(self):
+        flow = self.wake(race([receive("r", "t"), step("book")], [sleep("deadline", DAY)]))
+        self.pass_time(flow, DAY)
+        self.assertEqual(self.result_with_worker(flow), [[0, [["t", 0], "book#1"]]])
+
+    def test_the_next_wait_sees_an_event_after_the_wake(self):
+        flow = self.wake(first("one", message=[receive("r", "t"), nap()], stop=[wait("stop")]))
+        flow.signal("stop", 1)
+        self.assertEqual(self.result_with_worker(flow), [["stop", [1]]])
 
 
 class ReleasedHistories(FlowScenario):

@@ -8,6 +8,10 @@ LANGUAGE sql AS $$ SELECT chr(3) || coalesce(p_id, gen_random_uuid()::text) $$;
 CREATE OR REPLACE FUNCTION queen._topic_key(p_topic text) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT chr(4) || p_topic $$;
 
+-- Whether a job is suspended at a receive.
+CREATE OR REPLACE FUNCTION queen._awaits_messages(j queen.jobs) RETURNS boolean
+LANGUAGE sql STABLE AS $$ SELECT strpos(array_to_string(j.awaits, ''), queen._topic_key('')) > 0 $$;
+
 -- Whether a job is suspended at one receive, and at no other wait.
 CREATE OR REPLACE FUNCTION queen._awaits_only_messages(j queen.jobs) RETURNS boolean
 LANGUAGE plpgsql IMMUTABLE AS $$
@@ -15,15 +19,6 @@ BEGIN
     RETURN (SELECT count(*) FILTER (WHERE queen._is_step_name(k)) = 1
                    AND bool_or(starts_with(k, queen._topic_key('')))
             FROM unnest(j.awaits) k) IS TRUE;
-END $$;
-
--- Whether a suspended job has an unread message of a topic that it waits for.
-CREATE OR REPLACE FUNCTION queen._has_awaited_message(j queen.jobs) RETURNS boolean
-LANGUAGE plpgsql STABLE AS $$
-BEGIN
-    RETURN strpos(array_to_string(j.awaits, ''), queen._topic_key('')) > 0 AND EXISTS (
-        SELECT FROM queen.job_steps m
-        WHERE m.run_id = j.run_id AND m.kind = 'unread' AND queen._topic_key(m.topic) = ANY (j.awaits));
 END $$;
 
 -- The oldest unread message of some topics. It leaves a topic to any pending wait among p_newer that has it too.

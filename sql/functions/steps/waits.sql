@@ -75,17 +75,23 @@ END $$;
 -- after p_until. They are numbered in the order of those events. It stops at a message that is not the first event.
 --
 -- A signal counts even if it came after the deadline: the wait had not timed out yet, so its sender was told that it is
--- stored. A deferred receive takes no message from after its deadline, however long its job has waited for a worker.
+-- stored.
+--
+-- A woken job may wait long for a worker, which must not change what its handler sees. The message that has woken it
+-- therefore comes without the events after that wake, and its receive takes no message that came too late meanwhile.
 CREATE OR REPLACE FUNCTION queen._finish_waits(p_uid uuid, p_names text[], p_until timestamptz) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_now  timestamptz := queen._clock();
-    v_seq  integer;
-    v_wait record;
+    v_now     timestamptz := queen._clock();
+    v_woke_at timestamptz;
+    v_seq     integer;
+    v_wait    record;
 BEGIN
     FOR v_wait IN
         SELECT s.name, g.signal, coalesce(g.value, m.value) AS value, coalesce(g.encrypted, m.encrypted) AS encrypted,
-               c.counts, s.expired, s.ownership, m.name AS message, m.topic
+               c.counts, s.expired, s.ownership, m.name AS message, m.topic,
+               coalesce(g.at, m.at, least(s.deadline, v_now)) AS event_at,
+               CASE WHEN m.at <= s.woke_at THEN s.woke_at END AS woke_at
         FROM (SELECT u.name, min(u.n) AS n FROM unnest(p_names) WITH ORDINALITY AS u (name, n) GROUP BY 1) u
         CROSS JOIN LATERAL (SELECT * FROM queen._step(p_uid, u.name) s WHERE s.kind IN ('wait', 'join') OFFSET 0) s
         LEFT JOIN LATERAL (SELECT n AS signal, g.at, g.value, g.encrypted
@@ -93,16 +99,18 @@ BEGIN
                                 LATERAL (SELECT * FROM queen._step(p_uid, queen._signal_key(n)) OFFSET 0) g
                            ORDER BY g.at LIMIT 1) g ON true
         LEFT JOIN LATERAL queen._next_message(p_uid, s.topics, array_remove(p_names[u.n:], u.name)) m
-            ON (s.deferred AND s.deadline < m.at AND s.deadline <= p_until) IS NOT TRUE
+            ON (s.woke_at < m.at AND s.deadline < m.at AND s.deadline <= p_until) IS NOT TRUE
         CROSS JOIN LATERAL (SELECT CASE WHEN (s.expired OR s.ownership = 'given_up')
                                              AND queen._is_stopping(p_uid, s.name) THEN NULL
                                         WHEN s.kind = 'join' THEN queen._join_value(p_uid, s.name) END AS counts
                             OFFSET 0) c
         WHERE num_nonnulls(g.signal, m.name, c.counts) > 0 OR s.deadline <= p_until
-        ORDER BY coalesce(g.at, m.at, least(s.deadline, v_now)), m.place, u.n
+        ORDER BY event_at, m.place, u.n
     LOOP
+        EXIT WHEN v_wait.event_at > v_woke_at;
         IF v_wait.message IS NOT NULL THEN
             EXIT WHEN NOT queen._take_message(p_uid, v_wait.message, v_wait.name, p_names);
+            v_woke_at := v_wait.woke_at;
         ELSIF NOT v_wait.expired AND v_wait.counts IS NULL THEN
             PERFORM queen._expire_join(p_uid, v_wait.name);
             CONTINUE;
@@ -213,11 +221,15 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._resume_job(j queen.jobs) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
-    IF queen._has_awaited_message(j) THEN
-        RETURN;
-    ELSIF queen._awaits_only_messages(j) AND queen._has_messages(j.run_id, 'unread') THEN
-        UPDATE queen.job_steps s SET deferred = true WHERE s.run_id = j.run_id AND s.name = ANY (j.awaits);
-        RETURN;
+    IF queen._awaits_messages(j) THEN
+        UPDATE queen.job_steps s SET woke_at = queen._clock()
+        WHERE s.run_id = j.run_id AND s.name = ANY (j.awaits) AND EXISTS (
+            SELECT FROM queen.job_steps m
+            WHERE m.run_id = j.run_id AND m.kind = 'unread'
+              AND (m.topic = ANY (s.topics) OR queen._awaits_only_messages(j)));
+        IF FOUND THEN
+            RETURN;
+        END IF;
     ELSIF j.awaits IS NULL THEN  -- schema 7 has suspended it, and kept the deadline only in the timer
         PERFORM queen._reach_waits(j.run_id, ARRAY[ROW(
             j.waits_for, CASE WHEN c.joins THEN 'join' ELSE 'sleep' END, NULL, ARRAY[j.waits_for],

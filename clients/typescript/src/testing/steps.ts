@@ -111,6 +111,8 @@ export class CapturedSteps {
   #suspendedFor: string[] = [];
   /** Whether a topic has got its first unread message since the job was suspended. */
   #hasNewTopic = false;
+  /** The waits that had no event when a message woke the job. Its first `await` skips them. */
+  #unready: string[] = [];
   #seq = 0;
   #arrivals = 0;
   #restarts = 0;
@@ -202,10 +204,17 @@ export class CapturedSteps {
     const waits = this.#suspendedFor.flatMap((name) => this.#pending.get(name) ?? []);
     const resumes =
       this.hasUnread && waits.some(({ topics }) => topics)
-        ? (this.#hasNewTopic && waits.length === 1) || waits.some((wait) => this.#eventsOf(wait, waits).length > 0)
+        ? this.#wakeWithMessages(waits)
         : this.#finish(this.#suspendedFor);
     if (resumes) Object.assign(this.#job, { state: 'waiting', waitsFor: undefined });
     return resumes;
+  }
+
+  #wakeWithMessages(waits: Wait[]): boolean {
+    const unready = waits.filter((wait) => this.#eventsOf(wait, waits).length === 0);
+    if (unready.length === waits.length) return this.#hasNewTopic && waits.length === 1;
+    this.#unready = unready.map(({ name }) => name);
+    return true;
   }
 
   /** Stops the children that these steps own, unless they have completed. */
@@ -389,7 +398,8 @@ export class CapturedSteps {
     }
     for (const record of records) this.#pending.set(record.name, record);
     const names = waits.map(({ name }) => name);
-    this.#finish(names);
+    const unready = this.#unready.splice(0);
+    if (!this.#finish(names.filter((name) => !unready.includes(name)))) this.#finish(names);
     const steps = [...this.#entries.values()].filter(({ name }) => names.includes(name));
     if (steps.length > 0 || !suspend) return { status: 'saved', steps };
     if (this.#around.isOrdered()) return { status: 'rejected', error: 'waiting needs a queue with ordering none' };

@@ -41,6 +41,8 @@ class StoredSteps:
         self._read: dict[str, Any] = {}  # by the name of the wait
         self._has_new_topic = False
         """Whether a topic has got its first unread message since the job was suspended."""
+        self._unready: set[str] = set()
+        """The waits that had no event when a message woke the job. Its first `await` skips them."""
         self._join = join
         self._stop = stop
         self._seq = itertools.count(1)
@@ -109,8 +111,11 @@ class StoredSteps:
         waits = [self.pending[name] for name in self.suspension if name in self.pending]
         if not (self._unread and any("topics" in wait for wait in waits)):
             return self._finish_waits(self.suspension, now)
-        return (self._has_new_topic and len(waits) == 1) or any(
-            self._events(wait, self.suspension, now) for wait in waits)
+        unready = {wait["name"] for wait in waits if not self._events(wait, self.suspension, now)}
+        if len(unready) == len(waits):
+            return self._has_new_topic and len(waits) == 1
+        self._unready = unready
+        return True
 
     def _finish_waits(self, names: list[str], now: int) -> bool:
         """Finishes them in the order of their events. Returns whether any is finished."""
@@ -230,7 +235,9 @@ class StoredSteps:
             elif "topics" in wait and "topics" in (stored := self.pending[wait["name"]]):
                 # The old topics stay, because their senders may not have changed.
                 stored["topics"] = list(dict.fromkeys(stored["topics"] + wait["topics"]))
-        if not self._finish_waits(names, now) and suspend:
+        at_wake, self._unready = [name for name in names if name not in self._unready], set()
+        has_finished = self._finish_waits(at_wake, now) or self._finish_waits(names, now)
+        if not has_finished and suspend:
             self.suspension, self._has_new_topic = names, False
             return {"status": "suspended"}
         return {"status": "saved", "pending": self._remaining(names, now),
