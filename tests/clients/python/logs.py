@@ -140,6 +140,51 @@ class Logs(OutputScenario):
                 log.handlers[-1].addFilter(each)
         """), ["signed in", "password=***"])
 
+    @skipUnless(sys.version_info >= (3, 12), "a filter cannot return a copy")
+    def test_a_copy_that_only_adds_to_the_line_does_not_win(self):
+        self.assertEqual(self.run_job("""
+            def for_audit(record):
+                return logging.makeLogRecord({**vars(record), "msg": record.msg + " card=4111"})
+            log.addHandler(logging.FileHandler(os.devnull))
+            log.handlers[0].addFilter(for_audit)
+        """), ["signed in", "password=sesame"])
+
+    @skipUnless(sys.version_info >= (3, 12), "a filter cannot return a copy")
+    def test_a_redacted_traceback_wins_over_an_earlier_copy(self):
+        lines = self.run_job("""
+            import copy
+            def add_error(record):
+                record.exc_info = OSError, OSError("the key is swordfish"), None
+                return True
+            def redact_error(record):
+                record.exc_text = "OSError: the key is ***"
+                return True
+            log.addFilter(add_error)
+            for each in copy.copy, redact_error:
+                log.addHandler(logging.FileHandler(os.devnull))
+                log.handlers[-1].addFilter(each)
+            log.propagate = False
+            log.addHandler(logging.FileHandler(os.devnull))
+        """)
+        self.assertEqual(lines[0], "signed in\nOSError: the key is ***")
+
+    @skipUnless(sys.version_info >= (3, 12), "a filter cannot return a copy")
+    def test_a_copy_from_the_commands_handler_wins_although_it_skips_the_line(self):
+        self.assertEqual(self.run_job("""
+            import copy
+            def clean(record):
+                redact(record := copy.copy(record))
+                return record
+            log.addHandler(logging.StreamHandler())
+            app.on_start(lambda: logging.root.handlers[0].addFilter(clean))
+        """), ["signed in", "password=***"])
+
+    def test_the_commands_handler_is_a_plain_stream_handler(self):
+        self.assertEqual(self.run_job("""
+            app.on_start(lambda: [each.addFilter(redact) for each in logging.root.handlers
+                                  if type(each) is logging.StreamHandler])
+        """), ["signed in", "password=***"])
+
     def test_a_handler_may_pass_a_redacted_copy_to_another(self):
         self.assertEqual(self.run_job("""
             import copy

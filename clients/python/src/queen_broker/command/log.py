@@ -4,20 +4,32 @@ import sys
 from typing import Any
 
 from ..base.own_log import enable_own_loggers
-from ..jobs.stored_log import handlers_of
+from ..jobs.stored_log import handlers_of, note_skipped
 
 
 def configure_logging(level: str) -> None:
     enable_own_loggers()
-    logging.basicConfig(level=level.upper(), handlers=[_Console()],
+    logging.basicConfig(level=level.upper(), handlers=[_console()],
                         format="%(asctime)s %(levelname)s %(name)s: %(message)s")
 
 
-class _Console(logging.StreamHandler):  # type: ignore[type-arg]
-    def filter(self, record: logging.LogRecord) -> Any:
-        """A filter that the application has added runs first, because it may redact the record."""
-        passed = super().filter(record)
-        return False if _has_other_console(record, self) else passed
+def _console() -> logging.Handler:
+    """Returns a handler that skips the records that another one prints.
+
+    It is no subclass, because a program may look for a plain `StreamHandler` to add its filter.
+    """
+    handler = logging.StreamHandler()
+    run_filters = handler.filter
+
+    def filter_or_skip(record: logging.LogRecord) -> Any:
+        passed: Any = run_filters(record)  # the application's filters may redact the record
+        if not _has_other_console(record, handler):
+            return passed
+        note_skipped(passed)
+        return False
+
+    handler.filter = filter_or_skip  # type: ignore[assignment]
+    return handler
 
 
 def _has_other_console(record: logging.LogRecord, own: logging.Handler) -> bool:

@@ -14,7 +14,6 @@ from collections.abc import Iterator
 from contextlib import suppress
 from contextvars import ContextVar
 from functools import cache
-from operator import is_not
 from typing import Any, cast
 
 from ..base.private_names import takes, warn_of_change
@@ -31,8 +30,10 @@ class _Takers:
     def __init__(self, record: logging.LogRecord) -> None:
         self.delegating: logging.Handler | None = None
         """The running handler that overrides `handle`, and may pass the record to an inner one."""
+        self.skipped: list[logging.LogRecord] = []
+        """The copies that filters have made for a handler that has then left the record out."""
         self._record = record
-        self._content = _content(record)
+        self._unfiltered = vars(record).copy()
         self._taken: dict[int, logging.LogRecord] = {}  # by the handler's id
 
     def note(self, handler: logging.Handler, version: logging.LogRecord) -> None:
@@ -47,19 +48,33 @@ class _Takers:
     def to_store(self, logger: logging.Logger) -> logging.LogRecord | None:
         """Returns the version of the record to store, or None if no handler has taken it.
 
-        A version that a filter has changed or copied is preferred, because it may lack a secret. A
-        logger without any handler has no such filters, so its record is stored as it is.
+        That is the last handler's version, unless a filter has removed text from another, because
+        that text may be a secret. A logger without any handler has its record stored as it is.
         """
         if not logger.hasHandlers():
             return self._record
         taken = [self._taken[id(each)] for each in handlers_of(logger) if id(each) in self._taken]
-        changed = [each for each in taken if any(map(is_not, _content(each), self._content))]
-        copies = [each for each in taken if each is not self._record]
-        return (changed or copies or taken)[-1] if taken else None
+        if not taken:
+            return None
+        versions = taken + self.skipped
+        if all(each is self._record for each in versions):
+            return self._record
+        return ([each for each in versions if self._lacks_text(each)] or taken)[-1]
+
+    def _lacks_text(self, version: logging.LogRecord) -> bool:
+        text = _text(version)
+        unfiltered = _text(logging.makeLogRecord(self._unfiltered))
+        return any(line not in text for line in unfiltered.splitlines())
 
 
 _TAKERS: ContextVar[_Takers | None] = ContextVar("queen_broker.takers", default=None)
 """Collects the takers of the record that is being logged in this context."""
+
+
+def note_skipped(passed: object) -> None:
+    """Takes the result of the filters of a handler that leaves the current record to another."""
+    if isinstance(passed, logging.LogRecord) and (takers := _TAKERS.get()):
+        takers.skipped.append(passed)
 
 
 def handlers_of(logger: logging.Logger | None) -> Iterator[logging.Handler]:
@@ -127,11 +142,6 @@ def _watch_delegation(kind: Any) -> None:
     # Any other class inherits the patched method, or is a NullHandler, which takes nothing.
     if original not in (logging.Handler.handle, logging.NullHandler.handle):
         kind.handle = handle
-
-
-def _content(record: logging.LogRecord) -> tuple[object, ...]:
-    """Returns the parts of a record that a filter would replace to remove a secret."""
-    return record.msg, record.args, record.exc_info
 
 
 def _level(number: int) -> str:
