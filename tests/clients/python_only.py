@@ -1,5 +1,6 @@
 """What only the Python library has: a command line, and calls that block."""
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -7,6 +8,7 @@ from pathlib import Path
 
 import psycopg
 
+import queen_broker
 from harness.scenario import Scenario, steps
 from queen_broker import App, BrokerError
 
@@ -30,6 +32,35 @@ def welcome(to: str) -> str:
 
 job = welcome.enqueue(to="ada@example.com")
 print(job.result(timeout=30))
+"""
+
+UNGUARDED_MODULE = """
+from queen_broker import App
+
+app = App()
+app.on_start(lambda: print("start"))
+app.on_stop(lambda: print("stop"))
+
+@app.task(queue={queue!r}, track=True)
+def charge() -> str:
+    return "paid"
+
+@app.task(queue={queue!r}, track=True)
+def order() -> None:
+    print(charge.enqueue().result(timeout=30))
+
+order.enqueue()
+app.work(drain=True)
+"""
+
+VENDORING_MODULE = """
+import logging.config
+import shop
+from shop.queen_broker.base.own_log import enable_own_loggers, log
+
+logging.config.dictConfig({"version": 1})
+enable_own_loggers()
+print(log.disabled, shop.log.disabled)
 """
 
 
@@ -58,6 +89,19 @@ class CommandLine(Scenario):
                                  module=WAITING_MODULE)
         self.assertEqual((result.returncode, result.stdout), (0, "sent to ada@example.com\n"))
         self.assertIn("waits for a job on import", result.stderr)
+
+    def test_a_handler_that_waits_during_the_import_starts_no_second_worker(self):
+        result = self.run_worker("tasks:app", "--drain", module=UNGUARDED_MODULE)
+        self.assertEqual(result.stdout.split()[:3], ["start", "paid", "stop"])
+        self.assertNotIn("waits for a job on import", result.stderr)
+
+    def test_a_vendored_library_enables_only_its_own_loggers(self):
+        shop = Path(self.enterContext(tempfile.TemporaryDirectory())) / "shop"
+        shutil.copytree(Path(queen_broker.__file__).parent, shop / "queen_broker")
+        (shop / "__init__.py").write_text("import logging\nlog = logging.getLogger('shop')\n")
+        printed = subprocess.check_output(
+            [sys.executable, "-c", VENDORING_MODULE], cwd=shop.parent, text=True, timeout=60)
+        self.assertEqual(printed, "False True\n")
 
     def test_wrong_arguments_are_reported_without_a_traceback(self):
         for arguments, status, text in [(["tasks:missing"], 2, "has no App named missing"),

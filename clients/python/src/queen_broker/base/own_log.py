@@ -4,7 +4,7 @@ import sys
 
 log = logging.getLogger(__name__)
 
-_PACKAGE = __name__.partition(".")[0]
+_PREFIX = __name__.rsplit(".", 2)[0] + "."  # a vendored copy is inside another package
 
 
 def enable_own_loggers() -> None:
@@ -16,6 +16,6 @@ def enable_own_loggers() -> None:
     if not log.disabled:
         return
     for name, module in list(sys.modules.items()):
-        if name.partition(".")[0] == _PACKAGE:
+        if name.startswith(_PREFIX):
             if isinstance(logger := vars(module).get("log"), logging.Logger):
                 logger.disabled = False
