@@ -67,7 +67,7 @@ class ReleasedLibraries(Case):
                 ("message.py", "duplicate: bool", "duplicate: bool; added: int", "Missing.*added"),
                 ("client/handle.py", "hook_ran: bool = False", "", 'no attribute "hook_ran"')],
             Tsc(self.folder(), clients): [
-                ("worker/common/options.ts", "drain?: boolean", "drain?: boolean | 1", "property 'drain'"),
+                ("worker/worker.ts", "drain?: boolean", "drain?: boolean | 1", "property 'drain'"),
                 ("status.ts", "hookRan: boolean", "hookRan: boolean; added: 1", "'added' is miss"),
                 ("queue-state.ts", "readonly pid?: number;", "", "'pid' is missing")],
         }
