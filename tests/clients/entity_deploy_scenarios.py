@@ -100,6 +100,14 @@ class WithoutWorker(FlowScenario):
             self.app.work()
         self.assertEqual(flow.result(), [["ok", [[["new", 0]]]]])
 
+    def test_a_message_after_that_timeout_is_too_late(self):
+        flow = self.suspend(attempt([receive("r", "t", DAY)]))
+        send(flow, "stray")
+        self.pass_time(flow, DAY)
+        eventually(lambda: flow.status()["state"] == "waiting")
+        send(flow, "t")
+        self.assertEqual(self.result_with_worker(flow), [["caught", "StepTimeoutError", []]])
+
     def wake(self, *program):
         send(flow := self.suspend(*program), "t")
         self.pass_time(flow, 0)
@@ -128,6 +136,23 @@ class WithoutWorker(FlowScenario):
         flow = self.wake(first("one", message=[receive("r", "t"), nap()], stop=[wait("stop")]))
         flow.signal("stop", 1)
         self.assertEqual(self.result_with_worker(flow), [["stop", [1]]])
+
+
+class Retries(FlowScenario):
+    def test_a_retry_does_not_overtake_the_message_that_has_woken_its_job(self):
+        self.own_app().start()
+        for outcome in ("declined", "postpone"):
+            worker = self.app.work()
+            charge = step("charge", outcome, retries=1, backoffMs=(DAY, DAY), postponeMs=DAY)
+            flow = self.submit(race([charge], [receive("r", "cancel")]))
+            flow.suspended()
+            worker.stop()
+            send(flow, "stray", "cancel")
+            eventually(lambda: flow.status()["state"] == "waiting")
+            self.app.broker.time_out(flow.queue, flow.id, "kind = 'attempt'")
+            worker = self.app.work()
+            self.assertEqual(flow.result(), [[1, [["cancel", 1]]]])
+            worker.stop()
 
 
 class ReleasedHistories(FlowScenario):

@@ -8,16 +8,15 @@ LANGUAGE sql AS $$ SELECT chr(3) || coalesce(p_id, gen_random_uuid()::text) $$;
 CREATE OR REPLACE FUNCTION queen._topic_key(p_topic text) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT chr(4) || p_topic $$;
 
--- Whether a job is suspended at a receive.
-CREATE OR REPLACE FUNCTION queen._awaits_messages(j queen.jobs) RETURNS boolean
-LANGUAGE sql STABLE AS $$ SELECT strpos(array_to_string(j.awaits, ''), queen._topic_key('')) > 0 $$;
+-- Is among the `awaits` of a suspended job whose messages are left to its worker. No topic is empty.
+CREATE OR REPLACE FUNCTION queen._deferral_key() RETURNS text
+LANGUAGE sql IMMUTABLE AS $$ SELECT queen._topic_key('') $$;
 
--- Whether a job is suspended at one receive, and at no other wait.
+-- Whether a job is suspended at one receive, and at no other wait or step.
 CREATE OR REPLACE FUNCTION queen._awaits_only_messages(j queen.jobs) RETURNS boolean
 LANGUAGE plpgsql IMMUTABLE AS $$
 BEGIN
-    RETURN (SELECT count(*) FILTER (WHERE queen._is_step_name(k)) = 1
-                   AND bool_or(starts_with(k, queen._topic_key('')))
+    RETURN (SELECT count(*) FILTER (WHERE queen._is_step_name(k)) = 1 AND bool_or(k = queen._deferral_key())
             FROM unnest(j.awaits) k) IS TRUE;
 END $$;
 

@@ -1,8 +1,8 @@
 -- Waits, signals and suspension.
 --
 -- A wait is finished only for the holder of its job, or when the job resumes. The numbers of the entries are therefore
--- the order in which the handler sees them. Only the holder takes a message, because only it knows the topics of the
--- code that is deployed.
+-- the order in which the handler sees them. Where it can, a job leaves a message to its holder, because only that knows
+-- the topics of the code that is deployed.
 --
 -- A suspended job is a timer that is due at its first deadline, so it holds back neither a cursor nor retention. A
 -- signal, a message or the last child makes that timer due.
@@ -158,7 +158,11 @@ BEGIN
         awaits = ARRAY(SELECT s.name FROM unnest(p_waits) s
                        UNION ALL
                        SELECT CASE s.kind WHEN 'receive' THEN queen._topic_key(n) ELSE queen._signal_key(n) END
-                       FROM unnest(p_waits) s, unnest(s.signals) n),
+                       FROM unnest(p_waits) s, unnest(s.signals) n
+                       UNION ALL
+                       -- w.wait_ms is the delay of a step, whose retry a worker would start before it awaits a message.
+                       SELECT queen._deferral_key()
+                       WHERE w.wait_ms IS NULL AND EXISTS (SELECT FROM unnest(p_waits) s WHERE s.kind = 'receive')),
         started_at = least(k.started_at, p_run.first_at),
         first_priority = coalesce(k.first_priority, CASE WHEN w.attempts > j.priority THEN j.priority END),
         earlier_attempts = coalesce(k.earlier_attempts, 0) + p_run.attempts - 1,
@@ -221,7 +225,7 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._resume_job(j queen.jobs) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
-    IF queen._awaits_messages(j) THEN
+    IF queen._deferral_key() = ANY (j.awaits) THEN
         UPDATE queen.job_steps s SET woke_at = queen._clock()
         WHERE s.run_id = j.run_id AND s.name = ANY (j.awaits) AND EXISTS (
             SELECT FROM queen.job_steps m

@@ -113,6 +113,8 @@ export class CapturedSteps {
   #hasNewTopic = false;
   /** The waits that had no event when a message woke the job. Its first `await` skips them. */
   #unready: string[] = [];
+  /** The receive that the job's last wake has left to the handler, and how many events had arrived by then. */
+  #woke?: { name: string; arrivals: number };
   #seq = 0;
   #arrivals = 0;
   #restarts = 0;
@@ -202,19 +204,25 @@ export class CapturedSteps {
   wake(): boolean {
     if (this.#job.state !== 'scheduled') return false;
     const waits = this.#suspendedFor.flatMap((name) => this.#pending.get(name) ?? []);
-    const resumes =
-      this.hasUnread && waits.some(({ topics }) => topics)
-        ? this.#wakeWithMessages(waits)
-        : this.#finish(this.#suspendedFor);
+    const resumes = this.#resume(waits);
     if (resumes) Object.assign(this.#job, { state: 'waiting', waitsFor: undefined });
     return resumes;
   }
 
-  #wakeWithMessages(waits: Wait[]): boolean {
-    const unready = waits.filter((wait) => this.#eventsOf(wait, waits).length === 0);
-    if (unready.length === waits.length) return this.#hasNewTopic && waits.length === 1;
-    this.#unready = unready.map(({ name }) => name);
-    return true;
+  #resume(waits: Wait[]): boolean {
+    const events = waits.flatMap((wait) => this.#eventsOf(wait, waits));
+    if (events.some(({ kind }) => kind === 'message')) {
+      this.#unready = waits.filter((wait) => events.every((each) => each.wait !== wait)).map(({ name }) => name);
+      return true;
+    }
+    if (!(this.hasUnread && waits.length === 1 && waits[0]!.topics)) return this.#finish(this.#suspendedFor);
+    this.#woke = { name: waits[0]!.name, arrivals: this.#arrivals };
+    return this.#hasNewTopic || events.length > 0;
+  }
+
+  /** Whether a message came after a receive's deadline, while the woken job had not run yet. */
+  #isTooLate({ at, order }: Moment, { name, deadline }: Wait & { deadline?: number }): boolean {
+    return this.#woke?.name === name && order > this.#woke.arrivals && at >= deadline!;
   }
 
   /** Stops the children that these steps own, unless they have completed. */
@@ -448,7 +456,7 @@ export class CapturedSteps {
     for (const topic of wait.topics ?? []) {
       const isNewest = waits.filter(({ topics }) => topics?.includes(topic)).at(-1) === wait;
       const message = isNewest && [...this.#unread.values()].find((each) => each.topic === topic);
-      if (message) events.push({ ...message, wait, kind: 'message' });
+      if (message && !this.#isTooLate(message, wait)) events.push({ ...message, wait, kind: 'message' });
     }
     // A signal or a message counts even after the deadline, because its sender has been told so.
     if (events.length > 0) return events;

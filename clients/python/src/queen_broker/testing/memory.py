@@ -109,13 +109,14 @@ class StoredSteps:
         A message of another topic wakes only a job that waits for nothing but one receive.
         """
         waits = [self.pending[name] for name in self.suspension if name in self.pending]
-        if not (self._unread and any("topics" in wait for wait in waits)):
+        events = {wait["name"]: self._events(wait, self.suspension, now) for wait in waits}
+        if any(fields["kind"] == "message" for each in events.values() for _, _, fields in each):
+            self._unready = {name for name, each in events.items() if not each}
+            return True
+        if not (self._unread and len(waits) == 1 and "topics" in waits[0]):
             return self._finish_waits(self.suspension, now)
-        unready = {wait["name"] for wait in waits if not self._events(wait, self.suspension, now)}
-        if len(unready) == len(waits):
-            return self._has_new_topic and len(waits) == 1
-        self._unready = unready
-        return True
+        waits[0]["woke"] = next(_events)
+        return self._has_new_topic or any(events.values())
 
     def _finish_waits(self, names: list[str], now: int) -> bool:
         """Finishes them in the order of their events. Returns whether any is finished."""
@@ -251,7 +252,8 @@ class StoredSteps:
         events = [(each["at"], wait, dict(kind="signal", signal=name, value=each["value"]))
                   for name in wait.get("signals", ())
                   if (each := self.signals.get(name)) and name not in self._taken()]
-        if each := "topics" in wait and self._next_message(wait, names):
+        each = "topics" in wait and self._next_message(wait, names)
+        if each and not _is_too_late(each, wait):
             fields = {key: each[key] for key in ("id", "topic", "value")}
             events.append((each["at"], wait, dict(fields, kind="message")))
         if counts := wait.get("join") and self._join(wait["name"]):
@@ -279,3 +281,9 @@ class StoredSteps:
     def _remaining(self, names: list[str], now: int) -> list[Any]:
         return [{**each, "remainingMs": max(each["deadline"] - now, 0)}
                 for name in names if (each := self.pending.get(name))]
+
+
+def _is_too_late(message: Any, wait: Any) -> bool:
+    """Whether a message came after a receive's deadline, while the woken job had not run yet."""
+    time, event = message["at"]
+    return bool(event > wait.get("woke", event) and time >= wait["deadline"])
