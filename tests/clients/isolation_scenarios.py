@@ -187,6 +187,25 @@ class Isolation(ModuleScenario):
         self.assertEqual(letter["errorMessage"], "the job's process exited with status 1")
 
     @only("typescript")
+    def test_a_child_whose_job_fails_in_that_way_runs_its_stop_hooks(self):
+        self.reject_beside_a_job("--processes", 1, more="app.onStop(() => emit('stopped'));")
+        self.events.wait("stopped")
+        self.assertEqual(self.finished("neighbour")["state"], "dead")
+
+    @only("typescript")
+    def test_a_handler_that_throws_keeps_its_outcome_beside_an_uncaught_error(self):
+        self.work("--processes", 1, typescript="""
+            app.task('twice', { queue }, async () => {
+              const decline = async () => { throw new Error('declined'); };
+              const [first, second] = [decline(), decline()];
+              await first;
+              await second;
+            });
+        """)
+        self.enqueue("twice", "j")
+        self.assertIn("declined", self.finished("j")["lastError"])
+
+    @only("typescript")
     def test_a_child_without_a_job_runs_its_stop_hooks_and_is_replaced(self):
         self.work("--processes", 1, typescript=CARELESS + "app.onStop(() => emit('stopped'));")
         self.enqueue("careless", "cause")

@@ -100,11 +100,14 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number): Prom
     await producer.close();
     exit(Number(hasCrashed));
   };
-  // After an uncaught error between jobs, the child runs its stop hooks before it exits. During a job, this callback is
-  // not registered, so Node ends the process at once and the job fails.
+  // After an uncaught error, the child stops in order, because earlier jobs may have left it work to flush. A running
+  // job can save nothing more, and fails when the process exits.
   const crash = () => {
     hasCrashed = true;
-    return api.stop();
+    current = undefined;
+    pipe.flush();
+    void api.stop();
+    return Promise.resolve();
   };
   const forward: StepLink = (kind, text) => {
     // A log line and a value of `job.write` need no response.
@@ -134,10 +137,11 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number): Prom
       );
       const handler = subscription?.handlerOf(job.task, job.payload, job.hasRetryDelay);
       if (!handler) throw new QueenError('a child process has no handler for the job; its code may have changed');
-      registry.onCrash.delete(crash);
       const outcome = await new Promise<Outcome>((resolve) => execute(app, started, job, handler, resolve));
-      await setImmediate(); // Node reports an unhandled rejection only after the handler's last microtask
-      registry.onCrash.add(crash);
+      // Node reports an unhandled rejection only after the handler's last microtask. An error that the handler has
+      // thrown itself is its outcome in any case.
+      if (outcome.status === 'completed') await setImmediate();
+      if (hasCrashed) return new Promise(() => undefined);
       current = undefined;
       pipe.flush();
       const isFull = maxBytes > 0 && process.memoryUsage.rss() > maxBytes;
