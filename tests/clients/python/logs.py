@@ -185,6 +185,33 @@ class Logs(OutputScenario):
                                   if type(each) is logging.StreamHandler])
         """), ["signed in", "password=***"])
 
+    def test_a_handler_may_pass_a_new_record_to_another(self):
+        self.assertEqual(self.run_job("""
+            class Outer(logging.Handler):
+                def handle(self, record):
+                    text = record.getMessage().replace("sesame", "***")
+                    logging.FileHandler(os.devnull).handle(logging.makeLogRecord({"msg": text}))
+            log.addHandler(Outer())
+        """), ["signed in", "password=***"])
+
+    @skipUnless(sys.version_info >= (3, 12), "a filter cannot return a copy")
+    def test_redacted_arguments_win_over_an_earlier_copy(self):
+        lines = self.run_job("""
+            def add_key(record):
+                record.msg, record.args = "key=%(key)s", {"key": "swordfish"}
+                return True
+            def render(record):
+                return logging.makeLogRecord({"msg": record.getMessage()})
+            def redact_key(record):
+                record.args["key"] = "***"
+                return True
+            log.addFilter(add_key)
+            for each in render, redact_key:
+                log.addHandler(logging.FileHandler(os.devnull))
+                log.handlers[-1].addFilter(each)
+        """)
+        self.assertEqual(lines, ["key=***"] * 2)
+
     def test_a_handler_may_pass_a_redacted_copy_to_another(self):
         self.assertEqual(self.run_job("""
             import copy

@@ -13,6 +13,7 @@ import logging
 from collections.abc import Iterator
 from contextlib import suppress
 from contextvars import ContextVar
+from copy import copy
 from functools import cache
 from typing import Any, cast
 
@@ -27,22 +28,26 @@ _formatter = logging.Formatter()
 class _Takers:
     """The handlers that have taken one record, each with its version of that record."""
 
-    def __init__(self, record: logging.LogRecord) -> None:
+    def __init__(self, record: logging.LogRecord, has_choice: bool) -> None:
         self.delegating: logging.Handler | None = None
         """The running handler that overrides `handle`, and may pass the record to an inner one."""
         self.skipped: list[logging.LogRecord] = []
         """The copies that filters have made for a handler that has then left the record out."""
         self._record = record
-        self._unfiltered = vars(record).copy()
+        self._unfiltered: list[str] = []
+        """The lines of the record before any filter, if several handlers may each have a version."""
+        if has_choice:
+            with suppress(Exception):  # the handlers will report a malformed message
+                self._unfiltered = _text(copy(record)).splitlines()
         self._taken: dict[int, logging.LogRecord] = {}  # by the handler's id
 
     def note(self, handler: logging.Handler, version: logging.LogRecord) -> None:
         """Records that a handler has taken a version of the record.
 
-        Other records are ignored, such as the earlier ones that a `MemoryHandler` flushes. A filter
-        may have copied the record, so it is recognized by its time and line.
+        The earlier records that a `MemoryHandler` flushes are ignored. A filter may have copied or
+        rebuilt the record, so only its time tells them apart.
         """
-        if (version.created, version.lineno) == (self._record.created, self._record.lineno):
+        if version.created >= self._record.created:
             self._taken[id(self.delegating or handler)] = version
 
     def to_store(self, logger: logging.Logger) -> logging.LogRecord | None:
@@ -63,8 +68,7 @@ class _Takers:
 
     def _lacks_text(self, version: logging.LogRecord) -> bool:
         text = _text(version)
-        unfiltered = _text(logging.makeLogRecord(self._unfiltered))
-        return any(line not in text for line in unfiltered.splitlines())
+        return any(line not in text for line in self._unfiltered)
 
 
 _TAKERS: ContextVar[_Takers | None] = ContextVar("queen_broker.takers", default=None)
@@ -105,9 +109,10 @@ def capture_logs() -> None:
         output = job._output if job else None
         if not (output and output.stores_log):
             return original(self, record)
-        for each in handlers_of(self):
+        handlers = list(handlers_of(self))
+        for each in handlers:
             _watch_delegation(cast(Any, type(each)))
-        token = _TAKERS.set(takers := _Takers(record))
+        token = _TAKERS.set(takers := _Takers(record, has_choice=len(handlers) > 1))
         try:
             original(self, record)
         finally:
