@@ -368,7 +368,7 @@ INSTANTIATE_TEST_SUITE_P(
                     broken("_shared_runs", "0), 0, -1)", "0), 0, 1)"),
                     broken("_lock_keys", "queen._limits_keys(q)", "false"),
                     broken("_finish_jobs", "j.outcome = 'cancelled' AND", "false AND"),
-                    broken("_register_jobs", "IF queen._is_unfinished(",
+                    broken("_frame_meaning", "IF queen._is_unfinished(",
                            "IF false AND queen._is_unfinished("),
                     broken("_hasten_jobs", "c.unfinished > 0", "false"),
                     broken("_fenced_job", "o_run.lease IS DISTINCT FROM p_lease", "false"),
