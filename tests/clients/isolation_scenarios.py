@@ -193,6 +193,23 @@ class Isolation(ModuleScenario):
         self.assertEqual(self.finished("neighbour")["state"], "dead")
 
     @only("typescript")
+    def test_that_job_is_interrupted_and_the_hooks_may_outlast_their_usual_limit(self):
+        self.work("--processes", 1, "--grace", 600, typescript="""
+            app.onStop(async () => {
+              await new Promise((resolve) => setTimeout(resolve, 5500));
+              emit('flushed');
+            });
+            app.task('query', { queue }, (_, job) => new Promise(() => {
+              job.signal.addEventListener('abort', () => emit('aborted'));
+              Promise.reject(new Error('nobody awaits this'));
+            }));
+        """)
+        self.enqueue("query", "j")
+        self.events.wait("aborted")
+        self.events.wait("flushed")
+        self.assertEqual(self.finished("j")["state"], "dead")
+
+    @only("typescript")
     def test_a_handler_that_throws_keeps_its_outcome_beside_an_uncaught_error(self):
         self.work("--processes", 1, typescript="""
             app.task('twice', { queue }, async () => {

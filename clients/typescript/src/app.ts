@@ -35,7 +35,7 @@ import { Tokens } from './protocol/http/tokens.js';
 import { Transport } from './protocol/http/transport.js';
 import { PUSH, type PushOptions, type Receipt } from './protocol/message.js';
 import { QUEUE, type QueueOptions } from './protocol/queues.js';
-import { WORK, type WorkOptions } from './worker/common/options.js';
+import { GRACE_MS, WORK, type WorkOptions } from './worker/common/options.js';
 import { isChild, serveSupervisor } from './worker/processes/child.js';
 import { Worker } from './worker/worker.js';
 
@@ -304,8 +304,8 @@ export class App<Track extends boolean = false> {
   async work(options: WorkOptions = {}): Promise<void> {
     if (!(options.processes && isChild())) return this.#worker(options).run(options.signal);
     // The supervisor has reported any mistake.
-    const { maxMemoryMb = 0 } = checkOptions('the worker', options, WORK, () => undefined);
-    await serveSupervisor(this.#parts, maxMemoryMb);
+    const { maxMemoryMb = 0, graceMs = GRACE_MS } = checkOptions('the worker', options, WORK, () => undefined);
+    await serveSupervisor(this.#parts, maxMemoryMb, graceMs);
   }
 
   /** Starts a worker in the background. It leaves SIGTERM and SIGINT to the program, which must call `stop`. */

@@ -5,7 +5,7 @@ import { checkInteger, checkRange } from '../../base/errors.js';
 import type { Checked, Table } from '../../base/options.js';
 import { MAX_TIMER_MS } from '../../base/time.js';
 
-const GRACE_MS = 20_000;
+export const GRACE_MS = 20_000;
 export const MAX_GATHER_MS = 1000; // the broker's limit
 /** A label's name or value. `=` and `,` are the separators in the list of labels. */
 const LABEL_PART = /^[^=,\p{Cc}]+$/u;

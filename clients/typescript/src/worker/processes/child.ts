@@ -6,6 +6,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { Worker as Thread } from 'node:worker_threads';
 import { QueenError, report } from '../../base/errors.js';
+import { within } from '../../base/time.js';
 import type { Internals } from '../../client/internals.js';
 import { Attempt, type JobData } from '../../jobs/attempt.js';
 import type { Interruption } from '../../jobs/job.js';
@@ -80,7 +81,7 @@ export function isChild(): boolean {
 }
 
 /** Runs the start hooks, and then the supervisor's jobs. It never returns: the process exits when it is stopped. */
-export async function serveSupervisor(app: Internals, maxMemoryMb: number): Promise<never> {
+export async function serveSupervisor(app: Internals, maxMemoryMb: number, graceMs: number): Promise<never> {
   const { registry, producer, log } = app;
   const maxBytes = maxMemoryMb * 2 ** 20;
   // The application's loaders and instrumentation must not be loaded in the watchdog's thread.
@@ -101,13 +102,15 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number): Prom
     exit(Number(hasCrashed));
   };
   // After an uncaught error, the child stops in order, because earlier jobs may have left it work to flush. A running
-  // job can save nothing more, and fails when the process exits.
+  // job is interrupted, can save nothing more, and fails when the process exits.
   const crash = () => {
+    const job = current;
     hasCrashed = true;
     current = undefined;
     pipe.flush();
-    void api.stop();
-    return Promise.resolve();
+    job?.interrupt('lease_lost');
+    // A stop hook may have to wait for a resource of that job, such as a pooled connection.
+    return within(job ? graceMs : 0, api.stop());
   };
   const forward: StepLink = (kind, text) => {
     // A log line and a value of `job.write` need no response.
