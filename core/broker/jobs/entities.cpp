@@ -1,6 +1,6 @@
 #include "broker/jobs/entities.hpp"
 
-#include "broker/jobs/staged_jobs.hpp"
+#include "broker/jobs/staged_statements.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/push/lost_race.hpp"
 #include "broker/timers/delayed_message.hpp"

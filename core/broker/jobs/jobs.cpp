@@ -4,7 +4,7 @@
 #include "broker/cluster/announce.hpp"
 #include "broker/dead_letters/replay.hpp"
 #include "broker/jobs/payload_reader.hpp"
-#include "broker/jobs/staged_jobs.hpp"
+#include "broker/jobs/staged_statements.hpp"
 #include "broker/jobs/stored_value.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/timers/timers.hpp"

@@ -1,6 +1,7 @@
 #include "broker/jobs/staged_jobs.hpp"
 
 #include "base/await.hpp"
+#include "store/database.hpp"
 
 namespace queen::broker {
 namespace {

@@ -4,7 +4,7 @@
 #include "broker/ack/cursor_acks.hpp"
 #include "broker/ack/failed_messages.hpp"
 #include "broker/ack/logged_acks.hpp"
-#include "broker/jobs/staged_jobs.hpp"
+#include "broker/jobs/staged_statements.hpp"
 #include "broker/jobs/step_argument.hpp"
 #include "broker/jobs/stored_value.hpp"
 #include "broker/pop/held_messages.hpp"
