@@ -208,7 +208,8 @@ class Logs(OutputCase):
         self.deliver_again()
         messages = {"j": self.held, **others, "untracked": self.queue.take()}
         messages["stale"] = {**others["stale"], "leaseId": self.held["leaseId"]}
-        items = [{**fence(message), "seq": next(numbers), "lines": [{"text": name}]} for name, message in messages.items()]
+        items = [{**fence(message), "seq": next(numbers), "lines": [{"text": name}]}
+                 for name, message in messages.items()]
         items.insert(0, {**fence(others["values"]), "seq": next(numbers), "values": [1]})
         items += [items[3], {**fence(others["second"]), "seq": next(numbers), "lines": [{"text": "more"}]}]
         for _ in range(2):
@@ -216,7 +217,8 @@ class Logs(OutputCase):
             self.assertEqual([(each["index"], each["status"]) for each in unstored], [(4, "lost"), (6, "rejected")])
         logs = {name: broker.get(self.queue.job_path(name) + "/log")["lines"] for name in ("j", *others)}
         self.assertEqual({name: [(each["text"], each["attempt"]) for each in lines] for name, lines in logs.items()}, {
-            "j": [("j", self.held["deliveryAttempt"])], "second": [("second", 1), ("more", 1)], "resent": [("resent", 1)],
+            "j": [("j", self.held["deliveryAttempt"])], "second": [("second", 1), ("more", 1)],
+            "resent": [("resent", 1)],
             "stale": [], "values": [("values", 1)]})
 
     def test_queenctl_reports_no_loss_for_a_whole_log(self):

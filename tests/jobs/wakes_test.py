@@ -39,7 +39,8 @@ class Statements(WakeCase):
             broker.get(self.queue.job_path() + "/steps")
             self.assertEqual(broker.step(held, "await", waits=RECEIVE)["steps"][0]["value"], 1)
             self.assertEqual(broker.step(held, "continue")["status"], "suspended")
-            self.assertEqual(broker.step(self.queue.take(), "await", waits=RECEIVE, suspend=True)["status"], "suspended")
+            result = broker.step(self.queue.take(), "await", waits=RECEIVE, suspend=True)
+            self.assertEqual(result["status"], "suspended")
             self.queue.signal("s")
             broker.post(self.queue.job_path() + "/messages/t", value=2)
             self.queue.job()
@@ -76,7 +77,8 @@ class Shortcuts(WakeCase):
         for encrypts in "t", "f", "t":
             broker.sql(f"update queen.queues set encryption_enabled = '{encrypts}' where id = {self.queue.id}")
             self.assertEqual(self.send(1)[0], 200)
-            self.assertEqual(broker.sql(f"select encrypted from queen.mailboxes where queue_id = {self.queue.id}"), encrypts)
+            stored = broker.sql(f"select encrypted from queen.mailboxes where queue_id = {self.queue.id}")
+            self.assertEqual(stored, encrypts)
 
     def test_no_request_reaches_the_previous_job_while_its_successor_is_staged(self):
         broker.ack(self.resumed(), "dlq")
@@ -84,7 +86,8 @@ class Shortcuts(WakeCase):
         requests = [("GET", path), ("GET", path + "?wait=true"), ("GET", path + "/steps"), ("GET", path + "/log"),
                     ("POST", path + "/signals/s", {"value": 1}), ("POST", path + "/messages/t", {"value": 1}),
                     ("POST", path + "/start/t", {"value": 1, "start": {"payload": 1}})]
-        records = f"select count(*) from queen.job_steps s join queen.jobs j using (run_id) where j.queue_id = {self.queue.id}"
+        records = ("select count(*) from queen.job_steps s join queen.jobs j using (run_id) "
+                   f"where j.queue_id = {self.queue.id}")
         with broker.session("select pg_advisory_lock(778120030, 0);"):  # the relay's lock
             broker.sql(f"select queen.enqueue_batch('{json.dumps([self.queue.item()])}')")
             for request in requests:

@@ -35,7 +35,7 @@ class _Takers:
         """The copies that filters have made for a handler that has then left the record out."""
         self._record = record
         self._unfiltered: list[str] = []
-        """The lines of the record before any filter, if several handlers may each have a version."""
+        """The record's lines before any filter, if several handlers may each have a version."""
         if has_choice:
             with suppress(Exception):  # the handlers will report a malformed message
                 self._unfiltered = _text(copy(record)).splitlines()
