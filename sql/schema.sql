@@ -1564,12 +1564,12 @@ CREATE TABLE log_timers (
     partition text NOT NULL DEFAULT 'Default'::text,
     deliver_at timestamp with time zone NOT NULL,  -- no earlier than this
     txn text NOT NULL,                          -- transaction id of the future message
-    message_id uuid NOT NULL,                   -- minted when it was set, stays (TM-6)
+    message_id uuid NOT NULL,                   -- minted when it was set, stays
     payload bytea NOT NULL,                     -- as it will be in the frame
     payload_zstd boolean NOT NULL DEFAULT false,
     encrypted boolean NOT NULL DEFAULT false,   -- the flag travels with the frame
     producer_sub text,
-    attempts integer NOT NULL DEFAULT 0,        -- permanent failures only (F-41)
+    attempts integer NOT NULL DEFAULT 0,        -- permanent failures only
     last_error text,
     claimed_until timestamp with time zone,
     claim_token uuid,

@@ -2,11 +2,12 @@
 -- version of the client. $1 sorts columns by name, because their order depends on a table's history.
 -- $2 is the text of the migrations. A column gets its COMMENT, or else the comment at the end of the line
 -- that defines it there. Without $2, the text has no comments.
+-- A rule id at the end of a comment is left out.
 WITH source AS (
     SELECT l.*, count(*) FILTER (WHERE l.line ~ '^[A-Z]') OVER (ORDER BY l.n) AS statement
     FROM regexp_split_to_table($2, e'\n') WITH ORDINALITY AS l (line, n)
 ), remark AS (
-    SELECT s.n, substring(s.line FROM '\S +-- (.*)') AS text,
+    SELECT s.n, regexp_replace(substring(s.line FROM '\S +-- (.*)'), ' \([A-Z]+-\d+\)$', '') AS text,
            substring(first_value(s.line) OVER (PARTITION BY s.statement ORDER BY s.n)
                      FROM '^(?:CREATE|ALTER) (?:TABLE|TYPE) (?:IF NOT EXISTS )?queen\.(\w+)') AS relname,
            substring(s.line FROM '(?:^ +| +ADD COLUMN (?:IF NOT EXISTS )?)"?(\w+)"? ') AS attname
