@@ -4,7 +4,8 @@ import sys
 
 log = logging.getLogger(__name__)
 
-_PREFIX = __name__.rsplit(".", 2)[0] + "."  # a vendored copy is inside another package
+OWN_PREFIX = __name__.rsplit(".", 2)[0] + "."
+"""The prefix of the library's modules and loggers. A vendored copy is inside another package."""
 
 
 def enable_own_loggers() -> None:
@@ -16,6 +17,6 @@ def enable_own_loggers() -> None:
     if not log.disabled:
         return
     for name, module in list(sys.modules.items()):
-        if name.startswith(_PREFIX):
+        if name.startswith(OWN_PREFIX):
             if isinstance(logger := vars(module).get("log"), logging.Logger):
                 logger.disabled = False

@@ -17,11 +17,10 @@ from copy import copy
 from functools import cache
 from typing import Any, cast
 
+from ..base.own_log import OWN_PREFIX
 from ..base.private_names import takes, warn_of_change
 from .job import CURRENT_JOB
 
-_LIBRARY = __package__.rpartition(".")[0] + "."
-"""The prefix of the library's own loggers, whose records are not stored."""
 _formatter = logging.Formatter()
 
 
@@ -119,7 +118,7 @@ def capture_logs() -> None:
             _TAKERS.reset(token)
         # Formatting a malformed message raises, and the handlers have already reported that.
         with suppress(Exception):
-            if not record.name.startswith(_LIBRARY) and (taken := takers.to_store(self)):
+            if not record.name.startswith(OWN_PREFIX) and (taken := takers.to_store(self)):
                 output.log(_level(record.levelno), _text(taken))
 
     logging.Handler.handle = handle  # type: ignore[assignment]
