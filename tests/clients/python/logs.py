@@ -150,6 +150,16 @@ class Logs(OutputScenario):
         """), ["signed in", "password=sesame"])
 
     @skipUnless(sys.version_info >= (3, 12), "a filter cannot return a copy")
+    def test_a_copy_that_replaces_a_secret_with_another_stores_neither(self):
+        self.assertEqual(self.run_job("""
+            def for_audit(record):
+                text = record.msg.replace("sesame", "of ada")
+                return logging.makeLogRecord({**vars(record), "msg": text})
+            log.addHandler(logging.FileHandler(os.devnull))
+            log.handlers[0].addFilter(for_audit)
+        """), ["signed in", "password=*** ***"])
+
+    @skipUnless(sys.version_info >= (3, 12), "a filter cannot return a copy")
     def test_a_redacted_traceback_wins_over_an_earlier_copy(self):
         lines = self.run_job("""
             import copy

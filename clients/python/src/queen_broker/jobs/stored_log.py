@@ -10,6 +10,7 @@ has passed the handler's filters, because filters may remove secrets. Sentry pas
 handlers of its own, which do not count.
 """
 import logging
+import re
 from collections.abc import Iterator
 from contextlib import suppress
 from contextvars import ContextVar
@@ -22,6 +23,7 @@ from ..base.private_names import takes, warn_of_change
 from .job import CURRENT_JOB
 
 _formatter = logging.Formatter()
+_WORD = re.compile(r"\w+")
 
 
 class _Takers:
@@ -49,21 +51,22 @@ class _Takers:
         if version.created >= self._record.created:
             self._taken[id(self.delegating or handler)] = version
 
-    def to_store(self, logger: logging.Logger) -> logging.LogRecord | None:
-        """Returns the version of the record to store, or None if no handler has taken it.
+    def to_store(self, logger: logging.Logger) -> str | None:
+        """Returns the text to store, or None if no handler has taken the record.
 
         That is the last handler's version, unless a filter has removed text from another, because
         that text may be a secret. A logger without any handler has its record stored as it is.
         """
         if not logger.hasHandlers():
-            return self._record
+            return _text(self._record)
         taken = [self._taken[id(each)] for each in handlers_of(logger) if id(each) in self._taken]
         if not taken:
             return None
         versions = taken + self.skipped
         if all(each is self._record for each in versions):
-            return self._record
-        return ([each for each in versions if self._lacks_text(each)] or taken)[-1]
+            return _text(self._record)
+        chosen = ([each for each in versions if self._lacks_text(each)] or taken)[-1]
+        return _mask_added_words(_text(chosen), _text(versions[-1]))
 
     def _lacks_text(self, version: logging.LogRecord) -> bool:
         text = _text(version)
@@ -118,8 +121,9 @@ def capture_logs() -> None:
             _TAKERS.reset(token)
         # Formatting a malformed message raises, and the handlers have already reported that.
         with suppress(Exception):
-            if not record.name.startswith(OWN_PREFIX) and (taken := takers.to_store(self)):
-                output.log(_level(record.levelno), _text(taken))
+            text = None if record.name.startswith(OWN_PREFIX) else takers.to_store(self)
+            if text is not None:
+                output.log(_level(record.levelno), text)
 
     logging.Handler.handle = handle  # type: ignore[assignment]
     logging.Logger.callHandlers = call_handlers  # type: ignore[assignment]
@@ -152,6 +156,12 @@ def _level(number: int) -> str:
     if number >= logging.WARNING:
         return "error" if number >= logging.ERROR else "warning"
     return "info" if number >= logging.INFO else "debug"
+
+
+def _mask_added_words(text: str, known: str) -> str:
+    """Hides the words that `known` lacks, because a filter may add private data for its handler."""
+    words = set(_WORD.findall(known))
+    return _WORD.sub(lambda word: word[0] if word[0] in words else "***", text)
 
 
 def _text(record: logging.LogRecord) -> str:
