@@ -10,7 +10,12 @@ install(FILES completion/queenctl.zsh DESTINATION share/zsh/vendor-completions R
 install(FILES completion/queenctl.fish DESTINATION share/fish/vendor_completions.d)
 install(DIRECTORY ../docs ../config DESTINATION share/doc/queen-broker)
 install(FILES ../README.md ../CHANGELOG.md ../SECURITY.md DESTINATION share/doc/queen-broker)
-install(FILES ../bench/workloads.yaml DESTINATION share/doc/queen-broker/bench) # where the manual links to
+# Parts of the manual lie beside the code that they describe. They keep their paths, so its links work.
+foreach(page bench/README.md bench/comparisons.md bench/measurements.md bench/workloads.yaml clients/mechanisms.md
+    core/include/queen/plugin/README.md core/include/queen/plugin/ranked_source.md sql/functions/progress/README.md)
+  cmake_path(GET page PARENT_PATH folder)
+  install(FILES ../${page} DESTINATION share/doc/queen-broker/${folder})
+endforeach()
 install(DIRECTORY ../examples/plugins/ ../plugins/fairshare ../plugins/ranked ../plugins/limits ../plugins/sticky
   DESTINATION share/queen-plugin/examples COMPONENT plugin-sdk
   PATTERN CMakeLists.txt EXCLUDE REGEX "(fairshare|ranked|limits|sticky)/README.md$" EXCLUDE)
