@@ -1139,6 +1139,7 @@ CREATE TABLE job_steps (
     ownership text,                             -- Of a join that owns its child: `owned`, or `given_up` once it has begun to stop that child
     has_won boolean,                            -- Of a discarded list: its parked children start, and are not deleted
     woke_at timestamp with time zone,           -- When the job last woke with a message for this receive, so that its waits were left to its worker
+    passed_over boolean,                        -- Whether an await has left this receive out since that wake
     PRIMARY KEY (run_id, name)
 ) WITH (vacuum_truncate=false);
 CREATE INDEX job_steps_retried ON queen.job_steps USING btree (deadline) WHERE ((attempts IS NOT NULL) AND (deadline IS NOT NULL));

@@ -258,6 +258,27 @@ class Topics(EntityCase):
         self.queue.make_timers_due()
         self.assertEqual(self.wait_again("t", "new"), ["early"])
 
+    def wake_before_a_deadline(self):
+        """Returns a function that sends an await, and gives the names of the finished waits."""
+        self.queue = Queue(broker)
+        waits = {"r": {"name": "r", "topics": ["t"]}, "nap": {"name": "nap", "timeoutMs": HOUR}}
+        broker.step(self.queue.start(), "await", waits=[*waits.values()], suspend=True)
+        self.send("a")
+        held = self.queue.take()
+        broker.sql("update queen.job_steps s set deadline = now() from queen.jobs j where s.name = 'nap' "
+                   f"and s.run_id = j.run_id and j.queue_id = {self.queue.id}")
+        return lambda *names, **fields: [each["name"] for each in broker.step(
+            held, "await", waits=[waits[name] for name in names], **fields)["steps"]]
+
+    def test_a_receive_that_is_listed_one_request_late_still_beats_a_later_deadline(self):
+        finished = self.wake_before_a_deadline()
+        self.assertEqual([finished("nap"), finished("nap", "r")], [[], ["r"]])
+
+    def test_a_receive_that_a_deploy_has_removed_holds_the_others_back_only_once(self):
+        finished = self.wake_before_a_deadline()
+        self.assertEqual([finished("nap"), finished("nap")], [[], ["nap"]])
+        self.assertEqual(self.wake_before_a_deadline()("nap", suspend=True), ["nap"])
+
     def test_without_any_message_it_times_out_at_the_wake(self):
         self.queue.make_timers_due()
         self.queue.take()

@@ -71,6 +71,21 @@ BEGIN
     END LOOP;
 END $$;
 
+-- Returns when a job has woken for a receive that p_names lacks, but only once for each wake, because a deploy may have
+-- removed that receive. A replay that reaches it a moment after the job's other waits thus still gets its message first.
+CREATE OR REPLACE FUNCTION queen._pass_over_receives(p_uid uuid, p_names text[]) RETURNS timestamptz
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_woke_at timestamptz;
+BEGIN
+    WITH missing AS (
+        UPDATE queen.job_steps s SET passed_over = true
+        WHERE s.run_id = p_uid AND s.kind = 'wait' AND NOT s.passed_over AND s.name <> ALL (p_names)
+        RETURNING s.woke_at)
+    SELECT min(m.woke_at) INTO v_woke_at FROM missing m;
+    RETURN v_woke_at;
+END $$;
+
 -- Turns into entries those of the named waits that have their signal, message or children, or whose deadline is not
 -- after p_until. They are numbered in the order of those events. It stops at a message that is not the first event.
 --
@@ -79,11 +94,14 @@ END $$;
 --
 -- A woken job may wait long for a worker, which must not change what its handler sees. The message that has woken it
 -- therefore comes without the events after that wake, and its receive takes no message that came too late meanwhile.
-CREATE OR REPLACE FUNCTION queen._finish_waits(p_uid uuid, p_names text[], p_until timestamptz) RETURNS void
+-- The events after p_woke_at are left out too.
+CREATE OR REPLACE FUNCTION queen._finish_waits(
+    p_uid uuid, p_names text[], p_until timestamptz, p_woke_at timestamptz DEFAULT NULL)
+RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
     v_now     timestamptz := queen._clock();
-    v_woke_at timestamptz;
+    v_woke_at timestamptz := p_woke_at;
     v_seq     integer;
     v_wait    record;
 BEGIN
@@ -110,7 +128,7 @@ BEGIN
         EXIT WHEN v_wait.event_at > v_woke_at;
         IF v_wait.message IS NOT NULL THEN
             EXIT WHEN NOT queen._take_message(p_uid, v_wait.message, v_wait.name, p_names);
-            v_woke_at := v_wait.woke_at;
+            v_woke_at := least(v_woke_at, v_wait.woke_at);
         ELSIF NOT v_wait.expired AND v_wait.counts IS NULL THEN
             PERFORM queen._expire_join(p_uid, v_wait.name);
             CONTINUE;
@@ -198,7 +216,8 @@ BEGIN
     IF o_error IS NULL THEN
         v_names := ARRAY(SELECT n.name FROM unnest(w.waits) n);
         PERFORM queen._add_topics(j.run_id, w.waits);
-        PERFORM queen._finish_waits(j.run_id, v_names, CASE WHEN w.kind <> 'wait' THEN queen._clock() END);
+        PERFORM queen._finish_waits(j.run_id, v_names, CASE WHEN w.kind <> 'wait' THEN queen._clock() END,
+                                    CASE WHEN w.kind = 'await' THEN queen._pass_over_receives(j.run_id, v_names) END);
         PERFORM queen._expire_join(j.run_id, s.name)
         FROM unnest(w.waits) n, LATERAL (SELECT * FROM queen._step(j.run_id, n.name) OFFSET 0) s
         WHERE n.kind = 'stop' AND s.kind = 'join';
@@ -226,7 +245,7 @@ CREATE OR REPLACE FUNCTION queen._resume_job(j queen.jobs) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
     IF queen._deferral_key() = ANY (j.awaits) THEN
-        UPDATE queen.job_steps s SET woke_at = queen._clock()
+        UPDATE queen.job_steps s SET woke_at = queen._clock(), passed_over = false
         WHERE s.run_id = j.run_id AND s.name = ANY (j.awaits) AND EXISTS (
             SELECT FROM queen.job_steps m
             WHERE m.run_id = j.run_id AND m.kind = 'unread'
