@@ -183,22 +183,46 @@ class Isolation(ModuleScenario):
     @only("typescript")
     def test_so_does_an_error_that_an_earlier_job_of_the_child_has_left(self):
         self.reject_beside_a_job("--processes", 1, "--grace", 600)
+        self.wait_for_log(CRASH)
+        self.open("finish")
         [letter] = eventually(lambda: self.broker.dead_letters(self.queue))
         self.assertEqual(letter["errorMessage"], "the job's process exited with status 1")
 
     @only("typescript")
-    def test_a_child_whose_job_fails_in_that_way_runs_its_stop_hooks(self):
-        self.reject_beside_a_job("--processes", 1, more="app.onStop(() => emit('stopped'));")
-        self.events.wait("stopped")
-        self.assertEqual(self.finished("neighbour")["state"], "dead")
+    def test_that_job_can_finish_its_work_before_the_stop_hooks_run(self):
+        self.work("--processes", 1, "--grace", 600, typescript="""
+            let hasFlushed = false;
+            app.onStop(() => emit('stopped', { hasFlushed }));
+            app.task('flush', { queue }, async (_, { signal }) => {
+              Promise.reject(new Error('nobody awaits this'));
+              await wait('finish');
+              hasFlushed = !signal.aborted;
+            });
+        """)
+        self.enqueue("flush", "j")
+        self.wait_for_log(CRASH)
+        self.open("finish")
+        self.assertTrue(self.events.wait("stopped")[0]["hasFlushed"])
+        self.assertEqual(self.finished("j")["state"], "dead")
 
     @only("typescript")
-    def test_that_job_is_interrupted_and_the_hooks_may_outlast_their_usual_limit(self):
+    def test_that_job_saves_no_further_step(self):
         self.work("--processes", 1, "--grace", 600, typescript="""
-            app.onStop(async () => {
-              await new Promise((resolve) => setTimeout(resolve, 5500));
-              emit('flushed');
-            });
+            app.task('save', { queue }, (_, job) => job.step('rows', async () => {
+              Promise.reject(new Error('nobody awaits this'));
+              await wait('finish');
+            }));
+        """)
+        self.enqueue("save", "j")
+        self.wait_for_log(CRASH)
+        self.open("finish")
+        self.assertEqual(self.finished("j")["state"], "dead")
+        self.assertEqual(self.broker.call(self.job_path("j") + "/steps")["steps"], [])
+
+    @only("typescript")
+    def test_after_the_grace_period_that_job_is_interrupted_and_the_hooks_run(self):
+        self.work("--processes", 1, "--grace", 1, typescript="""
+            app.onStop(() => emit('flushed'));
             app.task('query', { queue }, (_, job) => new Promise(() => {
               job.signal.addEventListener('abort', () => emit('aborted'));
               Promise.reject(new Error('nobody awaits this'));

@@ -93,6 +93,7 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
   const exit = (status: number) => process.stdout.write('', () => process.stderr.write('', () => process.exit(status)));
 
   let current: Attempt | undefined;
+  let running: Promise<Outcome>;
   let started: Started;
   let stopped: Promise<void> | undefined;
   let hasCrashed = false;
@@ -101,16 +102,13 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
     await producer.close();
     exit(Number(hasCrashed));
   };
-  // After an uncaught error, the child stops in order, because earlier jobs may have left it work to flush. A running
-  // job is interrupted, can save nothing more, and fails when the process exits.
-  const crash = () => {
-    const job = current;
+  // After an uncaught error, the child stops in order, because its job and its hooks may be flushing the work of earlier
+  // jobs. That job gets the grace period, but saves no further step, and fails when the process exits.
+  const crash = async () => {
     hasCrashed = true;
-    current = undefined;
+    if (current && !(await within(graceMs, running))) current.interrupt('shutdown');
     pipe.flush();
-    job?.interrupt('lease_lost');
-    // A stop hook may have to wait for a resource of that job, such as a pooled connection.
-    return within(job ? graceMs : 0, api.stop());
+    void api.stop();
   };
   const forward: StepLink = (kind, text) => {
     // A log line and a value of `job.write` need no response.
@@ -129,8 +127,8 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
       if (hasCrashed) return { outcome: RELEASED, isSpent: true }; // the job has not started, so it does not fail
       supervisor.notify('received');
       // A handler may outlive its job, and must not write to the next one.
-      const link: StepLink = (...request) =>
-        job === current ? forward(...request) : Promise.resolve({ status: 'lost' });
+      const link: StepLink = (kind, text) =>
+        job !== current || (hasCrashed && kind === 'write') ? Promise.resolve({ status: 'lost' }) : forward(kind, text);
       const job: Attempt = data.batch
         ? Attempt.ofBatch(data.batch.map((each) => new Attempt(each, link)))
         : new Attempt(data, link);
@@ -140,7 +138,8 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
       );
       const handler = subscription?.handlerOf(job.task, job.payload, job.hasRetryDelay);
       if (!handler) throw new QueenError('a child process has no handler for the job; its code may have changed');
-      const outcome = await new Promise<Outcome>((resolve) => execute(app, started, job, handler, resolve));
+      running = new Promise<Outcome>((resolve) => execute(app, started, job, handler, resolve));
+      const outcome = await running;
       // Node reports an unhandled rejection only after the handler's last microtask. An error that the handler has
       // thrown itself is its outcome in any case.
       if (outcome.status === 'completed') await setImmediate();
