@@ -22,11 +22,11 @@ class Outages(BatchScenario):
     def wait_for_postponement(self, proxy, count=1):
         eventually(lambda: sum("delayMs" in ack for ack in self.acks(proxy, "postponed")) >= count)
 
-    def check_mode(self, mode, most_dead):
+    def check_mode(self, mode, most_dead, retries=ONE_RETRY, **limits):
         proxy = self.proxy()
-        self.create_queue(**MODES[mode])
+        self.create_queue(**MODES[mode], **limits)
         self.push_spread(60, partitions=30, failUntil="up")
-        worker = self.consume(via=proxy, batch={"size": 10}, **ONE_RETRY)
+        worker = self.consume(via=proxy, batch={"size": 10}, **retries)
         self.wait_for_postponement(proxy, 25)
         worker.open("up")
         self.wait_for_group()
@@ -41,6 +41,9 @@ class Outages(BatchScenario):
 
     def test_at_most_one_job_of_a_cumulative_queue_dies(self):
         self.check_mode("cumulative", 1)
+
+    def test_so_it_is_if_the_last_retry_is_also_the_last_delivery(self):
+        self.check_mode("cumulative", 1, {"backoffMs": [2000, 2000]}, retryLimit=1, maxDeliveries=2)
 
     def test_at_most_one_job_with_individual_acks_dies(self):
         self.check_mode("individual", 1)

@@ -40,10 +40,12 @@ class Gate:
     def enter(self, plan: Plan, jobs: list[Delivery]) -> bool:
         """Returns whether a call may start, and otherwise postpones its jobs.
 
-        An isolated plan searches for a job that crashes its worker, and its calls always start.
+        A call never waits if it runs alone because it may crash the worker, as an isolated plan or
+        a last delivery does.
         """
         breaker = self._breakers[plan.handler]
-        if not plan.is_isolated and breaker.must_wait(jobs, self._slots()):
+        may_wait = not (plan.is_isolated or jobs[0].last_delivery)
+        if may_wait and breaker.must_wait(jobs, self._slots()):
             self._postpone(plan, jobs, breaker.delay())
             return False
         plan.is_spared = breaker.start_call(jobs)
@@ -57,8 +59,6 @@ class Gate:
         # A handler that has returned has an outcome for `each` job. Any other outcome applies to
         # all.
         outcomes = outcome.get("each", [outcome] * len(jobs))
-        if plan.is_spared is None:  # a last delivery, which runs without the gate
-            return outcomes
         breaker = self._breakers[plan.handler]
         breaker.end_call(jobs, outcome, plan.is_spared)
         if plan.is_spared and outcomes[0]["status"] == "failed":

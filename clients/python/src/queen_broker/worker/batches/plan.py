@@ -34,9 +34,9 @@ class Plan:
         """
         self.is_isolated = False
         """Whether the jobs are suspected of a crash, so that the pool runs nothing else."""
-        self.is_spared: bool | None = None
+        self.is_spared = False
         """Whether a failure of the running call only postpones its job, because many jobs are
-        failing. `Gate` sets this. It stays None for a last delivery, which runs without the gate.
+        failing. `Gate` sets this.
         """
         self._acks = acks
 

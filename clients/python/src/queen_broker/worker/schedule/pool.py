@@ -134,10 +134,12 @@ class Pool:
             return Refusal(job, admitted, sequence)
         if not admitted.batch:
             return Call(job, admitted, sequence, self._link)
-        # A job of a batch handler comes this way only on its last delivery, as a batch of one. Its
-        # plan needs no further call, and only keeps the jobs behind it.
+        # A job of a batch handler comes this way only on its last delivery, as a batch of one, and
+        # only in the control loop. Its plan needs no further call, and keeps the jobs behind it.
+        plan = Plan(admitted, jobs=[], tails=[sequence] if sequence else [], acks=self.acks)
+        self.batches.gate.enter(plan, [job])  # it never waits, but may be spared
         call = Call(as_batch([job]), admitted, rest=[], link=self._link)
-        call.plan = Plan(admitted, jobs=[], tails=[sequence] if sequence else [], acks=self.acks)
+        call.plan = plan
         return call
 
     def _start_batch(self, plan: Plan) -> None:
