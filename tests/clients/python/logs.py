@@ -91,6 +91,21 @@ class Logs(OutputScenario):
         self.assertEqual([each[3].split()[0] for each in self.lines("j")[-101:]],
                          [*map(str, range(39_900, 40_000)), "attemptEnded"])
 
+    def test_a_child_sends_its_output_in_the_next_turn_of_its_loop(self):
+        self.work("--processes", 1, python="""
+            @app.task(queue=queue, track=True, retries=0)
+            async def crash():
+                log.info("last words")
+                current_job().write(1)
+                await asyncio.sleep(0)
+                os._exit(3)
+        """)
+        self.enqueue("crash", "j")
+        self.finished("j")
+        self.follow("j")
+        self.assertIn("last words", [each[3] for each in self.lines("j")])
+        self.assertEqual(self.shown("j"), [1])
+
     def test_the_default_of_dict_config_does_not_silence_the_worker(self):
         self.run_job("configure()")
         self.wait_for_log("the job's own error")

@@ -56,9 +56,16 @@ class ChildOutput:
                     self._channel.send((None, kind, text))
 
     def _start_sending(self) -> None:
-        self._sending = self._loop.create_task(self._send())
+        # A task needs another turn of the loop, before which the handler may hang or crash.
+        if self._channel.is_behind:
+            self._sending = self._loop.create_task(self._send_when_drained())
+        else:
+            self._send()
 
-    async def _send(self) -> None:
+    async def _send_when_drained(self) -> None:
         await self._channel.drain()
+        self._send()
+
+    def _send(self) -> None:
         self._is_due = False
         self.flush()

@@ -26,6 +26,11 @@ class Channel:
         data = pickle.dumps(message)
         self._writer.write(len(data).to_bytes(4, "big") + data)
 
+    @property
+    def is_behind(self) -> bool:
+        """Whether earlier messages still wait in this process."""
+        return self._writer.transport.get_write_buffer_size() > 0
+
     async def drain(self) -> None:
         """Waits while the other side is behind with reading."""
         with suppress(OSError):
