@@ -9,6 +9,7 @@ import ssl
 import sys
 import threading
 from collections.abc import Callable
+from functools import cache
 from importlib import import_module
 from typing import Any
 from weakref import WeakSet
@@ -43,7 +44,10 @@ _import_lock = original("_thread", "RLock")()
 
 def hub() -> Any:
     """The scheduler in which a new thread would be a greenlet, or None if it would be real."""
-    return sys.modules["gevent"].get_hub() if is_patched() else None
+    if not is_patched():
+        return None
+    load_gevent()
+    return sys.modules["gevent"].get_hub()
 
 
 def new_queue() -> Any:
@@ -59,19 +63,20 @@ def start_real_thread(run: Callable[[], None]) -> None:
 def new_loop() -> asyncio.AbstractEventLoop:
     """For a thread that would start now. gevent may have patched only threads, or all but them."""
     if is_patched():
-        _load_gevent()
+        load_gevent()
         return asyncio.SelectorEventLoop(_yielding_selector())
     if is_patched("selectors"):  # its selector works only in the thread that has created it
         return asyncio.SelectorEventLoop(original("selectors", "DefaultSelector")())
     return asyncio.new_event_loop()
 
 
-def _load_gevent() -> None:
+@cache
+def load_gevent() -> None:
     """The patch also replaces the locks of imports, at which two real threads can then hang."""
     with _import_lock:
         for module in "gevent.queue", "gevent.selectors", "encodings.idna":
             import_module(module)
-        _ = hub().resolver  # it imports on first use
+        _ = sys.modules["gevent"].get_hub().resolver  # both import on first use
 
 
 def _yielding_selector() -> Any:

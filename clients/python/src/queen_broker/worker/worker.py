@@ -230,6 +230,7 @@ def _check_gevent(options: WorkerOptions) -> None:
                              "omit the option, or patch only in your web server")
         log.warning("gevent has patched threading, so a handler that does not yield keeps the "
                     "worker from renewing its leases")
+        greenlets.load_gevent()  # a start hook may have patched, after the control thread began
 
 
 def _select(subscriptions: list[Subscription], options: WorkerOptions) -> list[Subscription]:
