@@ -116,6 +116,10 @@ HANGING = """
     @app.workflow(queue=queue)
     def parent():
         current_job().invoke("child", bare.call())
+
+    @app.workflow(queue=queue)
+    def fans_out():
+        current_job().children("list", [bare.call()])
 """
 
 
@@ -124,15 +128,15 @@ class HungThreads(ModuleScenario):
 
     def test_only_a_job_that_nothing_follows_gives_its_lease_up_after_the_grace_period(self):
         self.create_queue(leaseTime=2)
-        for task in "bare", "hooked", "reporting", "stepping", "parent":
+        for task in "bare", "hooked", "reporting", "stepping", "parent", "fans_out":
             self.enqueue(task, task)
         self.work("--grace", 0.1, python=HANGING)
-        self.events.wait("start", 5)
-        for job_id in "hooked", "stepping", "parent":
+        self.events.wait("start", 6)
+        for job_id in "hooked", "stepping", "parent", "fans_out":
             self.broker.call(self.job_path(job_id), method="DELETE")
-        eventually(lambda: self.log().count("has been cancelled") == 3)
+        eventually(lambda: self.log().count("has been cancelled") == 4)
         for job_id in "bare", "reporting":
             self.broker.call(self.job_path(job_id), method="DELETE")
             eventually(lambda: not self.broker.job(self.queue, job_id)["held"])
         self.assertEqual(self.log().count("is left behind"), 2)
-        self.assertEqual(self.broker.depth(self.queue)[1], 3)
+        self.assertEqual(self.broker.depth(self.queue)[1], 4)

@@ -16,6 +16,7 @@ from time import monotonic
 
 from ...errors import QueenError
 from ...jobs.job import Interruption, Job
+from ...protocol.message import job_path
 from ..common.lease import Lease
 from ..common.limits import MAX_WAIT
 from ..common.logs import worker_logger
@@ -101,7 +102,25 @@ class Interruptions:
             self._abandon(call)
 
     def abandon_after_grace(self, call: Call) -> None:
-        self._state.loop.call_later(self._state.options.grace_seconds, self._abandon, call)
+        """Spares a child, because the end of its lease lets its parent go on or compensate."""
+        self._state.spawn(self._abandon_unless_child(call))
+
+    async def _abandon_unless_child(self, call: Call) -> None:
+        await asyncio.sleep(self._state.options.grace_seconds)
+        for job in call.job.batch or [call.job]:
+            if call not in self._slots.running or await self._may_have_parent(job):
+                return
+        self._abandon(call)
+
+    async def _may_have_parent(self, job: Job) -> bool:
+        """Asks the broker, because a pop does not name a job's parent."""
+        if not job.job_id:
+            return False
+        try:
+            path = job_path(job.queue, job.job_id)
+            return bool((await self._state.transport.request(path, expect="state")).get("parent"))
+        except QueenError:
+            return True
 
     def _stop(self, call: Call, reason: Interruption) -> None:
         """Interrupts a call.

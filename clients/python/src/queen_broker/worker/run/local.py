@@ -107,12 +107,11 @@ class LocalRunner:
         return successor
 
     def _is_followed(self, ended: Execution) -> bool:
-        """Whether a replay of its steps, a failure hook or a parent acts on the job's end."""
+        """Whether a replay of its steps or a failure hook acts on the job's end."""
         job = ended.job
         # `has_steps` covers the earlier attempts, and `reached` the steps that this one has called.
         has_steps = job.has_steps or bool(job._steps and job._steps.branches.reached)
-        is_invoked = any(each._is_invoked for each in job.batch or [job])
-        return has_steps or is_invoked or self._registry.may_have_hook(job, ended.handler)
+        return has_steps or self._registry.may_have_hook(job, ended.handler)
 
     def _cancel(self, execution: Execution) -> None:
         # A task that has not started is not cancelled, because it would then report no outcome. It

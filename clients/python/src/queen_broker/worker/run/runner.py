@@ -31,7 +31,7 @@ class Owner(Protocol):
 
         An async handler starts such threads with `asyncio.to_thread`, for example. The owner frees
         the slot, and `returned` follows when they have ended. `is_followed` says whether the job's
-        ack starts work that must not run beside them: a replay, a failure hook or the job's parent.
+        ack starts work that must not run beside them: a replay or a failure hook.
         """
 
 

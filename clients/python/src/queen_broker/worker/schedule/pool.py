@@ -118,7 +118,7 @@ class Pool:
         """Frees the slot of an interrupted async handler that has ended, while its threads run on.
 
         The job's ack waits for those threads, for at most the grace period. If the job
-        `is_followed` by a replay, a failure hook or its parent, the ack waits until its timeout.
+        `is_followed` by a replay or a failure hook, or is a child, the ack waits until its timeout.
         """
         if call in self.slots.running:
             self.slots.vacate(call)
