@@ -206,7 +206,7 @@ class Isolation(ModuleScenario):
         self.assertEqual(self.finished("j")["state"], "dead")
 
     @only("typescript")
-    def test_that_job_saves_no_further_step(self):
+    def test_a_step_that_is_running_at_the_error_is_not_saved(self):
         self.work("--processes", 1, "--grace", 600, typescript="""
             app.task('save', { queue }, (_, job) => job.step('rows', async () => {
               Promise.reject(new Error('nobody awaits this'));
@@ -218,6 +218,22 @@ class Isolation(ModuleScenario):
         self.open("finish")
         self.assertEqual(self.finished("j")["state"], "dead")
         self.assertEqual(self.broker.call(self.job_path("j") + "/steps")["steps"], [])
+
+    @only("typescript")
+    def test_a_step_that_starts_after_the_error_is_saved(self):
+        self.work("--processes", 1, "--grace", 600, typescript="""
+            app.task('save', { queue }, async (_, job) => {
+              Promise.reject(new Error('nobody awaits this'));
+              await wait('finish');
+              await job.step('charge', () => 1);
+            });
+        """)
+        self.enqueue("save", "j")
+        self.wait_for_log(CRASH)
+        self.open("finish")
+        self.assertEqual(self.finished("j")["state"], "dead")
+        steps = self.broker.call(self.job_path("j") + "/steps")["steps"]
+        self.assertEqual([each["name"] for each in steps], ["charge"])
 
     @only("typescript")
     def test_after_the_grace_period_that_job_is_interrupted_and_the_hooks_run(self):
@@ -245,6 +261,35 @@ class Isolation(ModuleScenario):
         """)
         self.enqueue("twice", "j")
         self.assertIn("declined", self.finished("j")["lastError"])
+
+    @only("typescript")
+    def test_so_does_one_that_throws_after_the_error(self):
+        self.work("--processes", 1, "--grace", 600, typescript="""
+            app.task('late', { queue }, async () => {
+              const card = Promise.reject(new Error('declined'));
+              await wait('finish');
+              await card;
+            });
+        """)
+        self.enqueue("late", "j")
+        self.wait_for_log("stopping after an uncaught error")
+        self.open("finish")
+        self.assertIn("declined", self.finished("j")["lastError"])
+
+    @only("typescript")
+    def test_a_cancelled_job_stops_waiting_for_a_result_before_its_process_is_killed(self):
+        self.work("--processes", 1, typescript="""
+            const render = app.task('render', { queue, track: true }, () => {});
+            app.task('report', { queue }, async () => {
+              const handle = await render.enqueue({}); // it gets no process
+              emit('waiting');
+              await handle.result().finally(() => emit('unlocked'));
+            });
+        """)
+        self.enqueue("report", "j")
+        self.events.wait("waiting")
+        self.broker.call(self.job_path("j"), method="DELETE")
+        self.events.wait("unlocked")
 
     @only("typescript")
     def test_a_child_without_a_job_runs_its_stop_hooks_and_is_replaced(self):

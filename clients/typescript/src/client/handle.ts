@@ -128,7 +128,11 @@ export class JobHandle<Result = unknown> {
       const giveUp = () =>
         wait.abort(new WaitTimeoutError(`no broker reported the state of ${this.toString()} in time`));
       const timer = limited ? setTimeout(giveUp, timeoutMs + LAST_RESPONSE_MS) : undefined;
-      return this.#waitForResult(now() + timeoutMs, wait.signal).finally(() => clearTimeout(timer));
+      this.#producer.resultWaits.add(wait);
+      return this.#waitForResult(now() + timeoutMs, wait.signal).finally(() => {
+        clearTimeout(timer);
+        this.#producer.resultWaits.delete(wait);
+      });
     });
   }
 

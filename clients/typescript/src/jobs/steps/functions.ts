@@ -57,6 +57,11 @@ export class Functions {
     return this.#journal.ahead.size > 0 && !this.scope?.step;
   }
 
+  /** Whether the function of any step is running. */
+  get isRunning(): boolean {
+    return [...this.#replay.operations].some((step) => step.state === 'running');
+  }
+
   /** The signal of the nearest enclosing step that has a timeout. */
   get signal(): AbortSignal | undefined {
     let step = this.scope?.step;

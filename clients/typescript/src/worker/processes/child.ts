@@ -8,7 +8,7 @@ import { Worker as Thread } from 'node:worker_threads';
 import { QueenError, report } from '../../base/errors.js';
 import { within } from '../../base/time.js';
 import type { Internals } from '../../client/internals.js';
-import { Attempt, type JobData } from '../../jobs/attempt.js';
+import { Attempt, INTERRUPT_MS, type JobData } from '../../jobs/attempt.js';
 import type { Interruption } from '../../jobs/job.js';
 import { RELEASED, type Outcome } from '../../jobs/outcome.js';
 import type { Started } from '../../jobs/registry.js';
@@ -25,6 +25,8 @@ import { ChildPipe } from './child-pipe.js';
 export const SUPERVISOR_VARIABLE = 'QUEEN_SUPERVISOR';
 /** The file descriptor on which a child reports that it is about to kill itself for exceeding its memory limit. */
 export const MEMORY_FD = 4;
+/** How long a cancelled handler may still wait for a result. The rest of `INTERRUPT_MS` is for its clean-up. A guess. */
+const END_WAITS_MS = INTERRUPT_MS / 3;
 
 // The value moves from the environment to a global. The programs that a child starts must not inherit the variable, but
 // every copy of the library in this process needs it.
@@ -97,15 +99,17 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
   let started: Started;
   let stopped: Promise<void> | undefined;
   let hasCrashed = false;
+  let hasCrashedInStep = false;
   const stop = async () => {
     await started.stop().catch((error: unknown) => log.error(`a stop hook has failed: ${report(error)}`));
     await producer.close();
     exit(Number(hasCrashed));
   };
   // After an uncaught error, the child stops in order, because its job and its hooks may be flushing the work of earlier
-  // jobs. That job gets the grace period, but saves no further step, and fails when the process exits.
+  // jobs. That job gets the grace period, and then fails. A running step may be the cause, so it is not saved.
   const crash = async () => {
     hasCrashed = true;
+    hasCrashedInStep = current?.steps?.functions.isRunning ?? false;
     if (current && !(await within(graceMs, running))) current.interrupt('shutdown');
     pipe.flush();
     void api.stop();
@@ -128,7 +132,9 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
       supervisor.notify('received');
       // A handler may outlive its job, and must not write to the next one.
       const link: StepLink = (kind, text) =>
-        job !== current || (hasCrashed && kind === 'write') ? Promise.resolve({ status: 'lost' }) : forward(kind, text);
+        job !== current || (hasCrashedInStep && kind === 'write')
+          ? Promise.resolve({ status: 'lost' })
+          : forward(kind, text);
       const job: Attempt = data.batch
         ? Attempt.ofBatch(data.batch.map((each) => new Attempt(each, link)))
         : new Attempt(data, link);
@@ -143,14 +149,21 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
       // Node reports an unhandled rejection only after the handler's last microtask. An error that the handler has
       // thrown itself is its outcome in any case.
       if (outcome.status === 'completed') await setImmediate();
-      if (hasCrashed) return new Promise(() => undefined);
+      // Without a response, the job fails when the process exits.
+      if (hasCrashed && (outcome.status === 'completed' || job.interruption)) return new Promise(() => undefined);
       current = undefined;
       pipe.flush();
       const isFull = maxBytes > 0 && process.memoryUsage.rss() > maxBytes;
-      return { outcome, isSpent: isFull, traceId: job.traceId };
+      return { outcome, isSpent: isFull || hasCrashed, traceId: job.traceId };
     },
     askToStop: (reason) => current?.askToStop(reason),
-    interrupt: (interruption) => current?.interrupt(interruption),
+    interrupt(interruption) {
+      const job = current;
+      job?.interrupt(interruption);
+      // A kill would skip the handler's `finally` blocks and the stop hooks, so its waits for results end before that.
+      const endWaits = () => job === current && producer.resultWaits.forEach((wait) => wait.abort(job?.signal.reason));
+      if (job && interruption === 'cancelled') setTimeout(endWaits, END_WAITS_MS);
+    },
     stop: () => (stopped ??= stop()),
   };
   const pipe: ChildPipe = new ChildPipe((line) => supervisor.notify('step', 'line', line));
