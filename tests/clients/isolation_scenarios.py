@@ -42,6 +42,34 @@ CARELESS = """
       wait('reject').then(() => { throw new Error('nobody awaits this'); });
     });
 """
+WAITING = {"python": """
+    from contextlib import suppress
+    from queen_broker import Interrupted
+    render = app.task(queue=f"{queue}.render", name="render", track=True)(lambda: None)
+
+    def wait_twice():
+        first, second = render.enqueue(), render.enqueue()
+        emit("waiting")
+        for handle in first, second:
+            with suppress(Interrupted):
+                handle.result()
+        emit("unlocked")
+
+    @app.task(queue=queue, track=True)
+    async def report():
+        await asyncio.to_thread(wait_twice)
+""", "typescript": """
+    const render = app.task('render', { queue: `${queue}.render`, track: true }, () => {});
+    app.task('submit', { queue }, async () => {
+      void (await render.enqueue({})).result().then(() => emit('rendered'));
+    });
+    app.task('report', { queue }, async () => {
+      const handles = [await render.enqueue({}), await render.enqueue({})];
+      emit('waiting');
+      for (const handle of handles) await handle.result().catch(() => undefined);
+      emit('unlocked');
+    });
+"""}
 CRASH = "stopping after an uncaught error: Error: nobody awaits this"
 
 
@@ -65,6 +93,25 @@ class Isolation(ModuleScenario):
 
     def test_so_does_each_job_of_a_child_process(self):
         self.check_contexts("--processes", 1)
+
+    def cancel_a_waiting_job(self):
+        self.enqueue("report", "j")
+        self.events.wait("waiting")
+        self.broker.call(self.job_path("j"), method="DELETE")
+        self.events.wait("unlocked")
+
+    def test_a_cancelled_job_stops_waiting_for_results_before_its_process_is_killed(self):
+        self.work("--processes", 1, "--queue", self.queue, **WAITING)
+        self.cancel_a_waiting_job()
+
+    @only("typescript")
+    def test_the_wait_of_an_earlier_job_goes_on(self):
+        self.work("--processes", 1, "--queue", self.queue, **WAITING)
+        self.enqueue("submit", "earlier")
+        self.finished("earlier")
+        self.cancel_a_waiting_job()
+        self.work("--queue", f"{self.queue}.render", **WAITING)
+        self.events.wait("rendered")
 
     def test_a_child_that_dies_before_it_has_received_its_next_job_costs_that_no_attempt(self):
         self.work("--processes", 1, "--log-jobs", **CONTEXT)
@@ -275,21 +322,6 @@ class Isolation(ModuleScenario):
         self.wait_for_log("stopping after an uncaught error")
         self.open("finish")
         self.assertIn("declined", self.finished("j")["lastError"])
-
-    @only("typescript")
-    def test_a_cancelled_job_stops_waiting_for_a_result_before_its_process_is_killed(self):
-        self.work("--processes", 1, typescript="""
-            const render = app.task('render', { queue, track: true }, () => {});
-            app.task('report', { queue }, async () => {
-              const handle = await render.enqueue({}); // it gets no process
-              emit('waiting');
-              await handle.result().finally(() => emit('unlocked'));
-            });
-        """)
-        self.enqueue("report", "j")
-        self.events.wait("waiting")
-        self.broker.call(self.job_path("j"), method="DELETE")
-        self.events.wait("unlocked")
 
     @only("typescript")
     def test_a_child_without_a_job_runs_its_stop_hooks_and_is_replaced(self):

@@ -94,7 +94,7 @@ class Unwind(BaseException):
 
 
 class Interrupted(BaseException):
-    """Stops a plain handler in a child process, or a cancelled one that waits for a result."""
+    """In a child process, it stops a plain handler, or a cancelled job's wait for a result."""
 
 
 class UnknownTask(LookupError):

@@ -23,6 +23,7 @@ import {
   type UnreadMessage,
 } from '../protocol/status.js';
 import type { Producer } from './producer.js';
+import { waitsEnd } from './waits-end.js';
 
 // These are guesses.
 const MAX_WAIT_MS = 10_000;
@@ -124,15 +125,11 @@ export class JobHandle<Result = unknown> {
     const { timeoutMs = Infinity, signal } = checkOptions('result', options, RESULT, this.#producer.warn);
     const limited = timeoutMs !== Infinity;
     if (limited) checkRange('timeoutMs', timeoutMs, 0, MAX_TIMER_MS - LAST_RESPONSE_MS);
-    return this.#abortable(signal, (wait) => {
+    return this.#abortable([signal, waitsEnd.getStore()], (wait) => {
       const giveUp = () =>
         wait.abort(new WaitTimeoutError(`no broker reported the state of ${this.toString()} in time`));
       const timer = limited ? setTimeout(giveUp, timeoutMs + LAST_RESPONSE_MS) : undefined;
-      this.#producer.resultWaits.add(wait);
-      return this.#waitForResult(now() + timeoutMs, wait.signal).finally(() => {
-        clearTimeout(timer);
-        this.#producer.resultWaits.delete(wait);
-      });
+      return this.#waitForResult(now() + timeoutMs, wait.signal).finally(() => clearTimeout(timer));
     });
   }
 
@@ -142,12 +139,12 @@ export class JobHandle<Result = unknown> {
     checkInteger('after', after, 0, Number.MAX_SAFE_INTEGER);
     const { output } = this.#producer;
     const position = { queue: this.queue, jobId: this.jobId, after };
-    await this.#abortable(signal, async ({ signal }) => {
+    await this.#abortable([signal], async ({ signal }) => {
       await this.#untilQueued(Infinity, { signal });
       if (!(await output.open(position, signal))) this.#notFound();
     });
     for (;;) {
-      const { entries, ended } = await this.#abortable(signal, (wait) => output.next(position, wait.signal));
+      const { entries, ended } = await this.#abortable([signal], (wait) => output.next(position, wait.signal));
       position.after = entries.at(-1)?.offset ?? position.after;
       yield* entries as OutputEntry<Value>[];
       if (ended) return;
@@ -240,11 +237,11 @@ export class JobHandle<Result = unknown> {
 
   /** `wait` is aborted with `signal` and with the App. AbortSignal.any would leave a reference in those for each call. */
   async #abortable<Value>(
-    signal: AbortSignal | undefined,
+    given: (AbortSignal | undefined)[],
     run: (wait: AbortController) => Promise<Value>,
   ): Promise<Value> {
     const wait = new AbortController();
-    const signals = [signal, this.#producer.closed];
+    const signals = [...given, this.#producer.closed];
     const abort = () => wait.abort(signals.find((each) => each?.aborted)?.reason);
     for (const each of signals) each?.throwIfAborted();
     for (const each of signals) each?.addEventListener('abort', abort);

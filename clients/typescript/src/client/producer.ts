@@ -55,8 +55,6 @@ export interface Interceptor {
 export class Producer {
   interceptor?: Interceptor;
   readonly queues: Queues;
-  /** The calls of `handle.result` that are waiting. */
-  readonly resultWaits = new Set<AbortController>();
   readonly #registry: Registry;
   readonly log: Logger;
   readonly #timeoutMs: number;

@@ -57,7 +57,7 @@ _MAX_LOG_PAGES = 64  # more than a stored log has, but a running job may add the
 BEFORE_BLOCKING: ContextVar[Callable[[Future[Any]], None]] = ContextVar(
     "queen_broker.before_blocking", default=lambda _: None
 )
-"""Receives the future for which `result` is about to block. The command line sets it."""
+"""Receives the future for which `result` is about to block. The worker command sets it."""
 
 
 class ChildCounts(NamedTuple):

@@ -13,14 +13,15 @@ import socket
 import sys
 import threading
 from collections.abc import Callable
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from dataclasses import replace
 from importlib import import_module
 from typing import Any
 
 from ..base.background import Threads
+from ..client.handle import BEFORE_BLOCKING
 from ..errors import Interrupted
-from ..jobs.job import Handler, Job, as_batch
+from ..jobs.job import CURRENT_JOB, Handler, Job, as_batch
 from ..jobs.registry import Registry
 from ..jobs.steps.journal import NO_RESPONSE, OUTPUT_KINDS, new_response
 from ..worker.common.signals import STOP_SIGNALS, default_signals_in_forks
@@ -31,6 +32,8 @@ from ..worker.worker import run_as_main
 from . import load_app
 from .child_output import ChildOutput
 from .log import configure_logging
+
+_CHECK_INTERVAL = 0.1  # seconds; a guess
 
 
 class _MainThread(Threads):
@@ -61,6 +64,25 @@ class _MainThread(Threads):
         if (job := self._job) and job is self._target:
             self._target = None
             raise Interrupted(f"{job} must stop: {job.interruption}")
+
+
+class _ResultWaits:
+    """Ends the waits for results in a cancelled job's other threads, which no signal reaches.
+
+    The supervisor would otherwise kill the process, without `finally` blocks and stop hooks.
+    """
+
+    def __init__(self) -> None:
+        self.overdue: Job | None = None
+
+    def watch(self, result: Future[Any]) -> None:
+        job = CURRENT_JOB.get(None)
+        if not job or threading.current_thread() is threading.main_thread():
+            return
+        while not result.done():
+            if job is self.overdue and job.interruption == "cancelled":
+                raise Interrupted(f"{job} must stop: cancelled")
+            wait([result], _CHECK_INTERVAL)
 
 
 class _Reporter:
@@ -120,6 +142,8 @@ async def _serve(registry: Registry, connection: socket.socket, main_thread: _Ma
     responses: dict[int, Future[Any]] = {}
     execution: Execution | None = None
     output = ChildOutput(channel, lambda job: bool(execution and execution.job is job))
+    waits = _ResultWaits()
+    BEFORE_BLOCKING.set(waits.watch)  # handlers inherit this context
 
     def link(job: Job, kind: str, text: str) -> Future[Any]:
         """The supervisor makes the requests, so that the jobs of all processes share them."""
@@ -162,6 +186,7 @@ async def _serve(registry: Registry, connection: socket.socket, main_thread: _Ma
                 case "interrupt", interruption if execution:
                     runner.interrupt(execution, interruption)
                 case "raise" if execution:
+                    waits.overdue = execution.job
                     main_thread.raise_in(execution.job)
                 case "response", number, response:
                     responses.pop(number).set_result(response)

@@ -3,11 +3,14 @@
 // The *supervisor* is the worker's own process, which pops and acknowledges the jobs (see supervisor.ts). A child runs
 // the application again, whose call of `work` then leads to `serveSupervisor`. It runs one call of a handler at a time,
 // and sends that job's steps and output through the supervisor.
+import { AsyncResource } from 'node:async_hooks';
+import { setMaxListeners } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import { Worker as Thread } from 'node:worker_threads';
 import { QueenError, report } from '../../base/errors.js';
 import { within } from '../../base/time.js';
 import type { Internals } from '../../client/internals.js';
+import { waitsEnd } from '../../client/waits-end.js';
 import { Attempt, INTERRUPT_MS, type JobData } from '../../jobs/attempt.js';
 import type { Interruption } from '../../jobs/job.js';
 import { RELEASED, type Outcome } from '../../jobs/outcome.js';
@@ -82,6 +85,13 @@ export function isChild(): boolean {
   return process.send !== undefined && supervisorPid > 0;
 }
 
+/** Returns the context of the start hooks for one job, in which `signal` ends every wait for a result. */
+function withWaitsEnd(started: Started, signal: AbortSignal): Started {
+  setMaxListeners(0, signal);
+  const derive = () => waitsEnd.run(signal, () => new AsyncResource('queen-broker.job'));
+  return { ...started, context: started.context.runInAsyncScope(derive) };
+}
+
 /** Runs the start hooks, and then the supervisor's jobs. It never returns: the process exits when it is stopped. */
 export async function serveSupervisor(app: Internals, maxMemoryMb: number, graceMs: number): Promise<never> {
   const { registry, producer, log } = app;
@@ -95,6 +105,7 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
   const exit = (status: number) => process.stdout.write('', () => process.stderr.write('', () => process.exit(status)));
 
   let current: Attempt | undefined;
+  let currentWaits: AbortController;
   let running: Promise<Outcome>;
   let started: Started;
   let stopped: Promise<void> | undefined;
@@ -144,7 +155,9 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
       );
       const handler = subscription?.handlerOf(job.task, job.payload, job.hasRetryDelay);
       if (!handler) throw new QueenError('a child process has no handler for the job; its code may have changed');
-      running = new Promise<Outcome>((resolve) => execute(app, started, job, handler, resolve));
+      currentWaits = new AbortController();
+      const scope = withWaitsEnd(started, currentWaits.signal);
+      running = new Promise<Outcome>((resolve) => execute(app, scope, job, handler, resolve));
       const outcome = await running;
       // Node reports an unhandled rejection only after the handler's last microtask. An error that the handler has
       // thrown itself is its outcome in any case.
@@ -158,11 +171,10 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
     },
     askToStop: (reason) => current?.askToStop(reason),
     interrupt(interruption) {
-      const job = current;
+      const [job, waits] = [current, currentWaits];
       job?.interrupt(interruption);
       // A kill would skip the handler's `finally` blocks and the stop hooks, so its waits for results end before that.
-      const endWaits = () => job === current && producer.resultWaits.forEach((wait) => wait.abort(job?.signal.reason));
-      if (job && interruption === 'cancelled') setTimeout(endWaits, END_WAITS_MS);
+      if (job && interruption === 'cancelled') setTimeout(() => waits.abort(job.signal.reason), END_WAITS_MS);
     },
     stop: () => (stopped ??= stop()),
   };

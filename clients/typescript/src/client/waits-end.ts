@@ -1,0 +1,5 @@
+// Lets a child process end its cancelled job's waits for results, before the worker would kill that process.
+import { AsyncLocalStorage } from 'node:async_hooks';
+
+/** The signal that ends the calls of `handle.result` in the current context. Only a child process sets it. */
+export const waitsEnd = new AsyncLocalStorage<AbortSignal>();
