@@ -58,6 +58,8 @@ WAITING = {"python": """
     @app.task(queue=queue, track=True)
     async def report():
         await asyncio.to_thread(wait_twice)
+
+    app.task(queue=queue, name="plain_report", track=True)(wait_twice)
 """, "typescript": """
     const render = app.task('render', { queue: `${queue}.render`, track: true }, () => {});
     app.task('submit', { queue }, async () => {
@@ -94,8 +96,8 @@ class Isolation(ModuleScenario):
     def test_so_does_each_job_of_a_child_process(self):
         self.check_contexts("--processes", 1)
 
-    def cancel_a_waiting_job(self):
-        self.enqueue("report", "j")
+    def cancel_a_waiting_job(self, task="report"):
+        self.enqueue(task, "j")
         self.events.wait("waiting")
         self.broker.call(self.job_path("j"), method="DELETE")
         self.events.wait("unlocked")
@@ -103,6 +105,11 @@ class Isolation(ModuleScenario):
     def test_a_cancelled_job_stops_waiting_for_results_before_its_process_is_killed(self):
         self.work("--processes", 1, "--queue", self.queue, **WAITING)
         self.cancel_a_waiting_job()
+
+    @only("python")
+    def test_so_does_a_plain_handler(self):
+        self.work("--processes", 1, "--queue", self.queue, **WAITING)
+        self.cancel_a_waiting_job("plain_report")
 
     @only("typescript")
     def test_the_wait_of_an_earlier_job_goes_on(self):

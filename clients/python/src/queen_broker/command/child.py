@@ -66,25 +66,6 @@ class _MainThread(Threads):
             raise Interrupted(f"{job} must stop: {job.interruption}")
 
 
-class _ResultWaits:
-    """Ends the waits for results in a cancelled job's other threads, which no signal reaches.
-
-    The supervisor would otherwise kill the process, without `finally` blocks and stop hooks.
-    """
-
-    def __init__(self) -> None:
-        self.overdue: Job | None = None
-
-    def watch(self, result: Future[Any]) -> None:
-        job = CURRENT_JOB.get(None)
-        if not job or threading.current_thread() is threading.main_thread():
-            return
-        while not result.done():
-            if job is self.overdue and job.interruption == "cancelled":
-                raise Interrupted(f"{job} must stop: cancelled")
-            wait([result], _CHECK_INTERVAL)
-
-
 class _Reporter:
     """The `Owner` of a child's executions. The supervisor has the slots, and chooses the jobs."""
 
@@ -134,6 +115,15 @@ def _end_with_supervisor() -> None:
         os.dup2(nothing.fileno(), 0)
 
 
+def _wait_unless_cancelled(result: Future[Any]) -> None:
+    """A job that went on waiting would be killed, without its `finally` blocks and stop hooks."""
+    job = CURRENT_JOB.get(None)
+    while job and not result.done():
+        if job.interruption == "cancelled":
+            raise Interrupted(f"{job} must stop: cancelled")
+        wait([result], _CHECK_INTERVAL)
+
+
 async def _serve(registry: Registry, connection: socket.socket, main_thread: _MainThread) -> None:
     channel = await Channel.open(connection)
     registry.is_in_use = True
@@ -142,8 +132,7 @@ async def _serve(registry: Registry, connection: socket.socket, main_thread: _Ma
     responses: dict[int, Future[Any]] = {}
     execution: Execution | None = None
     output = ChildOutput(channel, lambda job: bool(execution and execution.job is job))
-    waits = _ResultWaits()
-    BEFORE_BLOCKING.set(waits.watch)  # handlers inherit this context
+    BEFORE_BLOCKING.set(_wait_unless_cancelled)  # handlers inherit this context
 
     def link(job: Job, kind: str, text: str) -> Future[Any]:
         """The supervisor makes the requests, so that the jobs of all processes share them."""
@@ -186,7 +175,6 @@ async def _serve(registry: Registry, connection: socket.socket, main_thread: _Ma
                 case "interrupt", interruption if execution:
                     runner.interrupt(execution, interruption)
                 case "raise" if execution:
-                    waits.overdue = execution.job
                     main_thread.raise_in(execution.job)
                 case "response", number, response:
                     responses.pop(number).set_result(response)

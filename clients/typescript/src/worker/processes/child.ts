@@ -11,7 +11,7 @@ import { QueenError, report } from '../../base/errors.js';
 import { within } from '../../base/time.js';
 import type { Internals } from '../../client/internals.js';
 import { waitsEnd } from '../../client/waits-end.js';
-import { Attempt, INTERRUPT_MS, type JobData } from '../../jobs/attempt.js';
+import { Attempt, type JobData } from '../../jobs/attempt.js';
 import type { Interruption } from '../../jobs/job.js';
 import { RELEASED, type Outcome } from '../../jobs/outcome.js';
 import type { Started } from '../../jobs/registry.js';
@@ -28,8 +28,6 @@ import { ChildPipe } from './child-pipe.js';
 export const SUPERVISOR_VARIABLE = 'QUEEN_SUPERVISOR';
 /** The file descriptor on which a child reports that it is about to kill itself for exceeding its memory limit. */
 export const MEMORY_FD = 4;
-/** How long a cancelled handler may still wait for a result. The rest of `INTERRUPT_MS` is for its clean-up. A guess. */
-const END_WAITS_MS = INTERRUPT_MS / 3;
 
 // The value moves from the environment to a global. The programs that a child starts must not inherit the variable, but
 // every copy of the library in this process needs it.
@@ -171,10 +169,9 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
     },
     askToStop: (reason) => current?.askToStop(reason),
     interrupt(interruption) {
-      const [job, waits] = [current, currentWaits];
-      job?.interrupt(interruption);
-      // A kill would skip the handler's `finally` blocks and the stop hooks, so its waits for results end before that.
-      if (job && interruption === 'cancelled') setTimeout(() => waits.abort(job.signal.reason), END_WAITS_MS);
+      current?.interrupt(interruption);
+      // A job that went on waiting for a result would be killed, without its `finally` blocks and the stop hooks.
+      if (current && interruption === 'cancelled') currentWaits.abort(current.signal.reason);
     },
     stop: () => (stopped ??= stop()),
   };
