@@ -253,6 +253,25 @@ class Logs(OutputScenario):
             app.on_start(lambda: logging.root.handlers[0].addFilter(redact))
         """), ["signed in", "password=***"])
 
+    def test_a_handler_may_be_a_mock(self):
+        self.run_job("""
+            from unittest.mock import MagicMock
+            log.addHandler(MagicMock(level=0))
+        """)
+        self.assertIn("the job's own error", self.finished("j")["lastError"])
+
+    def test_a_line_below_the_level_of_every_handler_is_not_formatted(self):
+        self.run_job("""
+            class Costly:
+                def __str__(self):
+                    return str(os.write(2, b"it was formatted"))
+            quiet = logging.getLogger("quiet")
+            quiet.propagate, quiet.handlers = False, [logging.Handler(50), logging.Handler(50)]
+            log.addFilter(lambda record: quiet.error("%s", Costly()) or True)
+        """)
+        self.assert_printed(1, 1)
+        self.assertNotIn("it was formatted", self.log())
+
     def test_a_stream_handler_needs_no_stream(self):
         self.assertEqual(len(self.run_job("""
             class Shipper(logging.StreamHandler):

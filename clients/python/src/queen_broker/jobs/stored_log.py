@@ -111,7 +111,7 @@ def capture_logs() -> None:
         output = job._output if job else None
         if not (output and output.stores_log):
             return original(self, record)
-        handlers = list(handlers_of(self))
+        handlers = [each for each in handlers_of(self) if record.levelno >= each.level]
         for each in handlers:
             _watch_delegation(cast(Any, type(each)))
         token = _TAKERS.set(takers := _Takers(record, has_choice=len(handlers) > 1))
@@ -136,7 +136,7 @@ def _watch_delegation(kind: Any) -> None:
     Only the outer handler is attached to a logger, so a record that the inner one takes must count
     as taken by the outer one.
     """
-    original = kind.handle
+    original = getattr(kind, "handle", logging.Handler.handle)  # the class of a mock has none
 
     def handle(self: logging.Handler, record: logging.LogRecord) -> Any:
         if not (takers := _TAKERS.get()) or takers.delegating:
