@@ -65,12 +65,14 @@ WAITING = {"python": """
     app.task('submit', { queue }, async () => {
       void (await render.enqueue({})).result().then(() => emit('rendered'));
     });
-    app.task('report', { queue }, async () => {
+    async function waitTwice() {
       const handles = [await render.enqueue({}), await render.enqueue({})];
       emit('waiting');
       for (const handle of handles) await handle.result().catch(() => undefined);
       emit('unlocked');
-    });
+    }
+    app.task('report', { queue }, waitTwice);
+    app.workflow('flow', { queue }, waitTwice);
 """}
 CRASH = "stopping after an uncaught error: Error: nobody awaits this"
 
@@ -110,6 +112,11 @@ class Isolation(ModuleScenario):
     def test_so_does_a_plain_handler(self):
         self.work("--processes", 1, "--queue", self.queue, **WAITING)
         self.cancel_a_waiting_job("plain_report")
+
+    @only("typescript")
+    def test_so_does_a_workflow_outside_its_steps(self):
+        self.work("--processes", 1, "--grace", 600, "--queue", self.queue, **WAITING)
+        self.cancel_a_waiting_job("flow")
 
     @only("typescript")
     def test_the_wait_of_an_earlier_job_goes_on(self):

@@ -83,10 +83,16 @@ export function isChild(): boolean {
   return process.send !== undefined && supervisorPid > 0;
 }
 
-/** Returns the context of the start hooks for one job, in which `signal` ends every wait for a result. */
-function withWaitsEnd(started: Started, signal: AbortSignal): Started {
-  setMaxListeners(0, signal);
-  const derive = () => waitsEnd.run(signal, () => new AsyncResource('queen-broker.job'));
+/**
+ * Returns the context of the start hooks for one job, in which its cancellation ends every wait for a result. A job
+ * that went on waiting would be killed, without its `finally` blocks and the stop hooks.
+ */
+function withWaitsEnd(started: Started, job: Attempt): Started {
+  const { attemptSignal } = job;
+  const waits = new AbortController();
+  setMaxListeners(0, waits.signal);
+  attemptSignal.addEventListener('abort', () => job.interruption === 'cancelled' && waits.abort(attemptSignal.reason));
+  const derive = () => waitsEnd.run(waits.signal, () => new AsyncResource('queen-broker.job'));
   return { ...started, context: started.context.runInAsyncScope(derive) };
 }
 
@@ -103,7 +109,6 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
   const exit = (status: number) => process.stdout.write('', () => process.stderr.write('', () => process.exit(status)));
 
   let current: Attempt | undefined;
-  let currentWaits: AbortController;
   let running: Promise<Outcome>;
   let started: Started;
   let stopped: Promise<void> | undefined;
@@ -153,9 +158,7 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
       );
       const handler = subscription?.handlerOf(job.task, job.payload, job.hasRetryDelay);
       if (!handler) throw new QueenError('a child process has no handler for the job; its code may have changed');
-      currentWaits = new AbortController();
-      const scope = withWaitsEnd(started, currentWaits.signal);
-      running = new Promise<Outcome>((resolve) => execute(app, scope, job, handler, resolve));
+      running = new Promise<Outcome>((resolve) => execute(app, withWaitsEnd(started, job), job, handler, resolve));
       const outcome = await running;
       // Node reports an unhandled rejection only after the handler's last microtask. An error that the handler has
       // thrown itself is its outcome in any case.
@@ -168,11 +171,7 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
       return { outcome, isSpent: isFull || hasCrashed, traceId: job.traceId };
     },
     askToStop: (reason) => current?.askToStop(reason),
-    interrupt(interruption) {
-      current?.interrupt(interruption);
-      // A job that went on waiting for a result would be killed, without its `finally` blocks and the stop hooks.
-      if (current && interruption === 'cancelled') currentWaits.abort(current.signal.reason);
-    },
+    interrupt: (interruption) => current?.interrupt(interruption),
     stop: () => (stopped ??= stop()),
   };
   const pipe: ChildPipe = new ChildPipe((line) => supervisor.notify('step', 'line', line));
