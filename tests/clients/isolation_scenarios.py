@@ -73,6 +73,10 @@ WAITING = {"python": """
     }
     app.task('report', { queue }, waitTwice);
     app.workflow('flow', { queue }, waitTwice);
+    app.task('late', { queue, timeoutMs: 1000 }, (_, job) => {
+      job.signal.addEventListener('abort', () => void app.job(queue, job.jobId).cancel());
+      return waitTwice();
+    });
 """}
 CRASH = "stopping after an uncaught error: Error: nobody awaits this"
 
@@ -117,6 +121,12 @@ class Isolation(ModuleScenario):
     def test_so_does_a_workflow_outside_its_steps(self):
         self.work("--processes", 1, "--grace", 600, "--queue", self.queue, **WAITING)
         self.cancel_a_waiting_job("flow")
+
+    @only("typescript")
+    def test_so_does_a_job_that_has_timed_out_before(self):
+        self.work("--processes", 1, "--queue", self.queue, **WAITING)
+        self.enqueue("late", "j")
+        self.events.wait("unlocked")
 
     @only("typescript")
     def test_the_wait_of_an_earlier_job_goes_on(self):

@@ -3,14 +3,11 @@
 // The *supervisor* is the worker's own process, which pops and acknowledges the jobs (see supervisor.ts). A child runs
 // the application again, whose call of `work` then leads to `serveSupervisor`. It runs one call of a handler at a time,
 // and sends that job's steps and output through the supervisor.
-import { AsyncResource } from 'node:async_hooks';
-import { setMaxListeners } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import { Worker as Thread } from 'node:worker_threads';
 import { QueenError, report } from '../../base/errors.js';
 import { within } from '../../base/time.js';
 import type { Internals } from '../../client/internals.js';
-import { waitsEnd } from '../../client/waits-end.js';
 import { Attempt, type JobData } from '../../jobs/attempt.js';
 import type { Interruption } from '../../jobs/job.js';
 import { RELEASED, type Outcome } from '../../jobs/outcome.js';
@@ -19,6 +16,7 @@ import { NO_RESPONSE, type StepLink, type StepRequest, type StepResponse } from 
 import { Channel } from '../common/channel.js';
 import { STOP_SIGNALS } from '../common/signals.js';
 import { execute } from '../run/execution.js';
+import { ChildAttempt } from './child-attempt.js';
 import { ChildPipe } from './child-pipe.js';
 
 /**
@@ -83,19 +81,6 @@ export function isChild(): boolean {
   return process.send !== undefined && supervisorPid > 0;
 }
 
-/**
- * Returns the context of the start hooks for one job, in which its cancellation ends every wait for a result. A job
- * that went on waiting would be killed, without its `finally` blocks and the stop hooks.
- */
-function withWaitsEnd(started: Started, job: Attempt): Started {
-  const { attemptSignal } = job;
-  const waits = new AbortController();
-  setMaxListeners(0, waits.signal);
-  attemptSignal.addEventListener('abort', () => job.interruption === 'cancelled' && waits.abort(attemptSignal.reason));
-  const derive = () => waitsEnd.run(waits.signal, () => new AsyncResource('queen-broker.job'));
-  return { ...started, context: started.context.runInAsyncScope(derive) };
-}
-
 /** Runs the start hooks, and then the supervisor's jobs. It never returns: the process exits when it is stopped. */
 export async function serveSupervisor(app: Internals, maxMemoryMb: number, graceMs: number): Promise<never> {
   const { registry, producer, log } = app;
@@ -151,14 +136,15 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
           : forward(kind, text);
       const job: Attempt = data.batch
         ? Attempt.ofBatch(data.batch.map((each) => new Attempt(each, link)))
-        : new Attempt(data, link);
+        : new ChildAttempt(data, link);
       current = job;
       const subscription = registry.subscriptions.find(
         (each) => each.queue === job.queue && (each.group ?? '') === group,
       );
       const handler = subscription?.handlerOf(job.task, job.payload, job.hasRetryDelay);
       if (!handler) throw new QueenError('a child process has no handler for the job; its code may have changed');
-      running = new Promise<Outcome>((resolve) => execute(app, withWaitsEnd(started, job), job, handler, resolve));
+      const context = ChildAttempt.contextOf(job, started);
+      running = new Promise<Outcome>((resolve) => execute(app, { ...started, context }, job, handler, resolve));
       const outcome = await running;
       // Node reports an unhandled rejection only after the handler's last microtask. An error that the handler has
       // thrown itself is its outcome in any case.
