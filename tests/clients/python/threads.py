@@ -140,3 +140,24 @@ class HungThreads(ModuleScenario):
             eventually(lambda: not self.broker.job(self.queue, job_id)["held"])
         self.assertEqual(self.log().count("is left behind"), 2)
         self.assertEqual(self.broker.depth(self.queue)[1], 4)
+
+    def test_a_drain_waits_for_the_thread_of_a_job_that_has_given_its_lease_up(self):
+        self.create_queue(leaseTime=2)
+        self.enqueue("pay", "j")
+        worker = self.work("--grace", 0.1, "--drain", python="""
+            def charge():
+                block("paid")
+                time.sleep(3)  # longer than a drain takes to find its queue empty
+                emit("recorded")
+
+            @app.task(queue=queue, track=True)
+            async def pay():
+                emit("start")
+                await asyncio.to_thread(charge)
+        """)
+        self.events.wait("start")
+        self.broker.call(self.job_path("j"), method="DELETE")
+        eventually(lambda: not self.broker.job(self.queue, "j")["held"])
+        self.open("paid")
+        self.assertEqual(worker.wait(60), 0)
+        self.events.wait("recorded")

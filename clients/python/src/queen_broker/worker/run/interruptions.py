@@ -47,6 +47,10 @@ class Interruptions:
         self._runner = runner
         self._slots = slots
         self._on_abandoned = on_abandoned
+        self.lingering: set[Call] = set()
+        """The calls that have given up their lease before their timeout, while their threads run
+        on. A drain or a shutdown still waits for them, because the exit would end those threads.
+        """
         # One timer for the earliest deadline is cheaper than a timer for each call.
         self._timer: asyncio.TimerHandle | None = None
         self._due_at = math.inf
@@ -100,6 +104,14 @@ class Interruptions:
     def abandon_all(self) -> None:
         for call in list(self._slots.running):
             self._abandon(call)
+        for call in list(self.lingering):
+            self.forget(call)
+
+    def forget(self, call: Call) -> None:
+        """Stops waiting for a call's threads."""
+        if call in self.lingering:
+            self.lingering.remove(call)
+            self._state.notify()
 
     def abandon_after_grace(self, call: Call) -> None:
         """Spares a child, because the end of its lease lets its parent go on or compensate."""
@@ -110,6 +122,9 @@ class Interruptions:
         for job in call.job.batch or [call.job]:
             if call not in self._slots.running or await self._may_have_parent(job):
                 return
+        if call in self._slots.running and not call.timeout_outcome:
+            self.lingering.add(call)
+            self._state.loop.call_later(call.deadline - monotonic(), self.forget, call)
         self._abandon(call)
 
     async def _may_have_parent(self, job: Job) -> bool:

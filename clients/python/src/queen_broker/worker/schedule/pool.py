@@ -72,7 +72,8 @@ class Pool:
     @property
     def busy(self) -> bool:
         """Whether a job is running, or waits to start."""
-        return bool(self.slots.running) or self.scheduler.has_jobs_to_start
+        is_running = bool(self.slots.running or self.interruptions.lingering)
+        return is_running or self.scheduler.has_jobs_to_start
 
     @property
     def idle(self) -> bool:
@@ -105,6 +106,7 @@ class Pool:
             self._end(call, outcome)
         else:  # `_end_abandoned` has ended the call already, but has kept its slot taken
             self.slots.free_stuck(call)
+            self.interruptions.forget(call)
         if call.successor and (successor := self._register(call.successor)):
             # The successor is running already, so it has missed any throttling of the queue
             # (`held`), shutdown or cancellation since `follow`.
