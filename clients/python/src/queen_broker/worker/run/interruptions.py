@@ -47,7 +47,7 @@ class Interruptions:
         self._runner = runner
         self._slots = slots
         self._on_abandoned = on_abandoned
-        self.lingering: set[Call] = set()
+        self.lingering: dict[Call, asyncio.TimerHandle] = {}
         """The calls that have given up their lease before their timeout, while their threads run
         on. A drain or a shutdown still waits for them, because the exit would end those threads.
         """
@@ -110,7 +110,7 @@ class Interruptions:
     def forget(self, call: Call) -> None:
         """Stops waiting for a call's threads."""
         if call in self.lingering:
-            self.lingering.remove(call)
+            self.lingering.pop(call).cancel()
             self._state.notify()
 
     def abandon_after_grace(self, call: Call) -> None:
@@ -123,8 +123,8 @@ class Interruptions:
             if call not in self._slots.running or await self._may_have_parent(job):
                 return
         if call in self._slots.running and not call.timeout_outcome:
-            self.lingering.add(call)
-            self._state.loop.call_later(call.deadline - monotonic(), self.forget, call)
+            left = call.deadline + self._state.options.grace_seconds - monotonic()
+            self.lingering[call] = self._state.loop.call_later(left, self.forget, call)
         self._abandon(call)
 
     async def _may_have_parent(self, job: Job) -> bool:
