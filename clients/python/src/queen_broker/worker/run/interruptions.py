@@ -48,8 +48,8 @@ class Interruptions:
         self._slots = slots
         self._on_abandoned = on_abandoned
         self.lingering: dict[Call, asyncio.TimerHandle] = {}
-        """The calls that have given up their lease before their timeout, while their threads run
-        on. A drain or a shutdown still waits for them, because the exit would end those threads.
+        """The calls that have given up their lease while their threads run on. A drain or a
+        shutdown still waits for them, because the exit would end those threads.
         """
         # One timer for the earliest deadline is cheaper than a timer for each call.
         self._timer: asyncio.TimerHandle | None = None
@@ -122,8 +122,10 @@ class Interruptions:
         for job in call.job.batch or [call.job]:
             if call not in self._slots.running or await self._may_have_parent(job):
                 return
-        if call in self._slots.running and not call.timeout_outcome:
-            left = call.deadline + self._state.options.grace_seconds - monotonic()
+        if call in self._slots.running:
+            # `call.deadline` is infinite if the call has timed out meanwhile.
+            timeout_at = (call.started_at or call.created_at) + call.handler.timeout
+            left = timeout_at + self._state.options.grace_seconds - monotonic()
             self.lingering[call] = self._state.loop.call_later(left, self.forget, call)
         self._abandon(call)
 

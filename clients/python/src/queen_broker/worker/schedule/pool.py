@@ -106,7 +106,7 @@ class Pool:
             self._end(call, outcome)
         else:  # `_end_abandoned` has ended the call already, but has kept its slot taken
             self.slots.free_stuck(call)
-            self.interruptions.forget(call)
+        self.interruptions.forget(call)
         if call.successor and (successor := self._register(call.successor)):
             # The successor is running already, so it has missed any throttling of the queue
             # (`held`), shutdown or cancellation since `follow`.
