@@ -142,15 +142,21 @@ class HungThreads(ModuleScenario):
         self.assertEqual(self.broker.depth(self.queue)[1], 4)
 
     def test_a_drain_waits_for_the_thread_of_a_job_that_has_given_its_lease_up(self):
+        self.cancel_in_a_drain(grace=0.1, timeout=600)
+
+    def test_a_drain_also_waits_if_the_job_times_out_in_its_grace_period(self):
+        self.cancel_in_a_drain(grace=15, timeout=15)
+
+    def cancel_in_a_drain(self, grace, timeout):
         self.create_queue(leaseTime=2)
         self.enqueue("pay", "j")
-        worker = self.work("--grace", 0.1, "--drain", python="""
+        worker = self.work("--grace", grace, "--drain", python=f"""
             def charge():
                 block("paid")
                 time.sleep(3)  # longer than a drain takes to find its queue empty
                 emit("recorded")
 
-            @app.task(queue=queue, track=True)
+            @app.task(queue=queue, track=True, timeout={timeout})
             async def pay():
                 emit("start")
                 await asyncio.to_thread(charge)
