@@ -260,6 +260,36 @@ class Logs(OutputScenario):
         """)
         self.assertIn("the job's own error", self.finished("j")["lastError"])
 
+    def test_a_handler_needs_only_a_level_and_handle(self):
+        self.run_job("""
+            from types import SimpleNamespace
+            log.addHandler(SimpleNamespace(level=0, handle=lambda record: None))
+        """)
+        self.assertIn("the job's own error", self.finished("j")["lastError"])
+        self.assert_printed(1, 1)
+
+    def test_a_jobs_own_logger_and_handler_class_are_not_kept(self):
+        self.work(python="""
+            import gc, weakref
+
+            def log_privately():
+                class Private(logging.Handler):
+                    def handle(self, record): pass
+                logger = logging.Logger("shop.order-7")
+                logger.parent, logger.handlers = log, [Private()]
+                logger.warning("signed in")
+                return weakref.ref(Private)
+
+            @app.task(queue=queue, track=True)
+            def kept():
+                kind = log_privately()
+                gc.collect()
+                return [kind() is not None, "shop.order-7" in logging.root.manager.loggerDict]
+        """)
+        self.enqueue("kept", "j")
+        self.assertEqual(self.finished("j")["result"], [False, False])
+        self.assert_printed(1, 0)
+
     def test_a_line_below_the_level_of_every_handler_is_not_formatted(self):
         self.run_job("""
             class Costly:

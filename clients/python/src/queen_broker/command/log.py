@@ -35,12 +35,23 @@ def _console() -> logging.Handler:
 def _has_other_console(record: logging.LogRecord, own: logging.Handler) -> bool:
     """Whether a handler of the application prints the record, or has chosen to filter it out."""
     return any(each is not own and _is_console(each) and each.level <= (record.levelno or 0)
-               for each in handlers_of(logging.getLogger(str(record.name))))
+               for each in handlers_of(_nearest_logger(str(record.name))))
+
+
+def _nearest_logger(name: str) -> logging.Logger:
+    """Returns the logger of that name, or its nearest ancestor that exists.
+
+    `getLogger` would create it, and keep it for ever, although a name may be that of a single job.
+    """
+    while name and name not in logging.root.manager.loggerDict:
+        name = name.rpartition(".")[0]
+    return logging.getLogger(name)
 
 
 def _is_console(handler: logging.Handler) -> bool:
     """Django gives its own loggers a handler that prints only with DEBUG, which does not count."""
-    if any(type(each).__name__ == "RequireDebugTrue" for each in handler.filters):
+    filters = getattr(handler, "filters", ())  # a handler needs only `level` and `handle`
+    if any(type(each).__name__ == "RequireDebugTrue" for each in filters):
         return False
     streams = sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__
     stream = getattr(handler, "stream", None)

@@ -17,6 +17,7 @@ from contextvars import ContextVar
 from copy import copy
 from functools import cache
 from typing import Any, cast
+from weakref import WeakSet
 
 from ..base.own_log import OWN_PREFIX
 from ..base.private_names import takes, warn_of_change
@@ -24,6 +25,8 @@ from .job import CURRENT_JOB
 
 _formatter = logging.Formatter()
 _WORD = re.compile(r"\w+")
+_WATCHED: WeakSet[Any] = WeakSet()
+"""The classes that `_watch_delegation` has seen. It is weak, because each job may define one."""
 
 
 class _Takers:
@@ -129,13 +132,14 @@ def capture_logs() -> None:
     logging.Logger.callHandlers = call_handlers  # type: ignore[assignment]
 
 
-@cache
 def _watch_delegation(kind: Any) -> None:
     """Patches a handler class that overrides `handle` to call an inner handler, as absl's does.
 
     Only the outer handler is attached to a logger, so a record that the inner one takes must count
     as taken by the outer one.
     """
+    if kind in _WATCHED:
+        return
     original = getattr(kind, "handle", logging.Handler.handle)  # the class of a mock has none
 
     def handle(self: logging.Handler, record: logging.LogRecord) -> Any:
@@ -150,6 +154,7 @@ def _watch_delegation(kind: Any) -> None:
     # Any other class inherits the patched method, or is a NullHandler, which takes nothing.
     if original not in (logging.Handler.handle, logging.NullHandler.handle):
         kind.handle = handle
+    _WATCHED.add(kind)
 
 
 def _level(number: int) -> str:
