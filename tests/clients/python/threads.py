@@ -141,6 +141,37 @@ class HungThreads(ModuleScenario):
         self.assertEqual(self.log().count("is left behind"), 2)
         self.assertEqual(self.broker.depth(self.queue)[1], 4)
 
+    def test_a_job_whose_thread_ends_in_the_grace_period_is_not_kept(self):
+        self.create_queue(leaseTime=2)
+        self.enqueue("pay", "j")
+        self.work("--grace", 600, python="""
+            import gc, weakref
+            class Card: pass
+            cards = weakref.WeakSet()
+
+            @app.task(queue=queue, track=True)
+            async def pay():
+                current_job().payload["card"] = card = Card()
+                cards.add(card)
+                emit("start")
+                try:
+                    await asyncio.to_thread(block, "paid")
+                finally:
+                    emit("cancelled")
+
+            @app.task(queue=queue, track=True)
+            async def kept():
+                while cards:
+                    gc.collect()
+                    await asyncio.sleep(0.05)
+        """)
+        self.events.wait("start")
+        self.broker.call(self.job_path("j"), method="DELETE")
+        self.events.wait("cancelled")
+        self.open("paid")
+        self.enqueue("kept", "k")
+        self.assertEqual(self.finished("k")["state"], "completed")
+
     def test_a_drain_waits_for_the_thread_of_a_job_that_has_given_its_lease_up(self):
         self.cancel_in_a_drain(grace=0.1, timeout=600)
 

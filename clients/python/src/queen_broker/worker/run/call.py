@@ -39,8 +39,8 @@ class Call(Execution):
         self.overrun_error: str | None = None
         """The error of a step that runs on after its own timeout. That times the call out too."""
         self.grace: asyncio.TimerHandle | None = None
-        """A workflow that must stop may first finish its running steps. This timer interrupts it if
-        they take longer than the grace period.
+        """The timer that ends the grace period. Until then, a workflow that must stop may finish
+        its running steps, and an interrupted async handler waits for its threads.
         """
         self.held = False
         """Whether another job has paused the queue with `Throttled`, so `rest` must not start."""

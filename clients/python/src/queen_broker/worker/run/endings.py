@@ -47,7 +47,7 @@ class Endings:
         is_own_outcome_valid = call.successor or outcome["status"] == "completed"
         if call.timeout_outcome and not is_own_outcome_valid:
             outcome = call.timeout_outcome
-        if call.grace:  # the timer that would interrupt a stopping workflow
+        if call.grace:
             call.grace.cancel()
         job, ended_at = call.job, call.ended_at or monotonic()
         if outcome["status"] == "completed":

@@ -115,10 +115,13 @@ class Interruptions:
 
     def abandon_after_grace(self, call: Call) -> None:
         """Spares a child, because the end of its lease lets its parent go on or compensate."""
-        self._state.spawn(self._abandon_unless_child(call))
+        state = self._state
+        if call.grace:
+            call.grace.cancel()
+        call.grace = state.loop.call_later(
+            state.options.grace_seconds, lambda: state.spawn(self._abandon_unless_child(call)))
 
     async def _abandon_unless_child(self, call: Call) -> None:
-        await asyncio.sleep(self._state.options.grace_seconds)
         for job in call.job.batch or [call.job]:
             if call not in self._slots.running or await self._may_have_parent(job):
                 return
