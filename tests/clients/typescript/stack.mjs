@@ -131,6 +131,16 @@ export default function () {
     );
   }
 
+  it("stores a stack that pino's serializer has split into lines", NEEDS_NODE_20, async (t) => {
+    const serializers = { err: () => ({ stack: ['at one', 'at two'] }) };
+    const log = load('pino')({ serializers }, { write() {} });
+    const app = createApp(t, { storeLogs: true });
+    const task = app.task('noisy', { queue: await broker.queue(), track: true }, () => log.error(new Error('hung up')));
+    const handle = await task.enqueue({});
+    await app.work({ drain: true });
+    assert.equal((await handle.logs()).find(({ event }) => !event).text, 'hung up\nat one,at two');
+  });
+
   it("runs only the newest code under Vite, with the manual's recipe", NEEDS_NODE_20, async (t) => {
     const [, recipe] = /```js\n(.*?)```/s.exec(readFileSync(`${ROOT}/docs/workers/reloading.md`, 'utf8'));
     const queue = await broker.queue({ leaseTime: 5 });

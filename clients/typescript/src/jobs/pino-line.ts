@@ -78,8 +78,9 @@ function errorKeyOf(logger: unknown): string {
 }
 
 /**
- * Returns the stack of the logged error, as it is in the redacted line. `fields` is the object that the program has
- * passed to pino. An error under a key other than `err` or `errorKey` is an ordinary field, and is not stored.
+ * Returns the stack of the logged error, as it is in the redacted line. A serializer may have split it into lines.
+ * `fields` is the object that the program has passed to pino. An error under a key other than `err` or `errorKey` is an
+ * ordinary field, and is not stored.
  */
 function stackOf(line: Fields, fields: Fields, errorKey: string): string | undefined {
   // With pino's option `nestedKey`, the fields are in the line's last object, as in `{"payload":{"err":{…}}}`. Without
@@ -91,6 +92,7 @@ function stackOf(line: Fields, fields: Fields, errorKey: string): string | undef
   ) as Fields;
   return [line.err, line[errorKey], errorKey in fields && nested[errorKey]]
     .map((each) => (Object(each) as Fields).stack)
+    .map((stack) => (Array.isArray(stack) ? String(stack) : stack))
     .find((stack): stack is string => typeof stack === 'string');
 }
 
