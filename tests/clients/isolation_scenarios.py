@@ -36,6 +36,11 @@ CONTEXT = {"python": """
     app.task('first', { queue }, first);
     app.task('second', { queue }, (args) => sleep(1).then(() => first(args)));
 """}
+FORGETFUL = """
+    app.task('forgetful', { queue }, async () => {
+      [1].forEach(async () => { throw new Error('a row is lost'); });
+    });
+"""
 CARELESS = """
     app.task('healthy', { queue }, async () => { emit('start'); await wait('finish'); });
     app.task('careless', { queue }, () => {
@@ -233,11 +238,7 @@ class Isolation(ModuleScenario):
 
     @only("typescript")
     def test_an_uncaught_error_in_a_child_fails_its_job_and_no_other(self):
-        self.work("--processes", 2, "--grace", 600, typescript=CARELESS + """
-            app.task('forgetful', { queue }, async () => {
-              [1].forEach(async () => { throw new Error('a row is lost'); });
-            });
-        """)
+        self.work("--processes", 2, "--grace", 600, typescript=CARELESS + FORGETFUL)
         self.enqueue("healthy", "neighbour")
         self.events.wait("start")
         self.enqueue("forgetful", "cause")
@@ -358,6 +359,28 @@ class Isolation(ModuleScenario):
         self.open("finish")
         self.enqueue("healthy", "next")
         self.assert_completed_at_once("next")
+
+    def assert_forgetful_job_completes(self):
+        self.enqueue("forgetful", "j")
+        self.assert_completed_at_once("j")
+
+    @only("typescript")
+    def test_a_listener_that_exits_does_not_fail_the_job_that_has_just_returned(self):
+        self.work("--processes", 1, typescript=FORGETFUL + """
+            process.on('uncaughtException', () => process.exit(1));""")
+        self.assert_forgetful_job_completes()
+
+    @only("typescript")
+    def test_nor_does_such_a_listener_for_rejections(self):
+        self.work("--processes", 1, typescript=FORGETFUL + """
+            process.on('unhandledRejection', () => process.exit(1));""")
+        self.assert_forgetful_job_completes()
+
+    @only("typescript")
+    def test_nor_does_the_crash_of_a_program_that_calls_work_itself(self):
+        self.write(typescript=FORGETFUL + "await app.work({ processes: 1 });")
+        self.spawn(["node", "tasks.mjs"])
+        self.assert_forgetful_job_completes()
 
     @only("typescript")
     def test_a_child_with_its_own_listener_goes_on(self):

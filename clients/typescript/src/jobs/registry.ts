@@ -63,6 +63,8 @@ export class Registry {
    * child process, and resolves when the running jobs have ended or their time is up.
    */
   readonly onCrash = new Set<() => Promise<unknown>>();
+  /** Whether an unhandled rejection would lead to `onCrash`. Only the command line sets this. */
+  stopsOnRejection?: () => boolean;
   /**
    * Whether this process has enqueued a job, or is a child process that runs handlers. Queue options or a schedule that
    * are declared after that cause a warning, because they are probably in code that the worker never runs.

@@ -147,8 +147,8 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
       running = new Promise<Outcome>((resolve) => execute(app, { ...started, context }, job, handler, resolve));
       const outcome = await running;
       // Node reports an unhandled rejection only after the handler's last microtask. An error that the handler has
-      // thrown itself is its outcome in any case.
-      if (outcome.status === 'completed') await setImmediate();
+      // thrown itself is its outcome in any case. A program that handles such errors may exit, so it gets no wait.
+      if (outcome.status === 'completed' && registry.stopsOnRejection?.()) await setImmediate();
       // Without a response, the job fails when the process exits.
       if (hasCrashed && (outcome.status === 'completed' || job.interruption)) return new Promise(() => undefined);
       current = undefined;
