@@ -178,6 +178,19 @@ export default function () {
     assert.equal(await worker.exit(), 137, worker.output);
   });
 
+  it('also ends there if the program has replaced process.exit', NEEDS_NAMESPACE, async (t) => {
+    const queue = await broker.queue({ retryLimit: 0 });
+    await broker.enqueue(queue, 'block', [{ gate: 'never' }]);
+    const env = {
+      SETTINGS: JSON.stringify({ queues: [queue], timeoutMs: 100 }),
+      NODE_OPTIONS: '--import=data:text/javascript,process.exit=()=>{}',
+    };
+    const command = ['prlimit', '--core=0', ...UNSHARE, ...CLI, 'worker', APPLICATION, '--grace', '0.1'];
+    const worker = createFolder(t).run(command, env);
+    assert.notEqual(await worker.exit(), 0);
+    assert.match(worker.output, /still blocks the event loop/);
+  });
+
   for (const flags of [[], ['--processes', '1']]) {
     it(`exports the span of a failure before it exits, and logs its trace ${flags.join(' ')}`, async (t) => {
       const folder = createFolder(t);

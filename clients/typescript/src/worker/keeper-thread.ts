@@ -386,7 +386,9 @@ class Keeper implements KeeperApi, Context, Writers {
       const session = new (await import('node:inspector')).Session();
       session.connectToMainThread();
       // The program's `exit` listeners are removed, because one could block the exit. 137 is the status of a SIGKILL.
-      session.post('Runtime.evaluate', { expression: "process.removeAllListeners('exit').exit(137)" });
+      // `abort` is reached only if the program has replaced `exit`.
+      const expression = "try { process.removeAllListeners('exit').exit(137) } finally { process.abort() }";
+      session.post('Runtime.evaluate', { expression });
     }
   }
 }
