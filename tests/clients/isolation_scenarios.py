@@ -134,6 +134,39 @@ class Isolation(ModuleScenario):
         self.events.wait("unlocked")
 
     @only("typescript")
+    def test_a_timer_of_a_cancelled_job_can_wait_for_a_later_job_of_the_process(self):
+        self.work("--processes", 1, typescript="""
+            const line = [];
+            app.task('first', { queue, track: true }, (_, { signal }) => {
+              setInterval(() => line.shift()?.(), 20);
+              emit('start');
+              return sleep(600_000, null, { signal });
+            });
+            app.task('later', { queue, track: true, retries: 0 }, () =>
+              new Promise((resolve) => line.push(() => resolve(app.job(queue, 'paid').result()))));
+            app.task('pay', { queue, track: true }, () => 7);
+        """)
+        self.enqueue("pay", "paid")
+        self.finished("paid")
+        self.enqueue("first", "first")
+        self.events.wait("start")
+        self.broker.call(self.job_path("first"), method="DELETE")
+        self.enqueue("later", "later")
+        self.assertEqual(self.finished("later")["result"], 7)
+
+    @only("typescript")
+    def test_an_untracked_job_of_a_child_needs_no_tracking_of_promises(self):
+        self.work("--processes", 1, typescript="""
+            import { executionAsyncId } from 'node:async_hooks';
+            app.task('count', { queue }, async () => {
+              await null;
+              emit('resumed', { id: executionAsyncId() }); // it is 0 unless promises are tracked
+            });
+        """)
+        self.enqueue("count")
+        self.assertEqual(self.events.wait("resumed")[0]["id"], 0)
+
+    @only("typescript")
     def test_the_wait_of_an_earlier_job_goes_on(self):
         self.work("--processes", 1, "--queue", self.queue, **WAITING)
         self.enqueue("submit", "earlier")

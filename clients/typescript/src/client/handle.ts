@@ -125,7 +125,7 @@ export class JobHandle<Result = unknown> {
     const { timeoutMs = Infinity, signal } = checkOptions('result', options, RESULT, this.#producer.warn);
     const limited = timeoutMs !== Infinity;
     if (limited) checkRange('timeoutMs', timeoutMs, 0, MAX_TIMER_MS - LAST_RESPONSE_MS);
-    return this.#abortable([signal, waitsEnd.getStore()], (wait) => {
+    return this.#abortable([signal, waitsEnd.getStore()?.signal], (wait) => {
       const giveUp = () =>
         wait.abort(new WaitTimeoutError(`no broker reported the state of ${this.toString()} in time`));
       const timer = limited ? setTimeout(giveUp, timeoutMs + LAST_RESPONSE_MS) : undefined;

@@ -10,13 +10,19 @@ import type { Started } from '../../jobs/registry.js';
 
 export class ChildAttempt extends Attempt {
   readonly #waits = new AbortController();
+  readonly #store: { signal?: AbortSignal } = { signal: this.#waits.signal };
 
   /** Returns the context of the start hooks, extended so that a wait that begins in it belongs to `job`. */
   static contextOf(job: Attempt, { context }: Started): AsyncResource {
-    if (!(#waits in job)) return context; // a cancellation does not interrupt a batch
-    const { signal } = job.#waits;
-    setMaxListeners(0, signal);
-    return context.runInAsyncScope(() => waitsEnd.run(signal, () => new AsyncResource('queen-broker.job')));
+    // No cancellation interrupts a batch or an untracked job, and before Node 24, the context slows every `await`.
+    if (!(#waits in job) || job.jobId === undefined) return context;
+    setMaxListeners(0, job.#waits.signal);
+    return context.runInAsyncScope(() => waitsEnd.run(job.#store, () => new AsyncResource('queen-broker.job')));
+  }
+
+  /** Call this when the handler has ended. A wait that begins later in its context no longer belongs to `job`. */
+  static leaveContext(job: Attempt): void {
+    if (#store in job) job.#store.signal = undefined;
   }
 
   override interrupt(interruption: Interruption): void {
