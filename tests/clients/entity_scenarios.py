@@ -265,6 +265,47 @@ class StartCalls(EntityScenario):
             console.log(`${(await waiter.unread()).length} ${(await dead.unread()).length}`);
         """), ["2 1"])
 
+    def test_a_plain_job_of_the_test_mode_ends_with_the_message_that_has_woken_it(self):
+        self.assertEqual(self.with_tasks(python="""
+            from queen_broker import PermanentError
+            from queen_broker.testing import capture
+            is_broken = False
+
+            @app.workflow(queue=queue)
+            def order():
+                if is_broken:
+                    raise PermanentError("no database")
+                current_job().receive("paid", "t")
+
+            order.on_failure(lambda failed: print(int("paid" in failed.steps)))
+            with capture(app) as jobs:
+                cancelled, dead = order.enqueue(), order.enqueue()
+                jobs.run()
+                cancelled.send("t", 1)
+                dead.send("t", 1)
+                jobs.skip(1)
+                cancelled.cancel()
+                is_broken = True
+                jobs.run(raise_errors=False)
+        """, typescript="""
+            const { PermanentError } = await import('queen-broker');
+            let isBroken = false;
+            const order = app.workflow('order', { queue }, (_, job) => {
+              if (isBroken) throw new PermanentError('no database');
+              return job.receive('paid', 't');
+            });
+            order.onFailure((failed) => console.log(`${+('paid' in failed.steps)}`));
+            const jobs = (await import('queen-broker/testing')).capture(app);
+            const [cancelled, dead] = [await order.enqueue({}), await order.enqueue({})];
+            await jobs.run();
+            await cancelled.send('t', 1);
+            await dead.send('t', 1);
+            jobs.skip(1000);
+            await cancelled.cancel();
+            isBroken = true;
+            await jobs.run({ throwOnFailure: false });
+        """), ["1", "1"])
+
     def test_a_call_that_cannot_start_the_job_is_rejected(self):
         errors = self.with_tasks(python="""
             for job, task in ((app.job(queue, "j"), once.options(job_id="j", reuse=False)),

@@ -172,6 +172,40 @@ class Messages(Case):
         self.assertEqual(column(listing(queue)["messages"], "value"), [0, 2])
         self.assertRegex(broker.ctl("job", queue.name, "j").stdout, r"unread t +2")
 
+    def woken(self, topic: str = "t") -> Queue:
+        queue = Queue(broker)
+        suspend(queue.start(), receive("r", "t"))
+        send(queue, topic, 1)
+        queue.await_state("waiting")
+        send(queue, "t", 2)
+        return queue
+
+    def assert_took(self, queue: Queue, taken: list[str], unread: list[int]) -> None:
+        self.assertEqual((saved_names(queue), column(listing(queue)["messages"], "value")), (taken, unread))
+
+    def test_a_job_that_ends_before_its_await_has_the_message_that_has_woken_it(self) -> None:
+        for is_held in False, True:
+            queue = self.woken()
+            if is_held:
+                queue.take()
+            queue.cancel()
+            self.assert_took(queue, ["r"], [2])
+        queue = self.woken()
+        broker.ack(queue.take(), "dlq")
+        self.assert_took(queue, ["r"], [2])
+        self.assertEqual(queue.steps()["r"], ("message", 1))
+
+    def test_it_has_no_message_that_came_after_the_wake(self) -> None:
+        queue = self.woken("other")
+        queue.cancel()
+        self.assert_took(queue, [], [1, 2])
+
+    def test_nor_has_a_job_that_has_gone_on_without_its_receive(self) -> None:
+        queue = self.woken()
+        broker.save(queue.take(), "next")
+        queue.cancel()
+        self.assert_took(queue, ["next"], [1, 2])
+
     def test_a_receive_takes_nothing_beside_an_earlier_winner(self) -> None:
         queue = Queue(broker)
         message = queue.start()

@@ -211,9 +211,10 @@ class Capture {
   }
 
   #recordNotice(job: CapturedJob, state: Notice['state'], errorType?: string): void {
+    const steps = this.#steps.get(job)!;
+    steps.takeWakingMessage();
     if (!this.#app.registry.hasHooks(job.queue)) return;
     const { id: transactionId, jobId, payload: data, headers, attempts } = job;
-    const steps = this.#steps.get(job)!;
     const uid = randomUUID();
     const cause = state === 'dead' ? 'failed' : state;
     const ending = {

@@ -262,6 +262,22 @@ BEGIN
     PERFORM queen._finish_waits(j.run_id, coalesce(j.awaits, ARRAY[j.waits_for]), queen._clock());
 END $$;
 
+-- Gives a job the message that has woken it, if it ends before it has done anything since that wake. Its failure hook
+-- then finds the message among its steps. Joins are left out, because finishing one can stop children.
+CREATE OR REPLACE FUNCTION queen._take_waking_message(p_uid uuid) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_names   text[];
+    v_woke_at timestamptz;
+BEGIN
+    SELECT array_agg(s.name ORDER BY s.started_at), max(s.woke_at) INTO v_names, v_woke_at
+    FROM queen.job_steps s WHERE s.run_id = p_uid AND s.kind = 'wait';
+    IF v_woke_at IS NOT NULL AND NOT EXISTS (
+        SELECT FROM queen.job_steps s WHERE s.run_id = p_uid AND queen._is_entry(s.kind) AND s.at >= v_woke_at) THEN
+        PERFORM queen._finish_waits(p_uid, v_names, v_woke_at, v_woke_at);
+    END IF;
+END $$;
+
 -- Whether a suspended job waits for a name or for the key of a signal or a topic.
 CREATE OR REPLACE FUNCTION queen._is_awaited(j queen.jobs, p_key text) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$

@@ -113,6 +113,8 @@ export class CapturedSteps {
   #hasNewTopic = false;
   /** The waits that had no event when a message woke the job. Its first `await` skips them. */
   #unready: string[] = [];
+  /** The waits that had an event at that wake, until any entry is stored. */
+  #waking: string[] = [];
   /** The receive that the job's last wake has left to the handler, and how many events had arrived by then. */
   #woke?: { name: string; arrivals: number };
   #seq = 0;
@@ -209,10 +211,19 @@ export class CapturedSteps {
     return resumes;
   }
 
+  /**
+   * Call this when the job dies or is cancelled, so that its failure hook sees the message that has woken it. An entity
+   * leaves that to its next job.
+   */
+  takeWakingMessage(): void {
+    if (!this.isEntity) this.#finish(this.#waking);
+  }
+
   #resume(waits: Wait[]): boolean {
     const events = waits.flatMap((wait) => this.#eventsOf(wait, waits));
     if (events.some(({ kind }) => kind === 'message')) {
       this.#unready = waits.filter((wait) => events.every((each) => each.wait !== wait)).map(({ name }) => name);
+      this.#waking = waits.filter(({ name, join }) => !join && !this.#unready.includes(name)).map(({ name }) => name);
       return true;
     }
     if (!(this.hasUnread && waits.length === 1 && waits[0]!.topics)) return this.#finish(this.#suspendedFor);
@@ -368,6 +379,7 @@ export class CapturedSteps {
 
   #store(entry: Entry & Pick<Wait, 'sleep'>, bytes = 0): Entry {
     this.#pending.delete(entry.name);
+    this.#waking = [];
     return this.#entries.set(entry.name, { ...entry, seq: ++this.#seq, bytes }).get(entry.name)!;
   }
 

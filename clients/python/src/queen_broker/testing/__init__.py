@@ -374,6 +374,8 @@ class Recorder:
             job.error = error or JobFailedError(outcome["error"])
             job.state = "dead" if status == "dlq" or delivery.last_attempt else "retrying"
             job._is_undone |= job.state == "dead" and job._stopped_by is not None
+            if job.state == "dead":
+                job._take_waking_message()
             if job.state == "dead" and raise_errors and not delivery._is_invoked:
                 self._error = self._error or job.error
 

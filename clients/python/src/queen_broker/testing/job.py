@@ -209,10 +209,15 @@ class RecordedJob:
             self._notice._failed = self
         return self._notice
 
+    def _take_waking_message(self) -> None:
+        if not self._is_entity:  # an entity leaves it to its next job
+            self._steps.take_waking_message()
+
     def _cancel(self) -> None:
         was_running, self._start = self.state == "running", None
         if self.state in UNFINISHED:
             self.state, self.waits_for = "cancelled", None
+            self._take_waking_message()
             self._stop_owned()
         if was_running and self._delivery:
             cancel_running(self._delivery)

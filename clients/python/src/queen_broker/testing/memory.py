@@ -43,6 +43,8 @@ class StoredSteps:
         """Whether a topic has got its first unread message since the job was suspended."""
         self._unready: set[str] = set()
         """The waits that had no event when a message woke the job. Its first `await` skips them."""
+        self._waking: tuple[list[str], int] | None = None
+        """The waits that had an event at that wake, and its time, until any entry is saved."""
         self._join = join
         self._stop = stop
         self._seq = itertools.count(1)
@@ -112,11 +114,18 @@ class StoredSteps:
         events = {wait["name"]: self._events(wait, self.suspension, now) for wait in waits}
         if any(fields["kind"] == "message" for each in events.values() for _, _, fields in each):
             self._unready = {name for name, each in events.items() if not each}
+            self._waking = [each["name"] for each in waits
+                            if events[each["name"]] and not each.get("join")], now
             return True
         if not (self._unread and len(waits) == 1 and "topics" in waits[0]):
             return self._finish_waits(self.suspension, now)
         waits[0]["woke"] = next(_events)
         return self._has_new_topic or any(events.values())
+
+    def take_waking_message(self) -> None:
+        """Call it when the job dies or is cancelled, so that its failure hook sees that message."""
+        if self._waking:
+            self._finish_waits(*self._waking)
 
     def _finish_waits(self, names: list[str], now: int) -> bool:
         """Finishes them in the order of their events. Returns whether any is finished."""
@@ -270,6 +279,7 @@ class StoredSteps:
         return next((each for each in self._unread.values() if each["topic"] in topics), None)
 
     def _finish(self, item: Any, **fields: Any) -> Any:
+        self._waking = None
         self.pending.pop(item["name"], None)
         entry = self.entries[item["name"]] = {**item, **fields, "seq": next(self._seq),
                                               "ended": next(_events)}
