@@ -61,6 +61,7 @@ class Onsets(Progress):
             broker.sql("select queen.log_retention_step_v1(id, queen._clock() - interval '290 s', null, 1000, "
                        f"'retention') from {queue.partitions} p")
             queue.push(None)
+        queue.push(None)  # the others have expired, so the broker's own retention may remove them at any time
         eventually(lambda: broker.sql(f"delete from queen.queue_events where queue_id = {queue.id} and kind = 'polled' "
                                       "returning 1").startswith("1"))  # the broker records the pop in real time
         self.assertEqual(age(queue, "no_consumer"), 15)
