@@ -1192,6 +1192,7 @@ CREATE TABLE jobs (
     first_priority integer,                     -- Its priority before a suspension raised that
     output_from bigint,                         -- The offset of the last value of the earlier runs
     output_kept bigint,                         -- The bytes of the stored values of the earlier runs
+    last_waits text[],                          -- The waits of its last suspension, in their order, if that leaves messages to the worker. It outlasts the wake
     CHECK (((("offset" IS NULL) <> (timer_key IS NULL)) AND (outcome = ANY (ARRAY['completed'::text, 'dead'::text, 'cancelled'::text, 'removed'::text])))) NOT VALID,
     UNIQUE (queue_id, job_id)
 ) WITH (fillfactor=42);

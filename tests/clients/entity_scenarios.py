@@ -279,11 +279,14 @@ class StartCalls(EntityScenario):
 
             order.on_failure(lambda failed: print(int("paid" in failed.steps)))
             with capture(app) as jobs:
-                cancelled, dead = order.enqueue(), order.enqueue()
+                cancelled, dead, noted = order.enqueue(), order.enqueue(), order.enqueue()
                 jobs.run()
+                noted.send("note", 0)
                 cancelled.send("t", 1)
                 dead.send("t", 1)
                 jobs.skip(1)
+                noted.send("t", 1)
+                noted.cancel()
                 cancelled.cancel()
                 is_broken = True
                 jobs.run(raise_errors=False)
@@ -296,15 +299,18 @@ class StartCalls(EntityScenario):
             });
             order.onFailure((failed) => console.log(`${+('paid' in failed.steps)}`));
             const jobs = (await import('queen-broker/testing')).capture(app);
-            const [cancelled, dead] = [await order.enqueue({}), await order.enqueue({})];
+            const [cancelled, dead, noted] = [await order.enqueue({}), await order.enqueue({}), await order.enqueue({})];
             await jobs.run();
+            await noted.send('note', 0);
             await cancelled.send('t', 1);
             await dead.send('t', 1);
             jobs.skip(1000);
+            await noted.send('t', 1);
+            await noted.cancel();
             await cancelled.cancel();
             isBroken = true;
             await jobs.run({ throwOnFailure: false });
-        """), ["1", "1"])
+        """), ["1", "1", "1"])
 
     def test_a_call_that_cannot_start_the_job_is_rejected(self):
         errors = self.with_tasks(python="""

@@ -195,10 +195,56 @@ class Messages(Case):
         self.assert_took(queue, ["r"], [2])
         self.assertEqual(queue.steps()["r"], ("message", 1))
 
-    def test_it_has_no_message_that_came_after_the_wake(self) -> None:
+    def test_it_has_the_message_that_came_after_another_topic_had_woken_it(self) -> None:
         queue = self.woken("other")
         queue.cancel()
-        self.assert_took(queue, [], [1, 2])
+        self.assert_took(queue, ["r"], [1])
+
+    def after_race(self) -> Queue:
+        """Three waits have lost a race and have had their events since. The job is then suspended at a receive."""
+        queue = Queue(broker)
+        message = queue.start()
+        queue.signal("go", 0)
+        poll(message, {"name": "won", "signals": ["go"]}, receive("lost receive", "change"),
+             {"name": "lost wait", "signals": ["stop"]}, {"name": "lost sleep", "sleep": True, "timeoutMs": HOUR})
+        broker.sql("update queen.job_steps set deadline = at where name = 'lost sleep'")
+        queue.signal("stop", 0)
+        suspend(message, receive("r", "t"))
+        send(queue, "change", 1)
+        self.assertEqual(suspend(queue.take(), receive("r", "t")), "suspended")
+        return queue
+
+    def test_the_losers_of_an_earlier_race_take_nothing_when_a_job_ends(self) -> None:
+        suspended, woken = self.after_race(), self.after_race()
+        suspended.cancel()
+        self.assert_took(suspended, ["won"], [1])
+        send(woken, "t", 2)
+        broker.ack(woken.take(), "dlq")
+        self.assert_took(woken, ["won", "r"], [1])
+        retry(woken)
+        message = woken.take()
+        self.assertEqual(poll(message, receive("late receive", "change")), {"late receive": 1})
+        self.assertEqual(poll(message, {"name": "late wait", "signals": ["stop"]}), {"late wait": 0})
+
+    def test_a_job_that_ends_gives_the_message_to_the_last_receive_of_its_list(self) -> None:
+        for first, last in ("a", "z"), ("z", "a"):
+            queue = Queue(broker)
+            suspend(queue.start(), receive(first, "t"), receive(last, "t"))
+            send(queue, "t", 1)
+            broker.ack(queue.take(), "dlq")
+            self.assert_took(queue, [last], [])
+
+    def test_a_job_that_ends_has_only_the_first_event_of_its_race(self) -> None:
+        for is_signal_first in True, False:
+            queue = Queue(broker)
+            suspend(queue.start(), receive("r", "t"), {"name": "s", "signals": ["stop"]})
+            if is_signal_first:
+                queue.signal("stop", 0)
+            send(queue, "t", 1)
+            message = queue.take()
+            queue.signal("stop", 0)
+            broker.ack(message, "dlq")
+            self.assert_took(queue, *((["s"], [1]) if is_signal_first else (["r"], [])))
 
     def test_nor_has_a_job_that_has_gone_on_without_its_receive(self) -> None:
         queue = self.woken()

@@ -36,8 +36,8 @@ BEGIN
     IF NEW.is_entity THEN
         PERFORM queen._return_unseen_message(NEW) WHERE OLD.outcome IS NULL AND v_outcome IN ('cancelled', 'removed');
         PERFORM queen._review_mailbox(NEW);
-    ELSIF OLD.run_id IS NOT NULL AND OLD.outcome IS NULL AND v_outcome IN ('cancelled', 'dead') THEN
-        PERFORM queen._take_waking_message(OLD.run_id);
+    ELSIF OLD.last_waits IS NOT NULL AND OLD.outcome IS NULL AND v_outcome IN ('cancelled', 'dead') THEN
+        PERFORM queen._take_waking_message(OLD);
     END IF;
     IF OLD.run_id IS NOT NULL AND v_deleted THEN
         DELETE FROM queen.mailboxes m WHERE m.run_id = OLD.run_id;

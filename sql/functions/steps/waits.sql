@@ -158,8 +158,10 @@ CREATE OR REPLACE FUNCTION queen._suspend_job(
 RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_now timestamptz := queen._clock();
-    v_key text := 'delay:' || replace(gen_random_uuid()::text, '-', '');  -- so that a purge deletes it
+    v_now    timestamptz := queen._clock();
+    v_key    text := 'delay:' || replace(gen_random_uuid()::text, '-', '');  -- so that a purge deletes it
+    -- w.wait_ms is the delay of a step, whose retry a worker would start before it awaits a message.
+    v_defers boolean := w.wait_ms IS NULL AND EXISTS (SELECT FROM unnest(p_waits) s WHERE s.kind = 'receive');
 BEGIN
     INSERT INTO queen.log_timers (tenant_id, queue, timer_key, "partition", deliver_at, txn, message_id, payload,
                                   encrypted, producer_sub, created_at, updated_at, priority, job_id, task, resumes)
@@ -178,9 +180,8 @@ BEGIN
                        SELECT CASE s.kind WHEN 'receive' THEN queen._topic_key(n) ELSE queen._signal_key(n) END
                        FROM unnest(p_waits) s, unnest(s.signals) n
                        UNION ALL
-                       -- w.wait_ms is the delay of a step, whose retry a worker would start before it awaits a message.
-                       SELECT queen._deferral_key()
-                       WHERE w.wait_ms IS NULL AND EXISTS (SELECT FROM unnest(p_waits) s WHERE s.kind = 'receive')),
+                       SELECT queen._deferral_key() WHERE v_defers),
+        last_waits = CASE WHEN v_defers THEN ARRAY(SELECT s.name FROM unnest(p_waits) s) END,
         started_at = least(k.started_at, p_run.first_at),
         first_priority = coalesce(k.first_priority, CASE WHEN w.attempts > j.priority THEN j.priority END),
         earlier_attempts = coalesce(k.earlier_attempts, 0) + p_run.attempts - 1,
@@ -262,19 +263,21 @@ BEGIN
     PERFORM queen._finish_waits(j.run_id, coalesce(j.awaits, ARRAY[j.waits_for]), queen._clock());
 END $$;
 
--- Gives a job the message that has woken it, if it ends before it has done anything since that wake. Its failure hook
--- then finds the message among its steps. Joins are left out, because finishing one can stop children.
-CREATE OR REPLACE FUNCTION queen._take_waking_message(p_uid uuid) RETURNS void
+-- Finishes the waits that a wake has left to the worker, if the job ends before it has done anything since. Its failure
+-- hook then finds the message among its steps. Other pending waits have lost a race, and must take nothing. Joins are
+-- left out, because finishing one can stop children.
+CREATE OR REPLACE FUNCTION queen._take_waking_message(j queen.jobs) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
     v_names   text[];
     v_woke_at timestamptz;
 BEGIN
-    SELECT array_agg(s.name ORDER BY s.started_at), max(s.woke_at) INTO v_names, v_woke_at
-    FROM queen.job_steps s WHERE s.run_id = p_uid AND s.kind = 'wait';
-    IF v_woke_at IS NOT NULL AND NOT EXISTS (
-        SELECT FROM queen.job_steps s WHERE s.run_id = p_uid AND queen._is_entry(s.kind) AND s.at >= v_woke_at) THEN
-        PERFORM queen._finish_waits(p_uid, v_names, v_woke_at, v_woke_at);
+    SELECT array_agg(s.name ORDER BY u.n), max(s.woke_at) INTO v_names, v_woke_at
+    FROM unnest(j.last_waits) WITH ORDINALITY AS u (name, n),
+         LATERAL (SELECT * FROM queen._step(j.run_id, u.name) s WHERE s.kind = 'wait' OFFSET 0) s;
+    IF j.awaits IS NULL AND v_woke_at IS NOT NULL AND NOT EXISTS (
+        SELECT FROM queen.job_steps s WHERE s.run_id = j.run_id AND queen._is_entry(s.kind) AND s.at >= v_woke_at) THEN
+        PERFORM queen._finish_waits(j.run_id, v_names, queen._clock());
     END IF;
 END $$;
 

@@ -113,7 +113,7 @@ export class CapturedSteps {
   #hasNewTopic = false;
   /** The waits that had no event when a message woke the job. Its first `await` skips them. */
   #unready: string[] = [];
-  /** The waits that had an event at that wake, until any entry is stored. */
+  /** The waits that a wake has left to the handler, until the job goes on. */
   #waking: string[] = [];
   /** The receive that the job's last wake has left to the handler, and how many events had arrived by then. */
   #woke?: { name: string; arrivals: number };
@@ -228,7 +228,9 @@ export class CapturedSteps {
     }
     if (!(this.hasUnread && waits.length === 1 && waits[0]!.topics)) return this.#finish(this.#suspendedFor);
     this.#woke = { name: waits[0]!.name, arrivals: this.#arrivals };
-    return this.#hasNewTopic || events.length > 0;
+    const resumes = this.#hasNewTopic || events.length > 0;
+    this.#waking = resumes ? [this.#woke.name] : [];
+    return resumes;
   }
 
   /** Whether a message came after a receive's deadline, while the woken job had not run yet. */
@@ -425,6 +427,7 @@ export class CapturedSteps {
     if (this.#around.isOrdered()) return { status: 'rejected', error: 'waiting needs a queue with ordering none' };
     this.#suspendedFor = names;
     this.#hasNewTopic = false;
+    this.#waking = [];
     Object.assign(this.#job, { priority: Math.max(this.#job.priority, priority) });
     return { status: 'suspended' };
   }

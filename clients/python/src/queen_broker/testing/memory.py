@@ -44,7 +44,7 @@ class StoredSteps:
         self._unready: set[str] = set()
         """The waits that had no event when a message woke the job. Its first `await` skips them."""
         self._waking: tuple[list[str], int] | None = None
-        """The waits that had an event at that wake, and its time, until any entry is saved."""
+        """The waits that a wake has left to the handler, and its time, until the job goes on."""
         self._join = join
         self._stop = stop
         self._seq = itertools.count(1)
@@ -120,7 +120,9 @@ class StoredSteps:
         if not (self._unread and len(waits) == 1 and "topics" in waits[0]):
             return self._finish_waits(self.suspension, now)
         waits[0]["woke"] = next(_events)
-        return self._has_new_topic or any(events.values())
+        resumes = self._has_new_topic or any(events.values())
+        self._waking = ([waits[0]["name"]], now) if resumes else None
+        return resumes
 
     def take_waking_message(self) -> None:
         """Call it when the job dies or is cancelled, so that its failure hook sees that message."""
@@ -248,7 +250,7 @@ class StoredSteps:
         at_wake, self._unready = [name for name in names if name not in self._unready], set()
         has_finished = self._finish_waits(at_wake, now) or self._finish_waits(names, now)
         if not has_finished and suspend:
-            self.suspension, self._has_new_topic = names, False
+            self.suspension, self._has_new_topic, self._waking = names, False, None
             return {"status": "suspended"}
         return {"status": "saved", "pending": self._remaining(names, now),
                 "steps": [each for name, each in self.entries.items() if name in names]}
