@@ -45,7 +45,8 @@ class EntityCase(Case):
     def take_at_the_wake(self):
         """Schema 12 gave a job its message when it woke, and such jobs may still be stored."""
         self.queue.await_state("waiting")
-        broker.sql("select queen._finish_waits(run_id, array['r'], now()) from queen.jobs "
+        broker.sql(f"update queen.jobs set last_waits = null where queue_id = {self.queue.id}; "
+                   "select queen._finish_waits(run_id, array['r'], now()) from queen.jobs "
                    f"where queue_id = {self.queue.id}")
         self.assertEqual(self.unread(), [])
 
@@ -183,6 +184,17 @@ class Succession(EntityCase):
                 self.queue.take()
             self.queue.cancel()
             self.assertEqual(self.unread(), [] if is_delivered else ["a"])
+
+    def test_a_cancellation_after_a_wake_does_not_list_a_message_that_the_handler_has_seen(self):
+        waits = [{"name": name, "topics": [name]} for name in "tu"]
+        self.send("a")
+        held = self.queue.take()
+        self.assertEqual(column(broker.step(held, "await", waits=waits)["steps"], "value"), ["a"])
+        broker.step(held, "await", waits=waits[1:], suspend=True)
+        self.send("b", "u")
+        self.queue.await_state("waiting")
+        self.queue.cancel()
+        self.assertEqual(self.unread(), ["b"])
 
     def test_a_cancelled_holder_takes_no_message_from_its_successor(self):
         self.send("a")

@@ -172,8 +172,8 @@ class Messages(Case):
         self.assertEqual(column(listing(queue)["messages"], "value"), [0, 2])
         self.assertRegex(broker.ctl("job", queue.name, "j").stdout, r"unread t +2")
 
-    def woken(self, topic: str = "t") -> Queue:
-        queue = Queue(broker)
+    def woken(self, topic: str = "t", queue: Queue | None = None) -> Queue:
+        queue = queue or Queue(broker)
         suspend(queue.start(), receive("r", "t"))
         send(queue, topic, 1)
         queue.await_state("waiting")
@@ -199,6 +199,20 @@ class Messages(Case):
         queue = self.woken("other")
         queue.cancel()
         self.assert_took(queue, ["r"], [1])
+
+    def test_it_has_that_message_before_the_notice_of_its_expiry_is_sent(self) -> None:
+        for was_delivered in False, True:
+            queue, notices = subscribed()
+            self.woken(queue=queue)
+            if was_delivered:
+                broker.ack(queue.take(), "failed", delayMs=HOUR)
+            taken = broker.sql(
+                f"select from {queue.partitions} p, "
+                "queen.log_retention_step_v1(id, now() + interval '1 s', null, 1000, 'max_wait_time_eviction'); "
+                "select s.kind from queen.job_steps s join queen.jobs j using (run_id) "
+                f"where j.queue_id = {queue.id} and s.name = 'r'")
+            self.assertEqual((taken.strip(), notices.take()["data"]["cause"]), ("message", "expired"))
+            self.assert_took(queue, ["r"], [2])
 
     def after_race(self) -> Queue:
         """Three waits have lost a race and have had their events since. The job is then suspended at a receive."""
@@ -251,6 +265,42 @@ class Messages(Case):
         broker.save(queue.take(), "next")
         queue.cancel()
         self.assert_took(queue, ["next"], [1, 2])
+
+    def test_a_receive_that_has_lost_at_its_wake_hides_no_later_signal(self) -> None:
+        stop = {"name": "s", "signals": ["stop"]}
+        for is_of_the_race, sleeps in (False, False), (False, True), (True, False):
+            queue = Queue(broker)
+            race = [receive("loser", "t"), receive("winner", "t"), *[stop] * is_of_the_race]
+            suspend(queue.start(), *race)
+            send(queue, "t", 1)
+            message = queue.take()
+            self.assertEqual(poll(message, *race), {"winner": 1})
+            if sleeps:
+                broker.wait(message, "nap", timeoutMs=1)
+                message = queue.take()
+            queue.signal("stop", 0)
+            self.assertEqual(poll(message, stop), {"s": 0})
+
+    def test_nor_does_a_receive_that_a_deploy_has_replaced(self) -> None:
+        queue = self.woken()
+        queue.signal("stop", 0)
+        self.assertEqual(poll(queue.take(), {"name": "s", "signals": ["stop"]}), {"s": 0})
+
+    def test_a_reopened_receive_takes_a_message_that_came_while_the_job_waited_for_a_worker(self) -> None:
+        queue = Queue(broker)
+        passed = ("update queen.job_steps s set deadline = now() from queen.jobs j "
+                  f"where s.name = 'r' and s.run_id = j.run_id and j.queue_id = {queue.id}")
+        suspend(queue.start(), receive("r", "t"))
+        send(queue, "other", 1)
+        message = queue.take()
+        broker.sql(passed)
+        self.assertEqual(poll(message, receive("r", "t")), {"r": None})
+        broker.step(message, "fail", name="r")
+        broker.ack(message, "dlq", error="timeout")
+        retry(queue)
+        broker.sql(passed)
+        send(queue, "t", 2)
+        self.assertEqual(poll(queue.take(), receive("r", "t")), {"r": 2})
 
     def test_a_receive_takes_nothing_beside_an_earlier_winner(self) -> None:
         queue = Queue(broker)

@@ -34,9 +34,10 @@ BEGIN
         PERFORM queen._make_due(OLD.queue_id, k) FROM unnest(OLD.blocks) k;
     END IF;
     IF NEW.is_entity THEN
-        PERFORM queen._return_unseen_message(NEW) WHERE OLD.outcome IS NULL AND v_outcome IN ('cancelled', 'removed');
+        PERFORM queen._return_unseen_message(NEW)
+        WHERE OLD.outcome IS NULL AND v_outcome IN ('cancelled', 'removed') AND NOT queen._has_deferred_wake(OLD);
         PERFORM queen._review_mailbox(NEW);
-    ELSIF OLD.last_waits IS NOT NULL AND OLD.outcome IS NULL AND v_outcome IN ('cancelled', 'dead') THEN
+    ELSIF queen._has_deferred_wake(OLD) AND OLD.outcome IS NULL AND v_outcome IN ('cancelled', 'dead') THEN
         PERFORM queen._take_waking_message(OLD);
     END IF;
     IF OLD.run_id IS NOT NULL AND v_deleted THEN

@@ -12,6 +12,10 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT chr(4) || p_topic $$;
 CREATE OR REPLACE FUNCTION queen._deferral_key() RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT queen._topic_key('') $$;
 
+-- Whether a job has woken from a suspension that leaves its messages to its worker. That wake has taken none.
+CREATE OR REPLACE FUNCTION queen._has_deferred_wake(j queen.jobs) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT j.last_waits IS NOT NULL AND j.awaits IS NULL $$;
+
 -- Whether a job is suspended at one receive, and at no other wait or step.
 CREATE OR REPLACE FUNCTION queen._awaits_only_messages(j queen.jobs) RETURNS boolean
 LANGUAGE plpgsql IMMUTABLE AS $$

@@ -19,6 +19,7 @@ BEGIN
         v_step.deadline := v_now + (v_step.deadline - v_step.started_at);
         v_step.started_at := v_now;
         v_step.seq := NULL;
+        v_step.woke_at := NULL;
         v_step.ownership := CASE WHEN v_step.ownership IS NOT NULL THEN 'owned' END;
         v_step.value := 'null';
         INSERT INTO queen.job_steps SELECT (v_step).*;

@@ -73,16 +73,24 @@ END $$;
 
 -- Returns when a job has woken for a receive that p_names lacks, but only once for each wake, because a deploy may have
 -- removed that receive. A replay that reaches it a moment after the job's other waits thus still gets its message first.
-CREATE OR REPLACE FUNCTION queen._pass_over_receives(p_uid uuid, p_names text[]) RETURNS timestamptz
+--
+-- That protects the receive only from the other waits of its suspension, and only until one of them has finished.
+CREATE OR REPLACE FUNCTION queen._pass_over_receives(j queen.jobs, p_names text[]) RETURNS timestamptz
 LANGUAGE plpgsql AS $$
 DECLARE
     v_woke_at timestamptz;
 BEGIN
+    IF (p_names && j.last_waits AND NOT p_names @> j.last_waits) IS NOT TRUE THEN
+        RETURN NULL;
+    END IF;
     WITH missing AS (
         UPDATE queen.job_steps s SET passed_over = true
-        WHERE s.run_id = p_uid AND s.kind = 'wait' AND NOT s.passed_over AND s.name <> ALL (p_names)
+        WHERE s.run_id = j.run_id AND s.kind = 'wait' AND NOT s.passed_over
+          AND s.name = ANY (j.last_waits) AND s.name <> ALL (p_names)
         RETURNING s.woke_at)
-    SELECT min(m.woke_at) INTO v_woke_at FROM missing m;
+    SELECT min(m.woke_at) INTO v_woke_at FROM missing m WHERE NOT EXISTS (
+        SELECT FROM queen.job_steps s
+        WHERE s.run_id = j.run_id AND s.name = ANY (j.last_waits) AND queen._is_entry(s.kind));
     RETURN v_woke_at;
 END $$;
 
@@ -218,7 +226,7 @@ BEGIN
         v_names := ARRAY(SELECT n.name FROM unnest(w.waits) n);
         PERFORM queen._add_topics(j.run_id, w.waits);
         PERFORM queen._finish_waits(j.run_id, v_names, CASE WHEN w.kind <> 'wait' THEN queen._clock() END,
-                                    CASE WHEN w.kind = 'await' THEN queen._pass_over_receives(j.run_id, v_names) END);
+                                    CASE WHEN w.kind = 'await' THEN queen._pass_over_receives(j, v_names) END);
         PERFORM queen._expire_join(j.run_id, s.name)
         FROM unnest(w.waits) n, LATERAL (SELECT * FROM queen._step(j.run_id, n.name) OFFSET 0) s
         WHERE n.kind = 'stop' AND s.kind = 'join';
@@ -275,7 +283,7 @@ BEGIN
     SELECT array_agg(s.name ORDER BY u.n), max(s.woke_at) INTO v_names, v_woke_at
     FROM unnest(j.last_waits) WITH ORDINALITY AS u (name, n),
          LATERAL (SELECT * FROM queen._step(j.run_id, u.name) s WHERE s.kind = 'wait' OFFSET 0) s;
-    IF j.awaits IS NULL AND v_woke_at IS NOT NULL AND NOT EXISTS (
+    IF v_woke_at IS NOT NULL AND NOT EXISTS (
         SELECT FROM queen.job_steps s WHERE s.run_id = j.run_id AND queen._is_entry(s.kind) AND s.at >= v_woke_at) THEN
         PERFORM queen._finish_waits(j.run_id, v_names, queen._clock());
     END IF;
