@@ -299,7 +299,8 @@ class StartCalls(EntityScenario):
             });
             order.onFailure((failed) => console.log(`${+('paid' in failed.steps)}`));
             const jobs = (await import('queen-broker/testing')).capture(app);
-            const [cancelled, dead, noted] = [await order.enqueue({}), await order.enqueue({}), await order.enqueue({})];
+            const [cancelled, dead] = [await order.enqueue({}), await order.enqueue({})];
+            const noted = await order.enqueue({});
             await jobs.run();
             await noted.send('note', 0);
             await cancelled.send('t', 1);

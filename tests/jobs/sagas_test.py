@@ -206,13 +206,20 @@ class Messages(Case):
             self.woken(queue=queue)
             if was_delivered:
                 broker.ack(queue.take(), "failed", delayMs=HOUR)
-            taken = broker.sql(
-                f"select from {queue.partitions} p, "
-                "queen.log_retention_step_v1(id, now() + interval '1 s', null, 1000, 'max_wait_time_eviction'); "
-                "select s.kind from queen.job_steps s join queen.jobs j using (run_id) "
-                f"where j.queue_id = {queue.id} and s.name = 'r'")
-            self.assertEqual((taken.strip(), notices.take()["data"]["cause"]), ("message", "expired"))
+            queue.expire("max_wait_time_eviction")
+            self.assertEqual(notices.take()["data"]["cause"], "expired")
             self.assert_took(queue, ["r"], [2])
+
+    def test_that_notice_waits_while_the_job_is_locked(self) -> None:
+        queue, notices = subscribed()
+        self.woken(queue=queue)
+        with broker.session(f"begin; select 1 from queen.jobs where queue_id = {queue.id} for update;"):
+            queue.expire("max_wait_time_eviction")
+            is_put_off = f"select due_at > now() from queen.notices where queue_id = {queue.id}"
+            eventually(lambda: broker.sql(is_put_off) == "t")
+            self.assertEqual(notices.pop(), [])
+        notices.take()
+        self.assert_took(queue, ["r"], [2])
 
     def after_race(self) -> Queue:
         """Three waits have lost a race and have had their events since. The job is then suspended at a receive."""

@@ -43,14 +43,6 @@ DECLARE
     v_cursor queen.log_consumers := (SELECT c.whole FROM queen._cursor(p_pid, queen._queue_mode()) c);
     v_name   text := (SELECT k.name FROM queen.log_partition_keys k WHERE k.id = p_pid);
 BEGIN
-    IF p_cause = 'expired' THEN  -- such a job gets its outcome only later, when its hook may have run
-        PERFORM queen._take_waking_message(w.j)
-        FROM unnest(p_offsets) a,
-             LATERAL (SELECT j FROM queen.jobs j
-                      WHERE j.partition_id = p_pid AND j."offset" >= lower(a) AND j."offset" < upper(a)
-                        AND queen._has_deferred_wake(j) AND j.outcome IS NULL AND j.is_entity IS NOT TRUE
-                      FOR NO KEY UPDATE SKIP LOCKED) w;
-    END IF;
     WITH added AS (
         INSERT INTO queen.notices (due_at, queue_id, partition_id, "offset", base_offset, ending, facts, payload,
                                    encrypted)

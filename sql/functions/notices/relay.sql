@@ -53,11 +53,30 @@ BEGIN
         SELECT h.queue_id FROM heads h WHERE h.due_at <= p_now ORDER BY random() LIMIT p_most);
 END $$;
 
+-- Gives an expired job the message that has woken it, as _job_ended does for other endings. An expired job may get its
+-- outcome only after its hook has run. Returns false if the job is locked.
+CREATE OR REPLACE FUNCTION queen._settle_expired_job(p_uid uuid) RETURNS boolean
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_job queen.jobs;
+BEGIN
+    IF NOT EXISTS (SELECT FROM queen.jobs j
+                   WHERE j.run_id = p_uid AND queen._has_deferred_wake(j) AND j.is_entity IS NOT TRUE) THEN
+        RETURN true;
+    END IF;
+    SELECT * INTO v_job FROM queen.jobs j WHERE j.run_id = p_uid FOR NO KEY UPDATE SKIP LOCKED;
+    IF NOT FOUND THEN
+        RETURN false;
+    END IF;
+    PERFORM queen._take_waking_message(v_job) WHERE (queen._job_status(v_job)).state = 'removed';
+    RETURN true;
+END $$;
+
 -- Reserves up to p_rows due notices for ten seconds, within a bound on their size. A row with a base_offset but neither
 -- payload nor blob shares the blob of the row before it. Each queue gets an equal share of the rows.
 --
--- It leaves out those of frozen tenants and of cancelled jobs that a worker still holds. It drops those whose job has
--- completed after all, or whose queue is gone.
+-- It leaves out those of frozen tenants, of cancelled jobs that a worker still holds, and of expired jobs that are
+-- locked. It drops those whose job has completed after all, or whose queue is gone.
 CREATE OR REPLACE FUNCTION queen.take_notices_v1(p_rows integer)
 RETURNS TABLE (id bigint, tenant text, queue text, ending text, facts jsonb, payload bytea, payload_zstd boolean,
                encrypted boolean, encrypts boolean, "offset" bigint, base_offset bigint, blob bytea)
@@ -88,7 +107,9 @@ BEGIN
             v_dropped := array_append(v_dropped, v_at.id);
             CONTINUE;
         END IF;
-        v_held := v_outcome IS NOT DISTINCT FROM 'held';
+        v_held := CASE WHEN v_at.facts ->> 'cause' = 'expired'
+                       THEN NOT queen._settle_expired_job((v_at.facts ->> 'uid')::uuid)
+                       ELSE v_outcome IS NOT DISTINCT FROM 'held' END;
         UPDATE queen.notices n SET due_at = v_now + CASE WHEN v_held THEN interval '500 ms' ELSE interval '10 s' END
         WHERE n.id = v_at.id;
         CONTINUE WHEN v_held OR v_queue.frozen;
